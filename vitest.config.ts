@@ -1,3 +1,4 @@
+import { patience } from './test/support/until.ts'
 import { defineConfig } from 'vitest/config'
 
 export default defineConfig({
@@ -6,9 +7,12 @@ export default defineConfig({
     globalSetup: ['test/support/services/global.ts'],
     reporters: ['default', './test/support/reporter.ts'],
     pool: 'forks',
+    // Three on two cores gain nothing: what waits for an Engine or a database then waits for a core.
     maxWorkers: 2,
-    testTimeout: 30_000,
-    hookTimeout: 60_000,
+    testTimeout: 90_000 * patience,
+    hookTimeout: 60_000 * patience,
+    // As long as `until` waits; the default of one second is a claim about speed.
+    expect: { poll: { timeout: 25_000 * patience } },
     teardownTimeout: 30_000,
   },
 })

@@ -21,6 +21,7 @@ const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPayload<C>
   'lease.expired': [{ clock: 'idle' }, { clock: 'ttl' }],
   'lease.idle': [{ idleSeconds: 1800, leftSeconds: 360, endsAt: '2026-01-31T12:30:00.000Z' }],
   'lease.failed': [{ code: 'create_interrupted', error: 'the create was interrupted, and nothing of it exists' }],
+  'lease.unretained': [{}],
   'lease.cancelled': [{}],
   'attempt.uncertain': [{ number: 1, error: 'creating calm-otter gave no answer within 60000 ms' }],
   'attempt.found': [
@@ -64,6 +65,7 @@ const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPayload<C>
   'finding.standing': [{ code: 'orphan', message: 'Its owner has ended.', timesSeen: 3 }],
   'finding.resolved': [{ code: 'contradiction' }],
   'plan.approved': [{ removals: 60, reason: 'a test cluster was torn down' }],
+  'plan.dropped': [{ pending: 3, begun: 2, reason: 'the wrong cluster' }],
   'plan.begun': [{ begun: 58, dropped: 2, pending: 0 }],
   'retain.overdue': [{ retainedAt: '2026-01-30T12:00:00.000Z', retainUntil: '2026-01-31T12:00:00.000Z' }],
   'clock.downtime': [{ gapSeconds: 3600, moved: 12 }],
@@ -110,6 +112,32 @@ const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPayload<C>
     { provider: 'process', scope: 'machine:0f3a' },
   ],
   'backend.deleted': [{}],
+  'applications.loaded': [
+    { applications: 3, source: 'https://git.example.org/ops main applications.yaml', commit: '4f9c1d2e8a7b' },
+    { applications: 3, source: '/etc/leasehold/applications.yaml', commit: null },
+  ],
+  'applications.unreadable': [
+    { source: '/etc/leasehold/applications.yaml', why: 'applications.yaml:3:5: unknown key "intervall"', stale: true },
+    { source: '/etc/leasehold/applications.yaml', why: 'there is no such file', stale: false },
+  ],
+  'applications.empty': [{ source: '/etc/leasehold/applications.yaml' }],
+  'applications.writing': [{ swarm: 'cvr70gfh7yybmkvzz304ojv6i', epoch: 4 }],
+  'applications.report-only': [
+    { swarm: 'cvr70gfh7yybmkvzz304ojv6i', code: 'another-controller', why: 'the controller id "default" is held by the instance k3v8xw2m' },
+  ],
+  'application.added': [{ swarm: '' }, { swarm: 'west' }],
+  'application.removed': [{}],
+  'application.requested': [{ plan: null }, { plan: '9b1f0c' }],
+  'application.request-ended': [{ outcome: 'applied', text: 'web deployed as revision 4' }],
+  'application.out-of-sync': [{ commit: '4f9c1d2e8a7b', releases: 'web (1 create, 2 update)' }],
+  'application.sync-started': [{ commit: '4f9c1d2e8a7b', plan: '9b1f0c' }],
+  'application.synced': [{ commit: '4f9c1d2e8a7b', releases: 'web deployed as revision 4' }],
+  'application.sync-failed': [{ failures: 2, error: 'https://git.example.org/web at main: git did not end within 120 s' }],
+  'application.recovered': [{ failures: 2 }],
+  'application.drifted': [{ what: 'service web_app is gone' }],
+  'application.drift-ended': [{}],
+  'application.degraded': [{ health: 'degraded', what: 'web_app: 1 of 3 tasks run' }],
+  'application.healthy': [{}],
 }
 
 /** What each setting is, in a sentence. */
@@ -164,6 +192,33 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   maxCreatesPerOwner: { flag: null, text: 'How many creates of one owner in a project may be under way at once. Not set: any number.' },
   fourEyes: { flag: null, text: 'On: nobody approves a plan that they made themselves.' },
   project: { flag: '--project', text: 'The project of new leases. Not set: the project of the token, else `default`.' },
+  appsetFile: {
+    flag: '--appset-file',
+    text: 'The app set: which applications are followed ([applications](../guide/applications.md)). This file, which must be readable at the start. Of `appsetFile`, `appsetDir` and `appsetRepo` one; none: no applications.',
+  },
+  appsetDir: { flag: '--appset-dir', text: 'The app set is in this folder, to which something else publishes it.' },
+  appsetRepo: { flag: '--appset-repo', text: 'The app set is in this repository: `https://…` without a credential, or an absolute path.' },
+  appsetRevision: { flag: '--appset-revision', text: 'With `appsetRepo`, and needed there: a branch, a tag or a whole commit id.' },
+  appsetPath: {
+    flag: '--appset-path',
+    text: 'With `appsetDir` or `appsetRepo`: the path in it. Not set: `applications.yaml`.',
+  },
+  appsetIntervalSeconds: {
+    flag: '--appset-interval',
+    text: 'How often the app set is read, in seconds or as a duration such as `5m`, from 1 s to 1 day. Not set: 3 minutes from a repository, else 10 s.',
+  },
+  controllerId: {
+    flag: '--controller-id',
+    text: 'Names this controller on a Swarm: two installations that write on one Swarm must differ in it. At most 40 letters, digits, `.`, `_` and `-`, with a letter or digit at the end.',
+  },
+  gitCredentials: {
+    flag: '--git-credentials',
+    text: 'A file of lines `https://user:password@host`, or with a path: for repositories at that host, or below that path. Read at the start, and never shown.',
+  },
+  swarms: {
+    flag: '--swarms',
+    text: 'The Engines of the Swarms that applications may go to: `address` for the one that is meant where none is named, `name=address`, with commas between. In the file also a mapping ([Swarms](#swarms)). Not set: `LEASEHOLD_DOCKER_HOST`, else `unix:///var/run/docker.sock`.',
+  },
 }
 
 const head = (source: string): string => `<!-- Made by \`node scripts/docs.ts\` from \`${source}\`. Change that, not this page. -->\n\n`
@@ -191,6 +246,7 @@ ${table(
 | 0 | it went through |
 | 1 | anything without a number of its own; \`doctor\` with an error among its checks; \`admin lease-audit --fail-on-live\` that found something |
 | 2 | wrong usage, bad input (400, 413, 422), a claim of another repository, a claim file that can't be used |
+| 3 | a check says no: \`prune status --check\`, \`prune plan --check\` |
 | 4 | not found, or not yours (403, 404) |
 | 5 | a wait timed out |
 | 7 | a removal failed; it is tried again |
@@ -264,6 +320,22 @@ have hidden it. A key without a value is the default. A relative \`data\` is rel
     port: 7500
     data: ./state
 
+## Swarms
+
+\`swarms\` is the only key that may hold a mapping: from names, \`""\` for the one that is meant where none is named, to an address as \`DOCKER_HOST\` writes it, or to
+\`host\` with the files that \`tcp://\` needs. Their paths are whole ones.
+
+    swarms:
+      "": unix:///var/run/docker.sock
+      west: ssh://ops@west.example.org
+      east:
+        host: tcp://east.example.org:2376
+        tlsCa: /etc/leasehold/east/ca.pem
+        tlsCert: /etc/leasehold/east/cert.pem
+        tlsKey: /etc/leasehold/east/key.pem
+
+In a variable or a flag the same is one line, \`unix:///var/run/docker.sock,west=ssh://ops@west.example.org\`, or JSON of the mapping.
+
 ## Sweeps
 
 These are variables of the environment that \`serve\` is started in, and no keys of the file. \`leasehold config\` shows what \`serve\` would take from the shell
@@ -296,7 +368,7 @@ ${table(
 | \`XDG_CACHE_HOME\` | where Node's compiled code is kept: \`leasehold/compiled\` in it, else in \`~/.cache\` |
 | \`NO_COLOR\` | no colours, also on a terminal |
 | \`LEASEHOLD_NODE\` | for a checkout: the Node.js that \`bin/leasehold\` begins with |
-| \`LEASEHOLD_DOCKER_HOST\` | for \`serve\`: the \`host\` of \`docker\` backends that set none (see [providers](providers.md)) |
+| \`LEASEHOLD_DOCKER_HOST\` | for \`serve\`: the \`host\` of \`docker\` backends that set none (see [providers](providers.md)), and the Engine of applications where no \`swarms\` are set; for \`tcp://\` the TLS files are set there |
 | \`LEASEHOLD_PROCESS_MODE\` | for \`serve\`: the \`mode\` of \`process\` backends that set none (see [providers](providers.md)) |
 
 Inside a box these are set: \`LEASEHOLD_LEASE_TOKEN\` (may beat and release this lease, nothing else), \`LEASEHOLD_LEASE_ID\`, and the tags \`LEASEHOLD_REF\`,

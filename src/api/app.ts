@@ -10,6 +10,7 @@ import type {
 import type { Static, TSchema } from 'typebox'
 import type { Actor } from '../engine/actor.ts'
 import type { EngineContext } from '../engine/context.ts'
+import type { Prune } from '../prune/loop/index.ts'
 import type { Metrics } from '../telemetry/metrics.ts'
 import { ref } from './schemas/kinds.ts'
 import { ErrorAnswer } from './schemas/views.ts'
@@ -39,6 +40,9 @@ export interface EngineState {
   awake: { /** Why expiry stands still, or null. */ paused(): string | null }
 }
 
+/** What the routes of applications ask. A `Prune` is one. */
+export type PruneDoor = Pick<Prune, 'service' | 'controllers'>
+
 /** What handlers work with. */
 export interface Wiring {
   context: EngineContext
@@ -47,6 +51,8 @@ export interface Wiring {
   metrics: Metrics
   /** Looked at by the doctor; null: there is none to look at. */
   dataFolder: string | null
+  /** Null: no app set is named in the settings. */
+  prune: PruneDoor | null
   /** Ends when the server closes: whoever waits answers then. */
   closing: AbortSignal
   /** After a revocation: nobody is let in by what was remembered. */

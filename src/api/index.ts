@@ -8,7 +8,7 @@ import { requireFull, type Actor } from '../engine/actor.ts'
 import type { EngineContext, Log } from '../engine/context.ts'
 import { hex } from '../lib/ids.ts'
 import { LeaseholdError } from '../model/errors.ts'
-import type { Api, EngineState, SchemaTypes, Wiring } from './app.ts'
+import type { Api, EngineState, PruneDoor, SchemaTypes, Wiring } from './app.ts'
 import { createAuthenticator } from './authenticate.ts'
 import { createErrorHandler, largestBody, rawBadRequest } from './errors.ts'
 import { createHostCheck } from './host-check.ts'
@@ -23,12 +23,14 @@ import { fleetRoutes } from './routes/fleets.ts'
 import { freezeRoutes, holdRoutes } from './routes/stops.ts'
 import { auditRoutes } from './routes/audit.ts'
 import { planRoutes } from './routes/plans.ts'
+import { pruneRoutes } from './routes/prune.ts'
 import { removalRoutes } from './routes/removals.ts'
 import { sweepRoutes } from './routes/sweeps.ts'
 import { tokenRoutes } from './routes/tokens.ts'
 import { Access, Lease } from './schemas/leases.ts'
 import { installationComponents } from './schemas/installation.ts'
 import { planComponents } from './schemas/plans.ts'
+import { pruneComponents } from './schemas/prune.ts'
 import { removalComponents } from './schemas/removals.ts'
 import { auditComponents } from './schemas/audit.ts'
 import { sweepComponents } from './schemas/sweeps.ts'
@@ -37,7 +39,7 @@ import { createSignInFailures } from './sign-in-failures.ts'
 import { createMetrics, type Metrics } from '../telemetry/metrics.ts'
 import { validatorCompiler } from './validate.ts'
 
-export type { Api, EngineState } from './app.ts'
+export type { Api, EngineState, PruneDoor } from './app.ts'
 
 export interface ApiOptions {
   context: EngineContext
@@ -50,6 +52,8 @@ export interface ApiOptions {
   host?: string
   /** For the doctor to look at. */
   dataFolder?: string
+  /** Missing or null: no app set is named in the settings. */
+  prune?: PruneDoor | null
 }
 
 const routeNotFound = (request: FastifyRequest): LeaseholdError =>
@@ -186,6 +190,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     ...planComponents,
     ...removalComponents,
     ...installationComponents,
+    ...pruneComponents,
   ])
     app.addSchema(schema)
   addFirstLook(app, host)
@@ -202,6 +207,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     version,
     metrics: options.metrics ?? createMetrics({ ofProcess: false }),
     dataFolder: options.dataFolder ?? null,
+    prune: options.prune ?? null,
     closing: closing.signal,
     forgetTokens,
   }
@@ -219,6 +225,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     sweepRoutes,
     planRoutes,
     removalRoutes,
+    pruneRoutes,
     auditRoutes,
     serviceRoutes,
   ])

@@ -53,6 +53,7 @@ export const describeApi = async (app: Api, version: string): Promise<void> => {
         { name: 'fleets', description: 'Boxes that are kept ready.' },
         { name: 'freezes', description: 'The stop switch.' },
         { name: 'removals', description: 'What is taken back, how far it is, and what a person says of it.' },
+        { name: 'applications', description: 'What is declared in files and goes to Swarms.' },
         { name: 'sweeps', description: 'What listings show, what is concluded from it, and why.' },
         { name: 'service', description: 'The coordinator itself.' },
       ],

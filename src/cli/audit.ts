@@ -127,8 +127,13 @@ const textIn = (body: Record<string, unknown>, ...names: string[]): string | nul
 const inner = (body: Record<string, unknown>, name: string): Record<string, unknown> =>
   typeof body[name] === 'object' && body[name] !== null ? (body[name] as Record<string, unknown>) : {}
 
-/** A plan by its short id, as everywhere; of a hold what it was on. */
+/** A plan by its short id, as everywhere; of a hold what it was on; of applications which one, and which controller. */
 const onWhat = (body: Record<string, unknown>): string => {
+  const application = textIn(body, 'application')
+  const hash = textIn(body, 'plan', 'approve')
+  if (application !== null) return ` ${application}${hash === null ? '' : `, plan ${hash.slice(0, 12)}`}`
+  const controller = textIn(body, 'controllerId', 'from')
+  if (controller !== null) return ` ${controller}`
   const plan = textIn(body, 'plan')
   if (plan !== null) return ` ${shortPlanId(plan)}`
   const [hold, type, id] = [textIn(body, 'hold'), textIn(body, 'targetType'), textIn(body, 'targetID')]

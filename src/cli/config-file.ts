@@ -1,6 +1,7 @@
 /** Finds and reads `leasehold.yml`: `--config`, else `./leasehold.yml`, else `~/.config/leasehold/leasehold.yml`. */
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import type { Node } from 'yaml'
 import type { ConfigSources, FileEntry } from '../model/config.ts'
 import { CliError, exitCodes, messageOf } from './support/errors.ts'
 import type { Io } from './support/io.ts'
@@ -44,7 +45,7 @@ const parse = async (path: string, text: string): Promise<ConfigFile> => {
   for (const { key, value } of document.contents.items) {
     if (!isScalar(key)) return refuse(`${path}:1: a key must be a plain word`)
     // A number keeps its spelling (0123 is no port), and a token of digits only stays the text that it is.
-    const plain = isScalar(value) ? (value.source ?? value.value) : value === null ? null : {}
+    const plain = isScalar(value) ? (value.source ?? value.value) : value === null ? null : ((value as Node).toJS(document) as unknown)
     const empty = plain === null || (isScalar(value) && value.value === null)
     entries.push({ key: String(key.value), value: empty ? null : plain, line: lineOf(key.range?.[0]) })
   }

@@ -4,7 +4,8 @@ import { unknownVariables, unknownVariableText } from '../model/environment.ts'
 import { environmentOf, settingNames, shownValue } from '../model/config.ts'
 import { act, type Cli } from './support/cli.ts'
 import { messageOf } from './support/errors.ts'
-import { examples, withConnection, withJson } from './support/options.ts'
+import { examples, withAppSet, withConnection, withJson } from './support/options.ts'
+import { readPruneSettings } from './support/prune-config.ts'
 import { providerNames } from './support/provider-names.ts'
 import { findCoordinator, findToken } from './support/session.ts'
 import { whoseSweeps } from './support/sweep-whose.ts'
@@ -35,7 +36,7 @@ export const define = (command: Command, cli: Cli): void => {
     .addOption(new Option('--log-level <level>', 'least level that serve logs'))
     .option('--project <project>', 'project of new leases')
     .option('--allow-zero-grace', 'as for serve: a grace of 0 in delete mode is meant')
-  withJson(withConnection(command))
+  withJson(withConnection(withAppSet(command)))
   examples(command, 'config', 'config --json')
   act(command, async (flags) => {
     const settings = await cli.settings(flags)
@@ -53,8 +54,11 @@ export const define = (command: Command, cli: Cli): void => {
     for (const one of unknownVariables(cli.io.environment, providerNames)) cli.warn(unknownVariableText(one))
     if (flags['json'] !== true && coordinator !== null)
       cli.warn(await whoseSweeps({ url: coordinator.url, origin: coordinator.origin, token: token?.token ?? null }, sweeps))
-    const refused = flags['allowZeroGrace'] === true ? null : problemOf(() => readSweepSettings(cli.io.environment, providerNames, false))
-    if (refused !== null) cli.warn(`serve refuses to start: ${refused}`)
+    for (const refused of [
+      flags['allowZeroGrace'] === true ? null : problemOf(() => readSweepSettings(cli.io.environment, providerNames, false)),
+      problemOf(() => readPruneSettings(settings, cli.io.environment).warnings.forEach((one) => cli.warn(one))),
+    ])
+      if (refused !== null) cli.warn(`serve refuses to start: ${refused}`)
     cli.list(
       flags,
       [...rows, ...sweepRows(sweeps), ...rateRows(readRateSettings(cli.io.environment, providerNames))],
@@ -62,6 +66,7 @@ export const define = (command: Command, cli: Cli): void => {
         { title: 'SETTING', cell: (row) => row.name },
         { title: 'VALUE', cell: (row) => (typeof row.value === 'boolean' ? (row.value ? 'on' : 'off') : row.value) },
         { title: 'FROM', cell: (row) => row.origin },
+        { title: 'VARIABLE', cell: (row) => row.environment },
       ],
       '',
     )

@@ -51,7 +51,12 @@ const entries: readonly Entry[] = [
   { name: 'orphans', summary: 'list what sweeps found', group: watching, load: () => import('./orphans.ts') },
   { name: 'sweeps', summary: 'list the certificates of sweeps, or show one', group: watching, load: () => import('./sweeps.ts') },
   { name: 'sweep', summary: 'sweep now, or try it dry', group: operating, load: () => import('./sweep.ts') },
-  { name: 'plans', summary: 'list plans of removals, or show one with its proofs', group: watching, load: () => import('./plans.ts') },
+  {
+    name: 'plans',
+    summary: 'list plans of removals, show one with its proofs, or take one back',
+    group: watching,
+    load: () => import('./plans.ts'),
+  },
   { name: 'approve', summary: 'begin exactly one plan', group: operating, load: () => import('./approve.ts') },
   {
     name: 'removals',
@@ -61,11 +66,16 @@ const entries: readonly Entry[] = [
   },
   {
     name: 'removal',
-    summary: 'show a removal, answer for what is gone, or close it',
+    summary: 'show a removal ("removals" lists them), answer for what is gone, or close it',
     group: operating,
     load: () => import('./removal.ts'),
   },
-  { name: 'prune', summary: 'check applications that are declared in files', group: operating, load: () => import('./prune.ts') },
+  {
+    name: 'prune',
+    summary: 'applications on Swarms, declared in git: check, plan, apply, show',
+    group: operating,
+    load: () => import('./prune.ts'),
+  },
   { name: 'simulate', summary: 'play with the cloud of the provider "simulated"', group: operating, load: () => import('./simulate.ts') },
   { name: 'serve', summary: 'run the coordinator', group: operating, load: () => import('./serve-command.ts') },
   { name: 'doctor', summary: 'check this machine, the coordinator and its providers', group: operating, load: () => import('./doctor.ts') },
@@ -168,8 +178,8 @@ const build = async (argv: readonly string[], cli: Cli): Promise<Command> => {
 const sentence = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`
 
 /**
- * Runs one command line (without node and the script) and answers the exit code: 0, 2 wrong usage or bad input, 4 not found or
- * not yours, 5 wait timed out, 7 removal failed, 1 anything else; `run` answers its command's own.
+ * Runs one command line (without node and the script) and answers the exit code: 0, 2 wrong usage or bad input, 3 a check says no,
+ * 4 not found or not yours, 5 wait timed out, 7 removal failed, 1 anything else; `run` answers its command's own.
  */
 export const runCli = async (words: readonly string[], io: Io = processIo()): Promise<number> => {
   const cli = createCli(io)

@@ -26,6 +26,10 @@ const codes: readonly FindingCode[] = [
 const quarantine = ({ quarantine: one }: FindingView, nowMs: number): string =>
   one === null ? '' : `${one.timesSeen}x since ${relative(one.since, nowMs)}`
 
+/** The time alone takes nothing back: it is a complete inventory from then on that does, and at least a second one. */
+const eligible = ({ quarantine: one }: FindingView, nowMs: number): string =>
+  one === null ? '' : Date.parse(one.eligibleAt) > nowMs ? relative(one.eligibleAt, nowMs) : 'with the next complete sweep'
+
 export const define = (command: Command, cli: Cli): void => {
   command
     .option('--all', 'resolved ones too')
@@ -59,7 +63,7 @@ export const define = (command: Command, cli: Cli): void => {
         { title: 'FIRST SEEN', cell: (one) => relative(one.firstSeenAt, now) },
         { title: 'TIMES', cell: (one) => one.timesSeen, align: 'right' },
         { title: 'QUARANTINE', cell: (one) => quarantine(one, now) },
-        { title: 'ELIGIBLE', cell: (one) => relative(one.quarantine?.eligibleAt, now) },
+        { title: 'ELIGIBLE', cell: (one) => eligible(one, now) },
         ...unknownColumn(findings),
         { title: 'MESSAGE', cell: (one) => one.message },
       ],

@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { shortPlanId } from '../model/limits.ts'
 import type { PlanView } from '../model/wire.ts'
+import { approvalReason } from './approve.ts'
 import { act, type Cli } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
@@ -16,6 +17,27 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--project <project>', 'only of this project')
     .option('--state <state>', 'only waiting, approved, begun or dropped')
     .option('--limit <n>', 'at most so many (default 100)', wholeNumber(1, 500))
+  const drop = command
+    .command('drop')
+    .summary('take a plan back, as far as nothing of it was called')
+    .description(
+      'Takes back a plan that waits, or that was approved: what did not begin never does, and each removal that began without a call is closed. What it named is an orphan again, counted from the beginning. What was called already goes on; "freeze" stops that.',
+    )
+    .argument('<hash>', "the plan's id, or at least the first 12 characters of its hash")
+    .option('--reason <text>', 'why (needed); kept in the audit')
+  withJson(withConnection(drop))
+  examples(drop, 'plans drop pl_3f9a1c0b7d22 --reason "the wrong cluster"')
+  act(drop, async (flags, hash = '') => {
+    const body = { reason: approvalReason(flags['reason']) }
+    const { client } = await cli.session(flags)
+    const { plan } = (await client.call<{ plan: PlanView }>('POST', `/v1/plans/${segment(hash)}/drop`, { body })).body
+    cli.show(
+      flags,
+      plan,
+      () => `plan ${shortPlanId(plan.id)} is taken back; "leasehold removals" shows what of it was called already, and goes on\n`,
+    )
+  })
+
   withJson(withConnection(command))
   examples(command, 'plans', 'plans --state waiting', 'plans pl_3f9a1c0b7d22', 'plans pl_3f9a1c0b7d22 --json')
   act(command, async (flags, id) => {

@@ -67,9 +67,9 @@ export const define = (command: Command, cli: Cli): void => {
 
   const close = command
     .command('close')
-    .summary('end a removal that was given up or waits for a person')
+    .summary('end a removal that was given up, is held or waits for a person')
     .description(
-      'Ends a removal without proof. A sweep takes back what it left only where that is a whole group again; the rest stays for a person to end by hand, and "sweep", "status" and "admin lease-audit" name it for as long as it is there. Its provider is asked first what that is, for 15 s at most.',
+      'Ends a removal without proof: one that was given up or waits for a person, and of what a sweep found also one that is held, or of which no call was made yet. A sweep takes back what it left only where that is a whole group again; the rest stays for a person to end by hand, and "sweep", "status" and "admin lease-audit" name it for as long as it is there. Its provider is asked first what that is, for 15 s at most.',
     )
     .argument('<id>')
     .option('--reason <text>', 'why (needed); kept in the audit')

@@ -13,6 +13,7 @@ import type { Store } from '../store/store.ts'
 import { createLog, type Logger } from '../telemetry/log.ts'
 import { createMetrics } from '../telemetry/metrics.ts'
 import { createProviders } from './serve-providers.ts'
+import { openPrune, startPrune, type ServedPrune } from './serve-prune.ts'
 import { packageVersion } from './support/version.ts'
 import { CliError, exitCodes, messageOf } from './support/errors.ts'
 import type { ServeOptions } from './support/serve-options.ts'
@@ -97,7 +98,7 @@ export const serve = async (options: ServeOptions): Promise<void> => {
 
 type End = { kind: 'signal' } | { kind: 'forked'; port: number }
 
-const serveOnce = async ({ settings, sweeps, rates }: ServeOptions, wantedPort: number, log: Logger): Promise<End> => {
+const serveOnce = async ({ settings, sweeps, rates, prune, work }: ServeOptions, wantedPort: number, log: Logger): Promise<End> => {
   const data = settings.data.value
   mkdirSync(data, { recursive: true, mode: 0o700 })
   chmodSync(data, 0o700)
@@ -129,10 +130,24 @@ const serveOnce = async ({ settings, sweeps, rates }: ServeOptions, wantedPort: 
       createsPerOwner: settings.maxCreatesPerOwner.value,
     },
     fourEyes: settings.fourEyes.value,
+    work,
     callsPerSecond: (provider) => rates.get(provider)?.value ?? null,
     sweepSettings: (provider) => sweeps.get(provider) ?? withoutProvider(provider),
   })
+  const giveUp = async (served: ServedPrune | null): Promise<void> => {
+    await served?.close(0)
+    await engine.stop(0)
+    await store.close()
+    unlock()
+  }
   const tokenFile = await ensureAdminToken(engine, data)
+  const served =
+    prune === null
+      ? null
+      : await openPrune(prune, engine.context, data, process.env).catch(async (error: unknown) => {
+          await giveUp(null)
+          throw error
+        })
   await engine.start()
   const api = await createApi({
     context: engine.context,
@@ -142,13 +157,14 @@ const serveOnce = async ({ settings, sweeps, rates }: ServeOptions, wantedPort: 
     metrics,
     dataFolder: data,
     host: settings.host.value,
+    prune: served?.prune ?? null,
   })
   try {
+    if (served !== null) await startPrune(served)
     await api.listen({ host: settings.host.value, port: wantedPort })
   } catch (error) {
-    await engine.stop(0)
-    await store.close()
-    unlock()
+    await giveUp(served)
+    if (error instanceof CliError) throw error
     const inUse = (error as { code?: string }).code === 'EADDRINUSE'
     throw new CliError(
       inUse
@@ -173,6 +189,7 @@ const serveOnce = async ({ settings, sweeps, rates }: ServeOptions, wantedPort: 
   const signal = await Promise.race([asked.promise, engine.forked.then(() => null)])
   if (signal !== null) log.info({ signal }, 'stopping: calls in flight are let finish')
   await api.close()
+  await served?.close(stopGraceMs)
   await engine.stop(stopGraceMs)
   await store.close()
   withdrawUrl(join(data, 'serve.url'), url)

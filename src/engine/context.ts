@@ -43,6 +43,8 @@ export interface EngineContext {
   caps: AdmissionCaps
   /** Bars approving one's own plan. */
   fourEyes: boolean
+  /** `applications`: no lease is worked on by this process. */
+  work: 'all' | 'applications'
   /** After a stall of this process: the deadlines that fell into it are moved first (decisions 1). Undefined when there was none. */
   awake(): Promise<void> | undefined
 }

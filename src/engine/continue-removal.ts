@@ -1,5 +1,6 @@
 /** What was given up goes on as the same row, never as a second one (orphans R91). */
 import type { Baseline } from '../model/group-removal.ts'
+import { memberNames, wholeKey } from '../model/member-key.ts'
 import type { ResourceIdentity } from '../providers/contract.ts'
 import { unlocked } from '../store/due.ts'
 import { appendEvents } from '../store/events.ts'
@@ -7,22 +8,20 @@ import type { RemovalRow } from '../store/removals.ts'
 import type { Tx } from '../store/store.ts'
 import { evidenceOf, type Ended } from './ended.ts'
 import { event, instanceTarget, leaseTarget, resourceTargets } from './record.ts'
-import { baselineOf, boundMembers, identitiesOf, progressOf, resourcesOf } from './removal-row.ts'
+import { baselineOf, boundMembers, goneOf, identitiesOf, namesIn, progressOf, resourcesOf } from './removal-row.ts'
 
 /**
  * Its progress, and what it bound, stay; what a sweep judged anew takes the place of the rest, so that its quarantine counts and not the one before (leases
  * R88). What of the bound is neither gone nor seen again stays bound too: the removal then stops at it. The caller holds the rows' locks.
  */
 export const continueRemoval = async (tx: Tx, row: RemovalRow, one: Ended): Promise<void> => {
-  const progress = new Set(progressOf(row))
-  const partial = progress.size > 0
+  const gone = new Set(goneOf(row).map(wholeKey))
+  const partial = progressOf(row).length > 0
   const planned = one.members ?? []
-  const seen = new Set(planned.map((member) => member.immutableId))
+  const seen = new Set(planned.map(wholeKey))
   const bound = identitiesOf(row)
   const identity =
-    one.members === undefined
-      ? bound
-      : [...bound.filter((member) => progress.has(member.immutableId) || !seen.has(member.immutableId)), ...planned]
+    one.members === undefined ? bound : [...bound.filter((member) => gone.has(wholeKey(member)) || !seen.has(wholeKey(member))), ...planned]
   const { numUpdatedRows } = await tx.db
     .updateTable('removals')
     .set((set) => ({
@@ -31,6 +30,7 @@ export const continueRemoval = async (tx: Tx, row: RemovalRow, one: Ended): Prom
       state: partial ? 'removing' : 'preparing',
       cause: one.cause,
       identity: partial ? JSON.stringify(identity) : null,
+      progress: JSON.stringify(renamed(row, progressOf(row), identity)),
       baseline: partial ? JSON.stringify(rebased(row, one, identity)) : null,
       planned: one.members ? JSON.stringify(one.members) : null,
       evidence: evidenceOf(one),
@@ -71,19 +71,31 @@ export const continueRemoval = async (tx: Tx, row: RemovalRow, one: Ended): Prom
   ])
 }
 
+/** The same, as what is bound now names it: another member with the same id may have come. */
+const renamed = (row: RemovalRow, names: readonly string[], identity: readonly ResourceIdentity[]): string[] => {
+  const before = new Map(identitiesOf(row).map((member) => [namesIn(row)(member), member]))
+  const nameOf = memberNames(identity)
+  return names.map((name) => {
+    const member = before.get(name)
+    return member === undefined ? name : nameOf(member)
+  })
+}
+
 /** What the new quarantine saw of the survivors; the rest as it was bound. */
 const rebased = (row: RemovalRow, { found }: Ended, identity: readonly ResourceIdentity[]): Baseline => {
-  const before = new Map(boundMembers(row).map((member) => [member.immutableId, member]))
+  const before = new Map(boundMembers(row).map((member) => [wholeKey(member), member]))
+  const nameOf = memberNames(identity)
   const { boundAt = 0, before: earlier, untagged } = baselineOf(row) ?? {}
   return {
     boundAt,
-    ...(earlier === undefined ? {} : { before: earlier }),
-    ...(untagged === undefined ? {} : { untagged }),
-    members: identity.map(({ immutableId, location, kind, nativeId }) => {
+    ...(earlier === undefined ? {} : { before: renamed(row, earlier, identity) }),
+    ...(untagged === undefined ? {} : { untagged: renamed(row, untagged, identity) }),
+    members: identity.map((member) => {
+      const { location, kind, nativeId } = member
       const then = found?.members?.find((one) => one.location === location && one.kind === kind && one.nativeId === nativeId)
-      const was = before.get(immutableId)
+      const was = before.get(wholeKey(member))
       return {
-        immutableId,
+        immutableId: nameOf(member),
         labelsHash: then?.labelsHash ?? was?.labelsHash ?? null,
         attachedTo: then?.attachedTo ?? was?.attachedTo ?? null,
         takesAlong: was?.takesAlong ?? (then ? [] : null),

@@ -54,6 +54,8 @@ export interface EngineOptions {
   eventsTtlMs?: number
   /** How long what is over keeps its own rows. Default: 90 days each. */
   retain?: RetainPolicy
+  /** `applications`: no pipeline runs, and no lease is made here; default: all do. */
+  work?: EngineContext['work']
   /** Missing: nothing is counted. */
   meter?: Meter
   /** false: no alive marks and no clock watch; for tests that move the database's clock. */
@@ -99,6 +101,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     limits: options.limits ?? defaultLimits,
     caps: options.caps ?? noCaps,
     fourEyes: options.fourEyes ?? false,
+    work: options.work ?? 'all',
     awake: () => awake.awake(),
   }
   const pipelines = [
@@ -129,8 +132,10 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
       // Before anything is taken back.
       await whereabouts.start()
       await store.write(lookAtIdle)
-      for (const pipeline of pipelines) pipeline.start()
-      enrolment.start()
+      if (context.work === 'all') {
+        for (const pipeline of pipelines) pipeline.start()
+        enrolment.start()
+      }
       retention.start()
       sealer.start()
       running = true

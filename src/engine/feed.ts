@@ -20,6 +20,7 @@ class FedStore implements Store {
   readonly dialect: Store['dialect']
   readonly description: string
   readonly news?: News
+  readonly flushesItself: boolean
   readonly #store: Store
   readonly #stores: (code: string) => boolean
   readonly #log: Log
@@ -28,6 +29,7 @@ class FedStore implements Store {
     this.dialect = store.dialect
     this.description = store.description
     if (store.news) this.news = store.news
+    this.flushesItself = store.flushesItself === true
     this.#store = store
     this.#stores = stores
     this.#log = log

@@ -6,6 +6,7 @@
 import { letterFirst, secret } from '../lib/ids.ts'
 import type { InstallationId } from '../model/ids.ts'
 import type { Place } from '../model/place.ts'
+import { forgetApplications } from '../store/applications.ts'
 import { updateInstallation, type InstallationRow } from '../store/installation.ts'
 import { addKey } from '../store/keys.ts'
 import { endStops } from '../store/stops.ts'
@@ -69,6 +70,8 @@ const endWork = async (tx: Tx, why: string, by: string): Promise<void> => {
     }))
     .where('state', 'not in', ['gone', 'closed'])
     .execute()
+  // What was asked of its applications was asked of the other installation, and so is what they were seen to be.
+  await forgetApplications(tx)
   await tx.db.updateTable('plans').set({ state: 'dropped', settled_at: tx.now }).where('state', 'in', ['waiting', 'approved']).execute()
   await tx.db.updateTable('findings').set({ state: 'resolved', resolved_at: tx.now }).where('state', '=', 'open').execute()
 }

@@ -17,7 +17,7 @@ import type { Held } from './pipeline.ts'
 import { bind } from './provision-bound.ts'
 import { giveUp } from './provision-end.ts'
 import { reload, type ProvisionWork } from './provision-load.ts'
-import { event, instanceTarget, leaseTarget } from './record.ts'
+import { event, instanceTarget, leaseTarget, resolveAbout } from './record.ts'
 
 /** How long a process takes to begin anew after a fork. */
 const beginsAnewMs = 2_000
@@ -79,6 +79,8 @@ export const applyCreated = async (tx: Tx, held: Held, work: ProvisionWork, reso
   const fresh = await reload(tx, held, work)
   const stored = (await attemptById(tx, before.id)) as AttemptRow
   const attempt = await learn(tx, stored, resource)
+  // A late answer: what could not be looked up needs no look any more.
+  if (stored.error !== null) await resolveAbout(tx, 'instance', [work.instance.id], 'stuck')
   if (fresh) return bind(tx, { ...fresh, attempt }, ready)
   // Somebody else has the instance now. If it was closed as never made, this is a late arrival: it is ours by record, and it goes.
   const [instance] = await instancesByIds(tx, [work.instance.id])

@@ -7,6 +7,7 @@ import { closeOwners } from '../store/ledger.ts'
 import { markGaveUp } from '../store/removals.ts'
 import type { Tx } from '../store/store.ts'
 import type { Held } from './pipeline.ts'
+import { outOfReachMs } from './reach.ts'
 import { reload, type ProvisionWork } from './provision-load.ts'
 import { event, leaseTarget, instanceTarget } from './record.ts'
 
@@ -64,6 +65,25 @@ export const closeUnmade = async (tx: Tx, held: Held, work: ProvisionWork): Prom
   if (fresh.attempt?.outcome === 'open') await updateAttempt(tx, fresh.attempt.id, { outcome: 'absent', ended_at: tx.now })
   await terminate(tx, fresh)
   await failLease(tx, fresh, 'lease_expired', 'its time was over before it had a box')
+}
+
+/**
+ * Its account is out of reach. Nothing is concluded of what its attempt may have made, which stays open and is looked up once that is reached again; but a lease
+ * whose time is over ends now (leases R5, orphans U16).
+ */
+export const applyOutOfReach = async (tx: Tx, held: Held, work: ProvisionWork, why: string): Promise<void> => {
+  const fresh = await reload(tx, held, work)
+  if (!fresh) return
+  await tx.db
+    .updateTable('instances')
+    .set(unlocked(tx.now + outOfReachMs))
+    .where('id', '=', fresh.instance.id)
+    .execute()
+  const isUnknown = fresh.attempt?.outcome === 'open' && fresh.attempt.called_at !== null
+  if (!isUnknown || fresh.wanted.kind !== 'ended' || fresh.lease === null || !isLive(fresh.lease.state)) return
+  const error = `its time was over before anybody could look up what its create made: ${why}`
+  await failLease(tx, fresh, 'lease_expired', error)
+  await tx.db.updateTable('leases').set({ may_exist: 1 }).where('id', '=', fresh.lease.id).execute()
 }
 
 /** Every attempt is proved absent, and no further one is made. */

@@ -12,7 +12,7 @@ import type { Held } from './pipeline.ts'
 import { bind } from './provision-bound.ts'
 import { failLease, insertNextAttempt } from './provision-end.ts'
 import { reload, type ProvisionWork } from './provision-load.ts'
-import { event, instanceTarget, leaseTarget, reportFinding } from './record.ts'
+import { event, instanceTarget, leaseTarget, reportFinding, resolveAbout } from './record.ts'
 
 const unclearRetryMs = 5_000
 const contradictionRetryMs = 300_000
@@ -27,11 +27,30 @@ export const putOff = async (tx: Tx, held: Held, work: ProvisionWork, ms: number
     .execute()
 }
 
-export const applyUnclear = async (tx: Tx, held: Held, work: ProvisionWork, why: string): Promise<void> => {
+/** Told at once: it may stay so for ever, and everything that is uncertain in the account waits for it. */
+const reportUnreadable = (tx: Tx, { instance, attempt }: ProvisionWork, unreadable: readonly string[]): Promise<void> =>
+  reportFinding(tx, {
+    code: 'stuck',
+    project: instance.project,
+    scope: attempt?.scope ?? null,
+    target: instanceTarget(instance),
+    message: `the answer to attempt ${attempt?.number} of ${instance.name} was lost, and whether it made anything can't be said: the tags of ${unreadable.join(', ')} can not be read. Let its tags be read again, or end it by hand if it is nobody's; it is looked at again every ${unclearRetryMs / 1000} s`,
+    evidence: { ref: instance.ref, attempt: attempt?.id ?? null, unreadable },
+  })
+
+/** @param unreadable what may be it; empty: the look itself failed, and is made again */
+export const applyUnclear = async (
+  tx: Tx,
+  held: Held,
+  work: ProvisionWork,
+  why: string,
+  unreadable: readonly string[] = [],
+): Promise<void> => {
   const fresh = await reload(tx, held, work)
   if (!fresh?.attempt) return
   await updateAttempt(tx, fresh.attempt.id, { error: redact(why) })
   await putOff(tx, held, fresh, unclearRetryMs)
+  if (unreadable.length > 0) await reportUnreadable(tx, fresh, unreadable.map(redact))
 }
 
 export const applyContradiction = async (tx: Tx, held: Held, work: ProvisionWork, why: string): Promise<void> => {
@@ -51,6 +70,7 @@ export const applyContradiction = async (tx: Tx, held: Held, work: ProvisionWork
 export const applyNotFound = async (tx: Tx, held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
   const fresh = await reload(tx, held, work)
   if (!fresh?.attempt || fresh.attempt.outcome !== 'open') return
+  await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
   const sighted = { ...fresh.attempt, absent_since: fresh.attempt.absent_since ?? tx.now, absent_count: fresh.attempt.absent_count + 1 }
   const callerDead = fresh.attempt.called_by !== null && (await isKnownDead(tx, fresh.attempt.called_by))
   const facts = { absentSince: sighted.absent_since, absentCount: sighted.absent_count, deadlineAt: sighted.deadline_at }
@@ -70,6 +90,7 @@ export const applyNotFound = async (tx: Tx, held: Held, work: ProvisionWork, pro
 export const applyFound = async (tx: Tx, held: Held, work: ProvisionWork, found: FoundResource, adoptable: boolean): Promise<void> => {
   const fresh = await reload(tx, held, work)
   if (!fresh?.attempt || fresh.attempt.outcome !== 'open') return
+  await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
   await updateAttempt(tx, fresh.attempt.id, { ...identityColumns(found.resource), outcome: 'bound', ended_at: null })
   const attempt = (await attemptById(tx, fresh.attempt.id)) as AttemptRow
   const adopt = adoptable && fresh.wanted.kind === 'wanted' && fresh.wanted.replayable

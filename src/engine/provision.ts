@@ -6,7 +6,8 @@ import { withDeadline } from '../lib/deadline.ts'
 import { errorText } from '../lib/redact.ts'
 import { brokeredLabels, fleetLabels } from '../model/labels.ts'
 import { judgeLookUp, nextStep } from '../model/provision.ts'
-import type { CreateOutcome, FindOutcome, Provider } from '../providers/contract.ts'
+import type { CreateOutcome, CreateRequest, FindOutcome, Provider } from '../providers/contract.ts'
+import type { AttemptRow } from '../store/attempts.ts'
 import type { OperationClass } from '../model/budget.ts'
 import { passWaits } from './budget/waits.ts'
 import { leaseToken } from './lease-token.ts'
@@ -16,25 +17,16 @@ import { isFleetUpkeep, tendFleetBox } from './fleet/upkeep.ts'
 import { wakeFleet } from './fleet/wake.ts'
 import { stillStands, type Held, type PipelineSpec } from './pipeline.ts'
 import { graceAfterCoordinatorSeconds } from './rearm.ts'
-import { createReach, outOfReachMs } from './reach.ts'
-import { closeUnmade, giveUp, openNextAttempt } from './provision-end.ts'
+import { createReach, type Reach, type Unreached } from './reach.ts'
+import { applyOutOfReach, closeUnmade, giveUp, openNextAttempt } from './provision-end.ts'
 import { applyCreated, applyRejected, applyThrottled, applyUncertain, beginCall } from './provision-call.ts'
 import { applyContradiction, applyFound, applyNotFound, applyUnclear, putOff } from './provision-lookup.ts'
 import { lifetimeMs, loadProvision, type ProvisionWork } from './provision-load.ts'
 import { pollReadiness, takeBackBound } from './provision-bound.ts'
 
-const callCreate = async (
-  context: EngineContext,
-  provider: Provider,
-  work: ProvisionWork,
-  mac: string | null,
-  deadlineMs: number,
-  held: Held,
-): Promise<CreateOutcome> => {
-  const { instance, attempt, lease, fleet } = work
-  if (!attempt) return { kind: 'rejected', code: 'internal', message: 'no attempt is open' }
-  const now = await context.store.now()
-  const request = {
+const requestOf = (context: EngineContext, work: ProvisionWork, attempt: AttemptRow, mac: string | null, now: number): CreateRequest => {
+  const { instance, lease, fleet } = work
+  return {
     ref: instance.ref,
     installation: context.installation.installation_id,
     attemptNumber: attempt.number,
@@ -70,6 +62,17 @@ const callCreate = async (
     maximumLifetimeSeconds: Math.max(1, Math.ceil(lifetimeMs(lease, now) / 1000)) + graceAfterCoordinatorSeconds,
     config: work.config,
   }
+}
+
+const callCreate = async (
+  context: EngineContext,
+  provider: Provider,
+  work: ProvisionWork,
+  request: CreateRequest,
+  deadlineMs: number,
+  held: Held,
+): Promise<CreateOutcome> => {
+  const { instance } = work
   let creating: Promise<CreateOutcome> | undefined
   try {
     return await withDeadline(
@@ -110,7 +113,13 @@ const callOf: Partial<Record<ReturnType<typeof nextStep>['kind'], OperationClass
 
 export const provisionPipeline = (context: EngineContext): PipelineSpec => {
   const { store, signals } = context
-  const reach = createReach()
+  const reach = createReach(context)
+
+  const reached = async (held: Held, work: ProvisionWork, provider: Provider, as?: Parameters<Reach>[3]): Promise<Unreached | null> => {
+    const { instance, attempt, config } = work
+    if (!attempt) return null
+    return reach({ project: instance.project, backend: instance.backend, provider, config }, attempt.scope, held.signal, as)
+  }
 
   const create = async (held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
     const deadlineMs = provider.createDeadlineSeconds * 1000
@@ -121,9 +130,11 @@ export const provisionPipeline = (context: EngineContext): PipelineSpec => {
       writesMac: provider.writesMac === true,
     }
     const begun = await store.write((tx) => beginCall(tx, held, work, caller))
-    // Not ours any more, or no longer wanted: the provider is not called.
-    if (begun === null || !stillStands(held)) return
-    const outcome = await callCreate(context, provider, work, begun.mac, deadlineMs, held)
+    const now = await store.now()
+    // Not ours any more, or no longer wanted: the provider is not called. Nothing is waited for between this and the call: whoever stood still there would call for an
+    // attempt that somebody else has closed meanwhile.
+    if (begun === null || !work.attempt || !stillStands(held)) return
+    const outcome = await callCreate(context, provider, work, requestOf(context, work, work.attempt, begun.mac, now), deadlineMs, held)
     switch (outcome.kind) {
       case 'created':
         return store.write((tx) => applyCreated(tx, held, work, outcome.resource, outcome.ready))
@@ -135,19 +146,30 @@ export const provisionPipeline = (context: EngineContext): PipelineSpec => {
     }
   }
 
+  /** Not found in another account is not found nowhere. */
+  const notFound = async (held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
+    const unreached = await reached(held, work, provider, 'now')
+    await store.write((tx) =>
+      unreached === null ? applyNotFound(tx, held, work, provider) : applyOutOfReach(tx, held, work, unreached.why),
+    )
+  }
+
   const find = async (held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
     if (!work.attempt) return
     const found = await lookUp(provider, work, held)
-    if (found.kind === 'incomplete') return store.write((tx) => applyUnclear(tx, held, work, found.why))
-    const verdict = judgeLookUp(found.found, work.attempt.token, work.instance.ref, context.installation.installation_id)
+    const unclear = found.kind === 'incomplete' ? found : null
+    const verdict = judgeLookUp(found.found ?? [], work.attempt.token, work.instance.ref, context.installation.installation_id)
+    // What is found by ref and token is what it is, whatever else can't be read; where nothing is, nobody knows (I5).
+    if (unclear !== null && verdict.kind !== 'one')
+      return store.write((tx) => applyUnclear(tx, held, work, unclear.why, unclear.unreadable ?? []))
     switch (verdict.kind) {
       case 'none':
         // Something carries the ref and is not what an attempt made, or can't be told: that is no absence, and nothing is made a second time (leases R9).
-        if (found.contradictions.length > 0)
+        if (found.kind === 'complete' && found.contradictions.length > 0)
           return store.write((tx) =>
             applyContradiction(tx, held, work, found.contradictions.map((one) => `${one.nativeId}: ${one.why}`).join('; ')),
           )
-        return store.write((tx) => applyNotFound(tx, held, work, provider))
+        return notFound(held, work, provider)
       case 'contradiction':
         return store.write((tx) => applyContradiction(tx, held, work, verdict.why))
       case 'one': {
@@ -165,14 +187,20 @@ export const provisionPipeline = (context: EngineContext): PipelineSpec => {
     // Nothing that has ended is made again, whatever made it due (I9).
     if (work.instance.state === 'terminated') return store.write((tx) => putOff(tx, held, work, null))
     const provider = providerOf(context, work.instance.provider)
-    const unreached = work.attempt ? await reach(provider, work.config, work.attempt.scope, held.signal) : null
-    if (unreached !== null) {
-      context.log.debug({ instance: work.instance.id, why: unreached.why }, 'an instance is out of reach')
-      return store.write((tx) => putOff(tx, held, work, outOfReachMs))
-    }
-    if (isFleetUpkeep(work.instance)) return tendFleetBox(context, held, work, provider)
+    const upkeep = isFleetUpkeep(work.instance)
     const step = nextStep(work.attempt && attemptFacts(work.attempt), work.wanted)
     const operation = callOf[step.kind]
+    // What asks the provider nothing waits for no account: it ends in time wherever that is.
+    // What is about to be made is made in its own account or not at all.
+    const as = operation === 'create' ? 'now' : 'remembered'
+    const unreached = upkeep || operation !== undefined ? await reached(held, work, provider, as) : null
+    if (unreached !== null) {
+      context.log.debug({ instance: work.instance.id, why: unreached.why }, 'an instance is out of reach')
+      await store.write((tx) => applyOutOfReach(tx, held, work, unreached.why))
+      if (work.lease) signals.changed(work.lease.id)
+      return
+    }
+    if (upkeep) return tendFleetBox(context, held, work, provider)
     if (operation !== undefined && work.attempt)
       await context.budgets.admit({ provider: provider.name, scope: work.attempt.scope }, operation)
     switch (step.kind) {

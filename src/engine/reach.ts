@@ -4,38 +4,71 @@
  */
 import { withDeadline } from '../lib/deadline.ts'
 import { errorText } from '../lib/redact.ts'
+import { otherAccount } from '../model/account.ts'
+import { tellAccount, type OfBackend } from './account.ts'
 import { passWaits } from './budget/waits.ts'
+import type { EngineContext } from './context.ts'
 import type { Provider } from '../providers/contract.ts'
 
 const rememberMs = 60_000
-/** How soon a row that is out of reach is offered again. */
+/** How soon a row that is out of reach is offered again, and how long another account is remembered. */
 export const outOfReachMs = 5_000
 
 export interface Unreached {
   why: string
-  /** Nobody could say which account this is; false: it is another one, and its rows are left to those who reach it. */
-  failed: boolean
+  /** The account that is reached instead, and whose rows are left to those who reach them; null: nobody could say which account this is. */
+  reached: string | null
 }
-/** @returns null when the scope is reached */
-export type Reach = (provider: Provider, config: Record<string, unknown>, scope: string, signal: AbortSignal) => Promise<Unreached | null>
+export interface Behind extends OfBackend {
+  provider: Provider
+  config: Record<string, unknown>
+  /** Its row is gone: there is no backend to tell of. */
+  backendMissing?: boolean
+}
+/**
+ * @param as `now`: asked of the provider at this very moment, because what is concluded would be wrong in another account
+ * @returns null when the scope is reached
+ */
+export type Reach = (behind: Behind, scope: string, signal: AbortSignal, as?: 'remembered' | 'now') => Promise<Unreached | null>
 
 const elsewhere = (reached: string, scope: string): Unreached | null =>
-  reached === scope ? null : { why: `this coordinator reaches ${reached}, not ${scope}`, failed: false }
+  reached === scope ? null : { why: otherAccount(reached, scope), reached }
 
-export const createReach = (): Reach => {
+export const createReach = (context: Pick<EngineContext, 'store' | 'log'>): Reach => {
   const known = new Map<string, { scope: string; until: number }>()
-  return async (provider, config, scope, signal) => {
+  const told = new Map<string, { scope: string; until: number }>()
+  /** Once a minute, and whenever it is another one. */
+  const tell = async ({ project, backend }: OfBackend, reached: string, scope: string): Promise<void> => {
+    const key = `${project}/${backend} ${scope}`
+    const before = told.get(key)
+    const now = performance.now()
+    if (before?.scope === reached && before.until > now) return
+    told.set(key, { scope: reached, until: now + rememberMs })
+    try {
+      await tellAccount(context, { project, backend }, reached, scope)
+    } catch (error) {
+      told.delete(key)
+      context.log.warn({ backend: `${project}/${backend}`, error: errorText(error) }, 'the account of a backend could not be told of')
+    }
+  }
+  return async (behind, scope, signal, as = 'remembered') => {
+    const { provider, config } = behind
     const key = `${provider.name} ${JSON.stringify(config)}`
     const remembered = known.get(key)
-    if (remembered && remembered.until > performance.now()) return elsewhere(remembered.scope, scope)
+    if (as === 'remembered' && remembered && remembered.until > performance.now()) {
+      if (behind.backendMissing !== true) await tell(behind, remembered.scope, scope)
+      return elsewhere(remembered.scope, scope)
+    }
     const answer = await withDeadline(`reading the account of ${provider.name}`, provider.callDeadlineSeconds * 1000, signal, (inner) =>
       provider.scope(config, { signal: inner }),
     ).catch((error: unknown) => {
       passWaits(error)
       return { kind: 'unknown', error: errorText(error) } as const
     })
-    if (answer.kind === 'unknown') return { why: `the account can't be read: ${answer.error}`, failed: true }
-    known.set(key, { scope: answer.scope, until: performance.now() + rememberMs })
+    if (answer.kind === 'unknown') return { why: `the account can't be read: ${answer.error}`, reached: null }
+    // Credentials that come back are noticed soon.
+    known.set(key, { scope: answer.scope, until: performance.now() + (answer.scope === scope ? rememberMs : outOfReachMs) })
+    if (behind.backendMissing !== true) await tell(behind, answer.scope, scope)
     return elsewhere(answer.scope, scope)
   }
 }

@@ -1,9 +1,11 @@
 /** What the JSON of a removal's row says: its members, how far it is, and what a person answered for. */
 import { sha256 } from '../lib/sha256.ts'
+import { isOverRemoval, type Failing } from '../model/removal.ts'
 import { removalFingerprintText, type Baseline, type BoundMember } from '../model/group-removal.ts'
 import { isUntagged } from '../model/internal-member.ts'
 import type { Acknowledged, Stopped } from '../model/stopped.ts'
-import { missingKeys } from '../model/stopped.ts'
+import { isMissing, missingKeys } from '../model/stopped.ts'
+import { isItself, memberNames, type Itself } from '../model/member-key.ts'
 import { membersIn, objectIn, progressIn } from '../model/removal-record.ts'
 import type { FoundResource, ResourceIdentity } from '../providers/contract.ts'
 import { identityOf, type AttemptRow } from '../store/attempts.ts'
@@ -24,11 +26,22 @@ export const resourcesOf = (
   ...(attempt === undefined || attempt.native_id === null ? [] : [{ location: attempt.location, nativeId: attempt.native_id }]),
   ...(removal.identity === null ? plannedOf(removal) : identitiesOf(removal)),
 ]
-/** Immutable ids that are proved gone, in order. */
+/** Names of what is proved gone, in order. */
 export const progressOf = (removal: Pick<RemovalRow, 'progress'>): string[] => progressIn(removal.progress) ?? []
+/** How its record names what it has bound. */
+export const namesIn = (removal: Pick<RemovalRow, 'identity'>): ((member: Itself) => string) => memberNames(identitiesOf(removal))
+/** What is bound and proved gone. */
+export const goneOf = (removal: Pick<RemovalRow, 'identity' | 'progress'>): ResourceIdentity[] => {
+  const nameOf = namesIn(removal)
+  const gone = new Set(progressOf(removal))
+  return identitiesOf(removal).filter((one) => gone.has(nameOf(one)))
+}
 export const acknowledgedOf = (removal: Pick<RemovalRow, 'acknowledged'>): Acknowledged[] =>
   JSON.parse(removal.acknowledged) as Acknowledged[]
 export const stoppedOf = (removal: Pick<RemovalRow, 'stopped'>): Stopped | null => objectIn<Stopped>(removal.stopped)
+/** Its backend reaches another account than its own (orphans U16). */
+export const isUnreached = (removal: Pick<RemovalRow, 'stopped' | 'state'>): boolean =>
+  !isOverRemoval(removal.state) && stoppedOf(removal)?.unreached !== undefined
 export const baselineOf = (removal: Pick<RemovalRow, 'baseline'>): Baseline | null => objectIn<Baseline>(removal.baseline)
 
 /**
@@ -46,9 +59,9 @@ export const leftOf = (
     seen?.there ??
     [identitiesOf(removal), plannedOf(removal), recorded === null ? [] : [recorded]].find((members) => members.length > 0) ??
     []
-  const missing = stoppedOf(removal)?.missing.map((one) => one.immutableId) ?? []
-  const gone = new Set([...progressOf(removal), ...missing])
-  return known.filter((member) => !gone.has(member.immutableId))
+  const missing = stoppedOf(removal)?.missing ?? []
+  const gone = goneOf(removal)
+  return known.filter((member) => !gone.some((one) => isItself(one, member)) && !missing.some((one) => isMissing(one, member)))
 }
 
 /** Where it is and what it is called, for people; what could not be read to the end says so. */
@@ -61,14 +74,14 @@ export const leftTexts = (...args: Parameters<typeof leftOf>): string[] => {
 export const leftText = ({ kind, nativeId, location }: ResourceIdentity): string => `${kind} ${nativeId} in ${location}`
 
 /** leases R85: it was taken in without tags, by what its owner says of it. */
-export const wasUntagged = (removal: Pick<RemovalRow, 'baseline'>, { immutableId }: Pick<ResourceIdentity, 'immutableId'>): boolean =>
-  baselineOf(removal)?.untagged?.includes(immutableId) === true
+export const wasUntagged = (removal: Pick<RemovalRow, 'baseline' | 'identity'>, member: Itself): boolean =>
+  baselineOf(removal)?.untagged?.includes(namesIn(removal)(member)) === true
 
 /** Why it is refused, where its tags are not what they should be. */
 export const gotTags = 'it was taken in without tags, and carries some by now'
 
 /** As it was taken in: tags that it got since are asked what all others are. Of what is on its way out they may be unreadable already. */
-export const isStillUntagged = (removal: Pick<RemovalRow, 'baseline'>, found: FoundResource): boolean =>
+export const isStillUntagged = (removal: Pick<RemovalRow, 'baseline' | 'identity'>, found: FoundResource): boolean =>
   wasUntagged(removal, found.resource) && (found.existence !== 'exists' || isUntagged(found))
 
 /** What of it no listing shows, because it carries no tags: no sweep goes on with that (leases R85). */
@@ -79,8 +92,9 @@ export const unlistedOf = (removal: Pick<RemovalRow, 'identity' | 'progress' | '
 export const boundMembers = (removal: Pick<RemovalRow, 'identity' | 'baseline'>): BoundMember[] => {
   const { members = [], untagged = [] } = baselineOf(removal) ?? {}
   const baseline = new Map(members.map((one) => [one.immutableId, one]))
+  const nameOf = namesIn(removal)
   return identitiesOf(removal).map((identity) => {
-    const then = baseline.get(identity.immutableId)
+    const then = baseline.get(nameOf(identity))
     const { scope, location, kind, nativeId, immutableId } = identity
     return {
       scope,
@@ -91,10 +105,16 @@ export const boundMembers = (removal: Pick<RemovalRow, 'identity' | 'baseline'>)
       labelsHash: then?.labelsHash ?? null,
       attachedTo: then?.attachedTo ?? null,
       takesAlong: then?.takesAlong ?? null,
-      ...(untagged.includes(immutableId) ? { untagged: true as const } : {}),
+      ...(untagged.includes(nameOf(identity)) ? { untagged: true as const } : {}),
     }
   })
 }
+
+export const failingOf = (removal: Pick<RemovalRow, 'failures' | 'failed_at' | 'first_failed_at'>): Failing => ({
+  failures: removal.failures,
+  failedAt: removal.failed_at,
+  firstFailedAt: removal.first_failed_at,
+})
 
 /** leases R91: what a person confirms stands for exactly this removal as it is now. */
 export const fingerprintOf = (removal: RemovalRow): string =>

@@ -3,7 +3,7 @@ import { sql } from 'kysely'
 import { uuidv7Hex } from '../lib/ids.ts'
 import { redact } from '../lib/redact.ts'
 import { isLive } from '../model/lease.ts'
-import { heldBy, resourceKey, heldRecheckMs, nextTryMs, pollDelayMs, removalKind } from '../model/removal.ts'
+import { failsLong, heldBy, resourceKey, heldRecheckMs, nextTryMs, pollDelayMs, removalKind } from '../model/removal.ts'
 import type { RemovalEvidence } from '../model/removal-evidence.ts'
 import type { RemovalState } from '../model/wire.ts'
 import { appendAudit, type NewAudit } from '../store/audit.ts'
@@ -242,7 +242,16 @@ export const applyAccepted = async (tx: Tx, accepted: readonly Accepted[], { min
       ['failed_at', 'bigint'],
       ['retry_at', 'bigint'],
     ],
-    kept.map(({ work }) => [work.removal.id, 'verifying', tx.now, 0, null, null, null]),
+    // What failed before goes on counting: accepted is no end, and what is accepted again and again would never be late (leases R47, case E1).
+    kept.map(({ work: { removal } }) => [
+      removal.id,
+      'verifying',
+      tx.now,
+      removal.failures,
+      removal.failures > 0 ? removal.error : null,
+      removal.failures > 0 ? removal.failed_at : null,
+      null,
+    ]),
   )
   // One that was answered "gone" stays locked: the same worker reads it once more right away.
   await updateEach(
@@ -313,7 +322,7 @@ export interface Failed {
 }
 
 /**
- * leases R40, R47: the lease keeps its state, and shows error and retry time; the next try comes exactly `retryDelayMs` later. Where no lease holds the
+ * leases R40, R47: the lease keeps its state, and shows error and retry time; the next try comes exactly `retryDelayMs` later. After an hour a finding says so (case E4). Where no lease holds the
  * instance it comes after 30 s (orphans R88), on one clock from the first failure or acceptance (R90).
  */
 export const applyFailed = async (tx: Tx, { held, work, error, contradiction }: Failed): Promise<void> => {
@@ -322,7 +331,7 @@ export const applyFailed = async (tx: Tx, { held, work, error, contradiction }: 
   const failures = work.removal.failures + 1
   const kind = removalKind({ cause: work.removal.cause, leaseId: work.removal.lease_id })
   const retryAt = tx.now + nextTryMs(kind, failures)
-  const firstFailedAt = work.removal.first_failed_at ?? (kind === 'unheld' ? work.removal.accepted_at : null) ?? tx.now
+  const firstFailedAt = work.removal.first_failed_at ?? work.removal.accepted_at ?? tx.now
   // Not what was loaded: the intent of this very try has moved it on.
   const state = sql<RemovalState>`case when started_at is null then 'preparing' else 'removing' end`
   await tx.db
@@ -343,6 +352,15 @@ export const applyFailed = async (tx: Tx, { held, work, error, contradiction }: 
     .execute()
   const about = { project: work.removal.project, targets: targetsOf(work, leases.get(work.removal.lease_id ?? '')) }
   await appendEvents(tx, [event(tx, 'removal.failed', { failures, error, retryAt: new Date(retryAt).toISOString() }, about)])
+  if (failsLong({ failures, failedAt: tx.now, firstFailedAt }))
+    await reportFinding(tx, {
+      code: 'removal-stuck',
+      project: work.removal.project,
+      scope: work.removal.scope,
+      target: { type: 'instance', id: work.removal.instance_id, name: work.removal.name },
+      message: `its removal has not come to an end since ${new Date(firstFailedAt).toISOString()}: ${error}`,
+      evidence: { ref: work.removal.ref, removal: work.removal.id },
+    })
   if (contradiction === null) return
   await reportFinding(tx, {
     code: 'contradiction',

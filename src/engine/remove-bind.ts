@@ -5,6 +5,7 @@
 import { sha256 } from '../lib/sha256.ts'
 import { labelsHash } from '../model/fresh-protection.ts'
 import type { Baseline } from '../model/group-removal.ts'
+import { memberNames, wholeKey } from '../model/member-key.ts'
 import { goneBefore } from '../model/gone-before.ts'
 import { isUntagged, maybeInternal, whyNotInternal } from '../model/internal-member.ts'
 import { isFound, preflight, resourceKey } from '../model/removal.ts'
@@ -16,11 +17,12 @@ import type { Held } from './pipeline.ts'
 import { applyHeld, type Proved } from './remove-apply.ts'
 import { inspectGroup } from './remove-calls.ts'
 import { applyDropped } from './remove-giveup.ts'
-import { allAbsent, protectionOf, readAll, type Reads } from './remove-group.ts'
+import { allAbsent, protectionOf, readAll, unseenUntil, type Reads } from './remove-group.ts'
 import { namesOf, type RemovalWork } from './remove-load.ts'
 import { applyBound } from './remove-members.ts'
 import { needsPerson } from './remove-stop.ts'
 import type { RemovalTools } from './remove-tools.ts'
+import { applyUnseen, countsFrom } from './remove-young.ts'
 import { acknowledgedOf, identitiesOf, plannedOf, progressOf } from './removal-row.ts'
 
 /** Has what is taken back more than one member, as far as is known before anything is read? */
@@ -40,20 +42,25 @@ const memberOf = (found: FoundResource): Member => ({
   found,
 })
 
+const keysOf = (members: readonly Member[]): Set<string> => new Set(members.map(({ found }) => wholeKey(found.resource)))
+
 /** What carried no tags got here as the owner's own, and in no other way. */
 const isInternal = ({ found }: Member): boolean => isUntagged(found)
 
-const baselineOf = (members: readonly Member[], before: readonly ResourceIdentity[]): Baseline => ({
-  boundAt: 0,
-  ...(before.length === 0 ? {} : { before: before.map((one) => one.immutableId) }),
-  ...(members.some(isInternal) ? { untagged: members.filter(isInternal).map(({ found }) => found.resource.immutableId) } : {}),
-  members: members.map(({ found, attachedTo, takesAlong }) => ({
-    immutableId: found.resource.immutableId,
-    labelsHash: found.labels === undefined ? null : labelsHash(found.labels, sha256),
-    attachedTo: found.attachedTo === undefined ? null : attachedTo,
-    takesAlong: found.takesAlong === undefined ? null : takesAlong,
-  })),
-})
+const baselineOf = (members: readonly Member[], before: readonly ResourceIdentity[]): Baseline => {
+  const nameOf = memberNames([...before, ...members.map(({ found }) => found.resource)])
+  return {
+    boundAt: 0,
+    ...(before.length === 0 ? {} : { before: before.map(nameOf) }),
+    ...(members.some(isInternal) ? { untagged: members.filter(isInternal).map(({ found }) => nameOf(found.resource)) } : {}),
+    members: members.map(({ found, attachedTo, takesAlong }) => ({
+      immutableId: nameOf(found.resource),
+      labelsHash: found.labels === undefined ? null : labelsHash(found.labels, sha256),
+      attachedTo: found.attachedTo === undefined ? null : attachedTo,
+      takesAlong: found.takesAlong === undefined ? null : takesAlong,
+    })),
+  }
+}
 
 /** Two facts, one of them fixed at creation: what the attempt recorded or a sweep proved, or the token that made it (I6). Null: it is ours. */
 const notOurs = async (
@@ -74,7 +81,7 @@ const notOurs = async (
   if (verdict.kind === 'contradiction') return verdict.why
   const forged = await tools.context.keyring.whyNotOurs(found, attempt.mac_key)
   if (forged !== null) return forged
-  if (known.has(found.resource.immutableId) || found.fixedAttemptToken === attempt.token) return null
+  if (known.has(wholeKey(found.resource)) || found.fixedAttemptToken === attempt.token) return null
   return 'nothing that was fixed at its creation says that its attempt made it'
 }
 
@@ -93,15 +100,15 @@ const lookAt = async (tools: RemovalTools, held: Held, work: RemovalWork, provid
   if (inspected?.kind === 'incomplete')
     return { kind: 'failed', error: `its group could not be read: ${inspected.why}`, contradiction: null }
   const members = (inspected?.members ?? present).map(memberOf)
-  const ids = new Set(members.map(({ found }) => found.resource.immutableId))
-  const lost = present.find(({ resource }) => !ids.has(resource.immutableId))
+  const shown = keysOf(members)
+  const lost = present.find(({ resource }) => !shown.has(wholeKey(resource)))
   if (lost)
     return {
       kind: 'failed',
       error: `${lost.resource.kind} ${lost.resource.nativeId} was read, and its group does not show it`,
       contradiction: null,
     }
-  const own = new Set(known.map((one) => one.identity.immutableId))
+  const own = new Set(known.map((one) => wholeKey(one.identity)))
   const topology = provider.topology?.(work.config)
   // Tagged ones first: what carries no tags is ours only by an owner that is.
   const owners: FoundResource[] = []
@@ -122,11 +129,11 @@ const lookAt = async (tools: RemovalTools, held: Held, work: RemovalWork, provid
 
 /** Since the listing something came or went: sweeps judge it afresh. Null: it is exactly what was judged. */
 const differsFromPlan = (planned: readonly ResourceIdentity[], members: readonly Member[]): string | null => {
-  const then = new Set(planned.map((one) => one.immutableId))
-  const now = new Set(members.map(({ found }) => found.resource.immutableId))
-  const added = members.find(({ found }) => !then.has(found.resource.immutableId))
+  const then = new Set(planned.map(wholeKey))
+  const now = keysOf(members)
+  const added = members.find(({ found }) => !then.has(wholeKey(found.resource)))
   if (added) return `${added.kind} ${added.nativeId} has come to its group`
-  const lost = planned.find((one) => !now.has(one.immutableId))
+  const lost = planned.find((one) => !now.has(wholeKey(one)))
   return lost ? `${lost.kind} ${lost.nativeId} of its group is gone` : null
 }
 
@@ -141,25 +148,24 @@ export const nothingLeftOf = async (
   return inspected === undefined || (inspected.kind === 'complete' && inspected.members.length === 0)
 }
 
-/** So long after its making an attempt's companions may still not be seen (decisions, Defaults: absence needs six times the visibility). */
-const isYoung = ({ attempt }: RemovalWork, provider: Provider, now: number): boolean =>
-  now < (attempt.ended_at ?? attempt.called_at ?? attempt.opened_at) + 6 * provider.visibilitySeconds * 1000
-
 const missingOf = (work: RemovalWork, provider: Provider, members: readonly Member[], shape: Shape, reads: Reads): MissingMember[] => {
   const kinds = shape.kind === 'incomplete' ? shape.missing : []
   const missing = kinds.map((kind): MissingMember => ({ kind, immutableId: null, nativeId: null }))
   // A row of the first version tells of nothing that was removed: also its owner must be there, or a person says why it is not (leases R90).
   if (work.removal.version !== 1 || members.some((one) => one.kind === provider.ownerKind)) return missing
   const owners = [...reads.values()].filter((one) => one.judged.kind === 'absent' && one.identity.kind === provider.ownerKind)
-  return [...owners.map(({ identity: { kind, immutableId, nativeId } }) => ({ kind, immutableId, nativeId })), ...missing]
+  return [
+    ...owners.map(({ identity: { kind, immutableId, nativeId, location } }) => ({ kind, immutableId, nativeId, location })),
+    ...missing,
+  ]
 }
 
 /** What an earlier removal of this attempt proved gone, and what stays so: whatever is there again is no absence. */
 const before = async (tools: RemovalTools, { removal }: RemovalWork, members: readonly Member[]): Promise<ResourceIdentity[]> => {
   const rows = await tools.context.store.read((session) => removalsOfAttempt(session, removal.attempt_id))
-  const there = new Set(members.map(({ found }) => found.resource.immutableId))
+  const there = keysOf(members)
   const earlier = rows.filter((row) => row.id !== removal.id).map((row) => ({ bound: identitiesOf(row), progress: progressOf(row) }))
-  return goneBefore(earlier).filter((one) => !there.has(one.immutableId))
+  return goneBefore(earlier).filter((one) => !there.has(wholeKey(one)))
 }
 
 type Decision =
@@ -177,6 +183,8 @@ const stoppedByReads = (tools: RemovalTools, held: Held, work: RemovalWork, read
     const contradiction = judged.contradiction ? resourceKey(work.removal.provider, identity.location, identity.nativeId) : null
     return settleBy(() => tools.failed({ held, work, error: judged.error, contradiction }))
   }
+  const unseen = unseenUntil(reads)
+  if (unseen !== null) return settleBy(() => store.write((tx) => applyUnseen(tx, held, work, unseen)))
   const by = protectionOf(reads)
   if (by !== null) return settleBy(() => store.write((tx) => applyHeld(tx, held, work, by)))
   for (const { judged } of reads.values()) {
@@ -202,7 +210,8 @@ const decide = async (
   const seen = await lookAt(tools, held, work, provider, reads)
   if (seen.kind === 'failed') return settleBy(() => tools.failed({ held, work, ...seen }))
   const { members } = seen
-  const young = isYoung(work, provider, await store.now())
+  // Also its companions may not be seen until then.
+  const young = (await store.now()) < countsFrom(work, provider)
   if (members.length === 0 && young && isGroup(work, provider)) {
     const error = 'nothing of its group is shown, and it is too young for that to prove anything'
     return settleBy(() => tools.failed({ held, work, error, contradiction: null }))

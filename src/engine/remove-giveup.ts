@@ -16,7 +16,7 @@ import { leaseById } from '../store/leases.ts'
 import { markGaveUp } from '../store/removals.ts'
 import type { Tx } from '../store/store.ts'
 import type { Held } from './pipeline.ts'
-import { event, reportFinding } from './record.ts'
+import { event, reportFinding, resolveAbout } from './record.ts'
 import { lockAll, targetsOf } from './remove-apply.ts'
 import type { RemovalWork } from './remove-load.ts'
 import { byHand } from './removal-left.ts'
@@ -183,6 +183,7 @@ export const applyDropped = async (tx: Tx, held: Held, work: RemovalWork, why: s
     .where('id', '=', removal.id)
     .execute()
   await restartQuarantine(tx, removal.attempt_id, removal.scope)
+  await resolveAbout(tx, 'instance', [removal.instance_id], 'removal-stuck')
   const about = { project: removal.project, targets: targetsOf(work, leases.get(removal.lease_id ?? '')) }
   await appendEvents(tx, [event(tx, 'removal.dropped', { why }, about)])
   const unlisted = unlistedOf(removal)

@@ -1,5 +1,6 @@
 /** "Gone" is verified absence, never an accepted request: only here does an instance become `terminated`. */
 import type { AttemptId, Ref } from '../model/ids.ts'
+import { memberNames, wholeKey } from '../model/member-key.ts'
 import type { Contradiction, ResourceIdentity } from '../providers/contract.ts'
 import { attemptsOf, type AttemptRow } from '../store/attempts.ts'
 import { updateEach } from '../store/bulk.ts'
@@ -14,7 +15,7 @@ import { resolveGone } from './resolve-gone.ts'
 import { expireLive, lockAll, recordProofs, targetsOf, type Locks } from './remove-apply.ts'
 import type { RemovalWork } from './remove-load.ts'
 import { closeOvertaken, endedCause, leaveToSweeps, overtakenBy } from './remove-overtaken.ts'
-import { identitiesOf, progressOf } from './removal-row.ts'
+import { goneOf, identitiesOf, namesIn, progressOf } from './removal-row.ts'
 
 export interface Gone {
   held: Held
@@ -31,18 +32,25 @@ export interface Gone {
 /** What this proves and the progress does not have yet. */
 const provedNow = ({ work, identity, proof, all }: Gone): { work: RemovalWork; identity: ResourceIdentity; proof: string }[] => {
   const before = new Set(progressOf(work.removal))
-  return (all ?? [{ identity, proof }]).filter((one) => !before.has(one.identity.immutableId)).map((one) => ({ ...one, work }))
+  const nameOf = namesIn(work.removal)
+  return (all ?? [{ identity, proof }]).filter((one) => !before.has(nameOf(one.identity))).map((one) => ({ ...one, work }))
 }
 
-const progressWith = (one: Gone): string[] => [
-  ...progressOf(one.work.removal),
-  ...provedNow(one).map(({ identity }) => identity.immutableId),
-]
+const progressWith = (one: Gone): string[] => {
+  const { removal } = one.work
+  const now = provedNow(one).map(({ identity }) => identity)
+  // What was never bound is bound by this.
+  const nameOf = removal.identity === null ? memberNames(now) : namesIn(removal)
+  return [...progressOf(removal), ...now.map(nameOf)]
+}
+
+/** What of it is proved gone, with this. */
+const provedBy = (one: Gone): ResourceIdentity[] => [...goneOf(one.work.removal), ...provedNow(one).map(({ identity }) => identity)]
 
 /** Every member is proved gone; anything less clears nothing (leases R83). */
 const isWhole = (one: Gone): boolean => {
-  const proved = new Set(progressWith(one))
-  return identitiesOf(one.work.removal).every((member) => proved.has(member.immutableId))
+  const proved = new Set(provedBy(one).map(wholeKey))
+  return identitiesOf(one.work.removal).every((member) => proved.has(wholeKey(member)))
 }
 
 /** The instances of which no other attempt can still have something. */
@@ -81,7 +89,7 @@ export const applyGone = async (tx: Tx, items: readonly Gone[], locks?: Locks): 
     tx,
     whole.map(({ work }) => work.removal.instance_id),
   )
-  const overtaken = await overtakenBy(tx, whole, attempts, progressWith)
+  const overtaken = await overtakenBy(tx, whole, attempts, provedBy)
   const instances = await instancesByIds(
     tx,
     whole.filter((one) => overtaken.has(one.held.id)).map((one) => one.work.removal.instance_id),

@@ -4,8 +4,9 @@
  */
 import { cascadesNow, judgeGroup, type BoundMember, type GroupFacts } from '../model/group-removal.ts'
 import { isFound, resourceKey } from '../model/removal.ts'
-import { missingText, type MissingMember } from '../model/stopped.ts'
-import type { Contradiction, Provider, ResourceIdentity } from '../providers/contract.ts'
+import { wholeKey } from '../model/member-key.ts'
+import { isMissing, missingText, type MissingMember } from '../model/stopped.ts'
+import type { Contradiction, FoundResource, Provider, ResourceIdentity } from '../providers/contract.ts'
 import { answeredMembers } from '../store/audit.ts'
 import { stillHeld } from '../store/due.ts'
 import type { RemovalRow } from '../store/removals.ts'
@@ -18,10 +19,12 @@ import type { RemovalWork } from './remove-load.ts'
 import { applyLapsed, lapse } from './remove-lapsed.ts'
 import { applyCascades, applyProgress, currentMember } from './remove-members.ts'
 import { needsPerson } from './remove-stop.ts'
+import { applyUnseen, believed } from './remove-young.ts'
 import type { RemovalTools } from './remove-tools.ts'
-import { acknowledgedOf, boundMembers, identitiesOf, progressOf } from './removal-row.ts'
+import { acknowledgedOf, boundMembers, identitiesOf, namesIn, progressOf } from './removal-row.ts'
 import type { Held } from './pipeline.ts'
 
+/** By `wholeKey`. */
 export type Reads = ReadonlyMap<string, { identity: ResourceIdentity; judged: Judged }>
 
 /** Fresh, and all at once: one slow answer delays no other. */
@@ -33,18 +36,27 @@ export const readAll = async (
   signal: AbortSignal,
 ): Promise<Reads> => {
   const read = await Promise.all(
-    identities.map(async (identity) => ({
-      identity,
-      judged: judge(work, identity, await readMember(tools.context.keyring, work, provider, identity, signal), tools.installation),
-    })),
+    identities.map(async (identity) => {
+      const answer = await readMember(tools.context.keyring, work, provider, identity, signal)
+      return {
+        identity,
+        judged: await believed(tools, work, provider, identity, judge(work, identity, answer, tools.installation), signal),
+      }
+    }),
   )
-  return new Map(read.map((one) => [one.identity.immutableId, one]))
+  return new Map(read.map((one) => [wholeKey(one.identity), one]))
 }
 
 /** The label or option of any member protects all of them (leases R68). */
 export const protectionOf = (reads: Reads): string | null => {
   for (const { judged, identity } of reads.values())
     if (judged.kind === 'present' && judged.protectedBy !== null) return `${identity.kind} ${identity.nativeId}: ${judged.protectedBy}`
+  return null
+}
+
+/** ms: some of these are not found, and are too young for that to count before; null: none is. */
+export const unseenUntil = (reads: Reads): number | null => {
+  for (const { judged } of reads.values()) if (judged.kind === 'unseen') return judged.until
   return null
 }
 
@@ -63,24 +75,38 @@ export const allAbsent = (held: Held, work: RemovalWork, reads: Reads): Gone | u
 
 const underWay = (removal: RemovalRow): { underWay?: string } => {
   const member = currentMember(removal)
-  return member === undefined ? {} : { underWay: member.immutableId }
+  return member === undefined ? {} : { underWay: namesIn(removal)(member) }
 }
 
 const takesSome = ({ takesAlong }: BoundMember): boolean => takesAlong !== null && takesAlong.length > 0
 
+/** What goes with it, and what goes with that, each as it was read just now. */
+const alongWith = (reads: Reads, taker: FoundResource): { nativeId: string; version: string }[] => {
+  const found = [...reads.values()].flatMap(({ judged }) => (judged.kind === 'present' ? [judged.found] : []))
+  const goes = new Set([taker])
+  // A set that is added to while it is walked hands out the new ones too.
+  for (const one of goes) for (const other of found) if (one.takesAlong?.includes(other.resource.nativeId) === true) goes.add(other)
+  const along = [...goes].filter((one) => one !== taker)
+  return along.flatMap(({ resource, version }) => (version === undefined ? [] : [{ nativeId: resource.nativeId, version }]))
+}
+
 const factsOf = async (tools: RemovalTools, work: RemovalWork, reads: Reads): Promise<GroupFacts> => {
   const { removal } = work
-  const isAsked = [...reads.values()].some((one) => one.judged.kind === 'absent') || boundMembers(removal).some(takesSome)
+  const nameOf = namesIn(removal)
+  const members = boundMembers(removal)
+  const isAsked = [...reads.values()].some((one) => one.judged.kind === 'absent') || members.some(takesSome)
   const answered = isAsked ? await tools.context.store.read((session) => answeredMembers(session, removal.id)) : new Set<string>()
   return {
-    members: boundMembers(removal),
+    members,
     progress: progressOf(removal),
-    answered,
+    answered: new Set(members.filter((one) => answered.has(wholeKey(one))).map(nameOf)),
     ...(removal.state === 'verifying' && removal.accepted_at !== null ? underWay(removal) : {}),
     acknowledged: new Map(
-      acknowledgedOf(removal).flatMap((one) => (one.immutableId === null ? [] : [[one.immutableId, `${one.by}: ${one.reason}`]])),
+      acknowledgedOf(removal).flatMap((one) =>
+        members.filter((member) => isMissing(one, member)).map((member) => [nameOf(member), `${one.by}: ${one.reason}`]),
+      ),
     ),
-    reads: new Map([...reads].map(([id, { judged }]) => [id, memberRead(judged)])),
+    reads: new Map([...reads.values()].map(({ identity, judged }) => [nameOf(identity), memberRead(judged)])),
   }
 }
 
@@ -91,6 +117,7 @@ const clear = async (tools: RemovalTools, held: Held, work: RemovalWork, provide
   const reads = await readAll(tools, work, provider, members, held.signal)
   for (const { identity, judged } of reads.values()) {
     if (judged.kind === 'absent') continue
+    if (judged.kind === 'unseen') return store.write((tx) => applyUnseen(tx, held, work, judged.until))
     if (judged.kind === 'failed')
       return tools.failed({ held, work, error: `${identity.kind} ${identity.nativeId}: ${judged.error}`, contradiction: null })
     log.warn({ removal: work.removal.id, member: identity.nativeId }, 'proved gone before, and it is read again: nothing is cleared')
@@ -103,15 +130,18 @@ const clear = async (tools: RemovalTools, held: Held, work: RemovalWork, provide
   tools.settle(work)
 }
 
-const missingOf = ({ immutableId, nativeId, kind }: ResourceIdentity | MissingMember): MissingMember => ({ immutableId, nativeId, kind })
+const missingOf = ({ immutableId, nativeId, kind, location }: BoundMember): MissingMember => ({ immutableId, nativeId, kind, location })
 
 export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWork, provider: Provider): Promise<void> => {
   const { context } = tools
   const { store } = context
   const { removal } = work
   const progress = new Set(progressOf(removal))
-  const survivors = identitiesOf(removal).filter((one) => !progress.has(one.immutableId))
+  const nameOf = namesIn(removal)
+  const survivors = identitiesOf(removal).filter((one) => !progress.has(nameOf(one)))
   const reads = await readAll(tools, work, provider, survivors, held.signal)
+  const unseen = unseenUntil(reads)
+  if (unseen !== null) return store.write((tx) => applyUnseen(tx, held, work, unseen))
   const facts = await factsOf(tools, work, reads)
   const cascades = cascadesNow(facts)
   // Written before anything else is called, and judged by from here on.
@@ -121,9 +151,9 @@ export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWo
     return
   }
   const verdict = judgeGroup(facts)
-  const of = (id: string): { identity: ResourceIdentity; judged: Judged } => {
-    const one = reads.get(id)
-    if (!one) throw new Error(`removal ${removal.id} has no member ${id}`)
+  const of = (member: BoundMember): { identity: ResourceIdentity; judged: Judged } => {
+    const one = reads.get(wholeKey(member))
+    if (!one) throw new Error(`removal ${removal.id} has no member ${wholeKey(member)}`)
     return one
   }
   // A label that protects is waited for, as everywhere; any other change is judged afresh.
@@ -136,7 +166,7 @@ export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWo
       await store.write((tx) => applyLapsed(tx, held, work, verdict.members))
       return context.signals.wake('remove')
     case 'append': {
-      const { identity } = of(verdict.member.immutableId)
+      const { identity } = of(verdict.member)
       await store.write((tx) => applyProgress(tx, { held, work, identity, proof: verdict.proof }))
       context.signals.wake('remove')
       return tools.settle(work)
@@ -158,9 +188,9 @@ export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWo
       return store.write((tx) => needsPerson(tx, held, work, error, { code: 'unexplained-absence', missing }))
     }
     case 'next': {
-      const { identity, judged } = of(verdict.member.immutableId)
+      const { identity, judged } = of(verdict.member)
       if (judged.kind !== 'present') throw new Error(`removal ${removal.id}: ${identity.nativeId} was not read`)
-      const answer = await tools.take(held, work, provider, identity, judged)
+      const answer = await tools.take(held, work, provider, identity, judged, undefined, alongWith(reads, judged.found))
       // Read once more by the next pass, which asks for no second call while it goes.
       if (answer?.kind === 'gone') {
         await store.write((tx) => applyPoll(tx, held, work, 0))

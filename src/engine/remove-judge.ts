@@ -1,6 +1,7 @@
 /** What a fresh read, or an answer, says of one resource of a removal. */
 import { sha256 } from '../lib/sha256.ts'
 import { changedSince, labelsHash, protectedNow } from '../model/fresh-protection.ts'
+import { tooYoung } from '../model/absence.ts'
 import type { MemberRead } from '../model/group-removal.ts'
 import type { RemovalEvidence } from '../model/removal-evidence.ts'
 import { isFound, preflight } from '../model/removal.ts'
@@ -10,6 +11,8 @@ import { gotTags, isStillUntagged, wasUntagged } from './removal-row.ts'
 
 export type Judged =
   | { kind: 'absent'; proof: string; contradictions: Contradiction[] }
+  /** Not found, and too young for that to count before `until`, in ms. */
+  | { kind: 'unseen'; until: number }
   | {
       kind: 'present'
       found: FoundResource
@@ -74,6 +77,8 @@ export const memberRead = (judged: Judged): MemberRead => {
   switch (judged.kind) {
     case 'absent':
       return { kind: 'absent', proof: judged.proof }
+    case 'unseen':
+      return { kind: 'unknown', error: tooYoung(judged.until) }
     case 'failed':
       return judged.contradiction ? { kind: 'contradiction', why: judged.error } : { kind: 'unknown', error: judged.error }
     case 'present': {

@@ -10,7 +10,7 @@ import { targetsOf } from './remove-apply.ts'
 import type { RemovalWork } from './remove-load.ts'
 import { acknowledgedOf } from './removal-row.ts'
 
-type Read = readonly { kind: string; immutableId: string }[]
+type Read = readonly { location: string; kind: string; immutableId: string }[]
 
 const wordsOf = (lapsed: readonly Acknowledged[]): { missing: string; by: string } => ({
   missing: lapsed.map(missingText).join(', '),

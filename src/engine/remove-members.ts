@@ -1,23 +1,26 @@
 /** The transactions of a removal of several members: its binding, its progress, its quick tries. Each is guarded by the fence, and so by the whole row (leases R82). */
 import type { Baseline } from '../model/group-removal.ts'
+import { memberNames } from '../model/member-key.ts'
 import { mergeProgress } from '../model/progress.ts'
+import { removalKind } from '../model/removal.ts'
 import type { ResourceIdentity } from '../providers/contract.ts'
 import { appendEvents } from '../store/events.ts'
 import { stillHeld, unlocked } from '../store/due.ts'
 import { removalsByIds, type RemovalRow } from '../store/removals.ts'
 import type { Tx } from '../store/store.ts'
 import type { Held } from './pipeline.ts'
-import { event } from './record.ts'
+import { event, resolveAbout } from './record.ts'
 import { recordProofs, targetsOf, type Proved } from './remove-apply.ts'
 import { lapse } from './remove-lapsed.ts'
 import type { RemovalWork } from './remove-load.ts'
-import { baselineOf, identitiesOf, plannedOf, progressOf } from './removal-row.ts'
+import { baselineOf, goneOf, identitiesOf, namesIn, plannedOf, progressOf } from './removal-row.ts'
 
 /** The member whose turn it is, or what would be the first; undefined while nothing is known, or when all are gone. */
 export const currentMember = (removal: RemovalRow): ResourceIdentity | undefined => {
   const gone = new Set(progressOf(removal))
   const members = removal.identity === null ? plannedOf(removal) : identitiesOf(removal)
-  return members.find((member) => !gone.has(member.immutableId))
+  const nameOf = memberNames(members)
+  return members.find((member) => !gone.has(nameOf(member)))
 }
 
 export interface Binding {
@@ -50,7 +53,7 @@ export const applyBound = async (
       // A row of the first version has its stable baseline from here on (leases R90).
       version: 2,
       identity: JSON.stringify([...before, ...members]),
-      progress: JSON.stringify(before.map((one) => one.immutableId)),
+      progress: JSON.stringify(before.map(memberNames([...before, ...members]))),
       baseline: before.length + members.length > 1 ? JSON.stringify({ ...baseline, boundAt: tx.now }) : null,
       stopped: null,
     })
@@ -95,8 +98,9 @@ export const applyProgress = async (tx: Tx, { held, work, identity, proof }: Mem
   const [stored] = await removalsByIds(tx, [held.id])
   if (!stored) return undefined
   if (stored.identity !== work.removal.identity) throw new Error(`removal ${held.id} is bound to something else by now`)
-  const merged = mergeProgress(progressOf(stored), [...progressOf(work.removal), identity.immutableId])
+  const merged = mergeProgress(progressOf(stored), [...progressOf(work.removal), namesIn(stored)(identity)])
   if (merged.kind === 'diverged') throw new Error(`removal ${held.id}: ${merged.why}`)
+  const isOrdered = removalKind({ cause: stored.cause, leaseId: stored.lease_id }) === 'ordered'
   await tx.db
     .updateTable('removals')
     .set({
@@ -108,6 +112,8 @@ export const applyProgress = async (tx: Tx, { held, work, identity, proof }: Mem
       polls: 0,
       tries: 0,
       failures: 0,
+      // What is given up after a time is so however far it came (orphans R89); a sweep's canary learns from it (I8).
+      ...(isOrdered ? { first_failed_at: null } : {}),
       error: null,
       failed_at: null,
       retry_at: null,
@@ -116,8 +122,9 @@ export const applyProgress = async (tx: Tx, { held, work, identity, proof }: Mem
     })
     .where('id', '=', work.removal.id)
     .execute()
+  if (stored.failures > 0) await resolveAbout(tx, 'instance', [stored.instance_id], 'removal-stuck')
   await recordProofs(tx, [{ work, identity, proof }])
-  const left = identitiesOf(stored).length - merged.progress.length
+  const left = identitiesOf(stored).length - goneOf({ identity: stored.identity, progress: JSON.stringify(merged.progress) }).length
   await appendEvents(tx, [
     event(
       tx,

@@ -2,10 +2,11 @@
  * What an attempt has on record and its removal proves nothing of: the removal's success must not erase it (leases R44). What was given up goes by the *ended*
  * entrance; beside what a sweep found it was never judged, and is left to sweeps with all that they ask for: label, quarantine, plan and limits.
  */
+import { isItself, type Itself } from '../model/member-key.ts'
 import { givenUpLookMs, isFound } from '../model/removal.ts'
 import type { RemovalEvidence } from '../model/removal-evidence.ts'
 import type { ResourceIdentity } from '../providers/contract.ts'
-import type { AttemptRow } from '../store/attempts.ts'
+import { identityOf, type AttemptRow } from '../store/attempts.ts'
 import { recordsOfRemovals } from '../store/audit.ts'
 import { unlocked } from '../store/due.ts'
 import { appendEvents } from '../store/events.ts'
@@ -18,7 +19,7 @@ import { openRemovals } from './open-removals.ts'
 import { event, systemActor } from './record.ts'
 import { targetsOf } from './remove-apply.ts'
 import type { RemovalWork } from './remove-load.ts'
-import { progressOf } from './removal-row.ts'
+import { goneOf } from './removal-row.ts'
 
 interface Whole {
   held: { id: string }
@@ -27,18 +28,18 @@ interface Whole {
 }
 
 /** Also what had gone before anything was bound has its proof on record, and is no member. Asked for only where a removal does not name the resource. */
-const isProvedElsewhere = async (tx: Tx, attempt: AttemptRow): Promise<boolean> => {
+const isProvedElsewhere = async (tx: Tx, attempt: AttemptRow, recorded: Itself): Promise<boolean> => {
   const removals = await removalsOfAttempt(tx, attempt.id)
-  if (removals.some((row) => progressOf(row).includes(attempt.immutable_id ?? ''))) return true
+  if (removals.some((row) => goneOf(row).some((one) => isItself(one, recorded)))) return true
   const records = await recordsOfRemovals(
     tx,
     removals.map((row) => row.id),
   )
-  return records.some(
-    (record) =>
-      record.kind === 'proof' &&
-      (JSON.parse(record.body) as { absent?: { immutableId?: string } }).absent?.immutableId === attempt.immutable_id,
-  )
+  return records.some((record) => {
+    if (record.kind !== 'proof') return false
+    const { absent } = JSON.parse(record.body) as { absent?: Itself }
+    return absent !== undefined && isItself(absent, recorded)
+  })
 }
 
 /**
@@ -49,7 +50,7 @@ export const overtakenBy = async <W extends Whole>(
   tx: Tx,
   whole: readonly W[],
   rows: readonly AttemptRow[],
-  provedOf: (one: W) => readonly string[],
+  provedOf: (one: W) => readonly Itself[],
 ): Promise<Map<string, AttemptRow>> => {
   const now = new Map(rows.map((row) => [row.id as string, row]))
   const overtaken = new Map<string, AttemptRow>()
@@ -57,8 +58,9 @@ export const overtakenBy = async <W extends Whole>(
     const attempt = now.get(one.work.attempt.id)
     // What was proved absent before, or was closed by a person, is not fresh: this removal is of something else that the attempt made.
     if (attempt?.outcome !== 'open' && attempt?.outcome !== 'bound') continue
-    if (attempt.immutable_id === null || provedOf(one).includes(attempt.immutable_id)) continue
-    if (await isProvedElsewhere(tx, attempt)) continue
+    const recorded = identityOf(attempt)
+    if (recorded === null || provedOf(one).some((gone) => isItself(gone, recorded))) continue
+    if (await isProvedElsewhere(tx, attempt, recorded)) continue
     overtaken.set(one.held.id, attempt)
   }
   return overtaken

@@ -8,6 +8,7 @@ import type { Held } from './pipeline.ts'
 import { event, reportFinding } from './record.ts'
 import { endsLease, lockAll, targetsOf } from './remove-apply.ts'
 import type { RemovalWork } from './remove-load.ts'
+import { recallTold } from './remove-told.ts'
 
 /**
  * Said in full once for each reason, however often it is looked at.
@@ -17,12 +18,13 @@ export const needsPerson = async (
   tx: Tx,
   held: Held,
   work: RemovalWork,
-  error: string,
+  why: string,
   stopped: Stopped | null = null,
   dueAt: number | null = null,
 ): Promise<void> => {
   const { mine, leases } = await lockAll(tx, [{ held, work }])
   if (mine.size === 0) return
+  const error = await recallTold(tx, work, why, stopped)
   const lease = leases.get(work.removal.lease_id ?? '')
   await tx.db
     .updateTable('removals')
@@ -39,7 +41,8 @@ export const needsPerson = async (
     })
     .where('id', '=', work.removal.id)
     .execute()
-  if (endsLease(work, lease))
+  const about = { project: work.removal.project, targets: targetsOf(work, lease) }
+  if (endsLease(work, lease)) {
     await tx.db
       .updateTable('leases')
       .set({
@@ -52,7 +55,8 @@ export const needsPerson = async (
       })
       .where('id', '=', lease.id)
       .execute()
-  const about = { project: work.removal.project, targets: targetsOf(work, lease) }
+    await appendEvents(tx, [event(tx, 'lease.failed', { code: 'removal_needs_person', error }, about)])
+  }
   if (work.removal.error !== error) await appendEvents(tx, [event(tx, 'removal.needs-person', { error }, about)])
   const code: FindingCode = stopped?.code === 'unexplained-absence' ? 'unexplained-absence' : 'removal-needs-person'
   await reportFinding(tx, {

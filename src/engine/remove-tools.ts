@@ -2,10 +2,11 @@
 import { coalesce } from '../lib/coalesce.ts'
 import { redact } from '../lib/redact.ts'
 import { resourceKey } from '../model/removal.ts'
-import type { Provider, RemoveOutcome, ResourceIdentity } from '../providers/contract.ts'
+import type { Precondition, Provider, RemoveOutcome, ResourceIdentity } from '../providers/contract.ts'
 import { heldNow } from '../store/due.ts'
 import type { EngineContext } from './context.ts'
 import { stillStands, type Held } from './pipeline.ts'
+import { createReach, type Reach, type Unreached } from './reach.ts'
 import { applyAnswers, proofBy, type Answered, type Proof } from './remove-answers.ts'
 import { applyFailed, applyHeld, applyPoll, recordOutcome, writeIntents, type Failed, type IntentOf } from './remove-apply.ts'
 import { callRemove, readMember } from './remove-calls.ts'
@@ -28,6 +29,8 @@ const quickTryMs = 15_000
 export interface RemovalTools {
   context: EngineContext
   installation: string
+  /** Is the account of this removal reached? Null: it is. */
+  reach(work: RemovalWork, provider: Provider, signal: AbortSignal, as?: Parameters<Reach>[3]): Promise<Unreached | null>
   /** Every member is proved gone. */
   finish(one: Gone): Promise<void>
   failed(failure: Failed): Promise<void>
@@ -37,6 +40,7 @@ export interface RemovalTools {
   /**
    * Intent, call and outcome for one member that was read just now and is what was bound.
    * @param proof begun at an answer "gone"; what it shows by the time that the answer is written is written with it
+   * @param along what goes with it, as it was read just now (leases R91)
    * @returns what was answered and taken on; undefined: nothing was called, or it failed, and the row is given back; or it is proved gone
    */
   take(
@@ -46,6 +50,7 @@ export interface RemovalTools {
     identity: ResourceIdentity,
     judged: Judged & { kind: 'present' },
     proof?: Proof,
+    along?: Precondition['along'],
   ): Promise<RemoveOutcome | undefined>
   /** What is there after an answer "gone" for all that there is of it. */
   proofOf(held: Held, work: RemovalWork, provider: Provider, identity: ResourceIdentity, before: Gone['contradictions']): Proof
@@ -57,6 +62,7 @@ const mayBeStale = (work: RemovalWork, answer: RemoveOutcome): boolean =>
 
 export const createTools = (context: EngineContext): RemovalTools => {
   const { store, log, signals } = context
+  const askReach = createReach(context)
   const installation = context.installation.installation_id
   const many = { largest: 100 }
   const intend = coalesce((intents: IntentOf[]) => store.write((tx) => writeIntents(tx, intents)), many)
@@ -102,7 +108,7 @@ export const createTools = (context: EngineContext): RemovalTools => {
     await store.write((tx) => applyFailed(tx, { ...failure, error }))
   }
 
-  const take: RemovalTools['take'] = async (held, work, provider, identity, judged, proof) => {
+  const take: RemovalTools['take'] = async (held, work, provider, identity, judged, proof, along = []) => {
     const { removal } = work
     const giveBack = async (given: Promise<void>): Promise<undefined> => {
       await given
@@ -131,7 +137,10 @@ export const createTools = (context: EngineContext): RemovalTools => {
     if (intent.kind === 'lost' || !(await isOurs(held)) || !stillStands(held)) return undefined
     const intentId = intent.id
     const { version } = judged.found
-    const answer = await callRemove(held, work, provider, identity, version === undefined ? {} : { version })
+    const answer = await callRemove(held, work, provider, identity, {
+      ...(version === undefined ? {} : { version }),
+      ...(along.length === 0 ? {} : { along }),
+    })
     const failure = failureOf(answer)
     if (failure !== null) {
       await store.write((tx) => recordOutcome(tx, [{ work, intentId, answer }]))
@@ -158,6 +167,8 @@ export const createTools = (context: EngineContext): RemovalTools => {
   return {
     context,
     installation,
+    reach: ({ removal: { project, backend, scope }, config, backendMissing }, provider, signal, as) =>
+      askReach({ project, backend, provider, config, backendMissing }, scope, signal, as),
     settle,
     giveUp,
     failed,

@@ -8,6 +8,7 @@ import { errorText } from '../lib/redact.ts'
 import type { OperationClass } from '../model/budget.ts'
 import { heldBy, isFound, isOverRemoval, resourceKey } from '../model/removal.ts'
 import { judgeLookUp } from '../model/provision.ts'
+import { isItself } from '../model/member-key.ts'
 import { whyUnreadable } from '../model/removal-record.ts'
 import { keyMismatch, type RemovalKey } from '../model/removal-key.ts'
 import type { Seen } from '../model/stopped.ts'
@@ -16,7 +17,7 @@ import type { Provider, ResourceIdentity } from '../providers/contract.ts'
 import { passWaits } from './budget/waits.ts'
 import type { EngineContext } from './context.ts'
 import type { Held, PipelineSpec } from './pipeline.ts'
-import { createReach, outOfReachMs } from './reach.ts'
+import { outOfReachMs, type Unreached } from './reach.ts'
 import { rearm } from './rearm.ts'
 import { applyHeld, applyPoll, applyPutOff } from './remove-apply.ts'
 import { bindGroup, isGroup, nothingLeftOf } from './remove-bind.ts'
@@ -29,7 +30,9 @@ import { loadRemovals, type RemovalWork } from './remove-load.ts'
 import { needsPerson } from './remove-stop.ts'
 import { createTools } from './remove-tools.ts'
 import { seeLeft } from './removal-left.ts'
-import { identitiesOf, plannedOf } from './removal-row.ts'
+import { applyUnseen, believed, countsFrom } from './remove-young.ts'
+import { applyReached, applyUnreached } from './remove-unreached.ts'
+import { identitiesOf, plannedOf, stoppedOf } from './removal-row.ts'
 
 /** Another replica, or this one after an upgrade, may be able to read it by then. */
 const unreadableAgainMs = 60_000
@@ -45,7 +48,6 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
   const { store, log } = context
   const tools = createTools(context)
   const { installation } = tools
-  const reach = createReach()
   const load = coalesce((ids: string[]) => loadRemovals(store, ids), { largest: 100 })
 
   /** The identity that the attempt recorded, else what its own look-up finds, else null: then a person is asked. */
@@ -53,7 +55,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     work: RemovalWork,
     provider: Provider,
     signal: AbortSignal,
-  ): Promise<ResourceIdentity | { error: string; final: boolean }> => {
+  ): Promise<ResourceIdentity | { error: string; final: boolean } | { unseen: number }> => {
     const member = currentMember(work.removal)
     if (member) return member
     const recorded = identityOf(work.attempt)
@@ -63,7 +65,11 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
         provider.find(work.removal.ref, work.config, { signal: inner }),
       )
       if (found.kind === 'incomplete') return { error: found.why, final: false }
+      // Not found in another account is not found nowhere.
+      const elsewhere = await tools.reach(work, provider, signal, 'now')
+      if (elsewhere !== null) return { error: elsewhere.why, final: false }
       const verdict = judgeLookUp(found.found, work.attempt.token, work.removal.ref, installation)
+      if (verdict.kind === 'none' && (await store.now()) < countsFrom(work, provider)) return { unseen: countsFrom(work, provider) }
       if (verdict.kind !== 'one')
         return { error: verdict.kind === 'none' ? 'no identity was recorded, and its look-up finds nothing' : verdict.why, final: true }
       await store.write((tx) => updateAttempt(tx, work.attempt.id, identityColumns(verdict.candidate.resource)))
@@ -82,6 +88,21 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     await store.write(async (tx) => applyPutOff(tx, held, tx.now + outOfReachMs, why))
   }
 
+  /** Whether its account is reached; if so, what was told of another one is over. */
+  const reach = async (held: Held, work: RemovalWork, provider: Provider): Promise<Unreached | null> => {
+    const { removal } = work
+    const unreached = await tools.reach(work, provider, held.signal)
+    if (unreached === null && stoppedOf(removal)?.unreached !== undefined)
+      work.removal = await store.write((tx) => applyReached(tx, held, removal))
+    return unreached
+  }
+
+  const leaveUnreached = async (held: Held, work: RemovalWork, reached: string, why: string): Promise<void> => {
+    log.debug({ removal: work.removal.id, why }, 'a removal is out of reach')
+    await store.write((tx) => applyUnreached(tx, held, work, { reached, why }))
+    tools.settle(work)
+  }
+
   /** The mode governs what was found, also in the middle of a plan; what was ended by its holder or clock goes in every mode. */
   const stoppedByMode = ({ removal }: RemovalWork): string | null => {
     if (!isFound(removal.cause)) return null
@@ -97,9 +118,11 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     const recorded = identityOf(work.attempt)
     const bound = [...identitiesOf(removal), ...(removal.identity === null ? plannedOf(removal) : [])]
     // Also what its attempt recorded beside what is bound: only with that is it over.
-    const members = recorded === null || bound.some((one) => one.immutableId === recorded.immutableId) ? bound : [...bound, recorded]
+    const members = recorded === null || bound.some((one) => isItself(one, recorded)) ? bound : [...bound, recorded]
     if (!provider || members.length === 0 || work.backendMissing) return later()
-    if ((await reach(provider, work.config, removal.scope, held.signal)) !== null) return later()
+    const unreached = await reach(held, work, provider)
+    if (unreached !== null && unreached.reached !== null) return leaveUnreached(held, work, unreached.reached, unreached.why)
+    if (unreached !== null) return later()
     await admit(work, 'read')
     const reads = await readAll(tools, work, provider, members, held.signal)
     const one = allAbsent(held, work, reads)
@@ -112,7 +135,9 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
 
   /** One resource is all there is: its exact not-found is the proof, and needs nobody (leases R80). */
   const stepOne = async (held: Held, work: RemovalWork, provider: Provider, identity: ResourceIdentity): Promise<void> => {
-    const judged = judge(work, identity, await readMember(context.keyring, work, provider, identity, held.signal), installation)
+    const read = await readMember(context.keyring, work, provider, identity, held.signal)
+    const judged = await believed(tools, work, provider, identity, judge(work, identity, read, installation), held.signal)
+    if (judged.kind === 'unseen') return store.write((tx) => applyUnseen(tx, held, work, judged.until))
     if (judged.kind === 'failed')
       return tools.failed({
         held,
@@ -156,11 +181,11 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     const holder = heldBy(work.target, work.holds, work.frozenScopes) ?? stoppedByMode(work)
     const provider = context.providers.get(work.removal.provider)
     if (!provider) return putOff(held, work, `this coordinator has no provider "${work.removal.provider}"`)
-    const unreached = await reach(provider, work.config, work.removal.scope, held.signal)
+    const unreached = await reach(held, work, provider)
     // Another's row waits for those who reach it; where nobody can say which account this is, the try has failed (leases R40).
     // What is held is tried by nobody, so nothing of it fails, and no budget runs.
-    if (unreached !== null && unreached.failed && holder === null)
-      return tools.failed({ held, work, error: unreached.why, contradiction: null })
+    if (unreached !== null && unreached.reached !== null) return leaveUnreached(held, work, unreached.reached, unreached.why)
+    if (unreached !== null && holder === null) return tools.failed({ held, work, error: unreached.why, contradiction: null })
     if (unreached !== null) return putOff(held, work, unreached.why)
     if (holder !== null) {
       // "Not this" holds for the box's own clock too.
@@ -182,6 +207,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     if (members.length > 1 || (members.length === 1 && currentMember(work.removal) === undefined))
       return stepGroup(tools, held, work, provider)
     const identity = await identityFor(work, provider, held.signal)
+    if ('unseen' in identity) return store.write((tx) => applyUnseen(tx, held, work, identity.unseen))
     if ('error' in identity) {
       if (identity.final) return store.write((tx) => needsPerson(tx, held, work, identity.error))
       return tools.failed({ held, work, error: identity.error, contradiction: null })

@@ -1,14 +1,22 @@
 /** What a filter could not answer is marked in what it shows (`model/report-filter.ts`). */
+import type { Provider } from '../providers/contract.ts'
 import { parseLabel, type ReportFilter, type Shown } from '../model/report-filter.ts'
 import type { ReportConditions } from '../store/report-conditions.ts'
 
 /** @param now ms: what an age is counted from */
-export const conditionsOf = (asked: ReportFilter, now: number): ReportConditions => ({
+export const conditionsOf = (providers: ReadonlyMap<string, Provider>, asked: ReportFilter, now: number): ReportConditions => ({
   owner: asked.owner ?? null,
   kind: asked.kind ?? null,
+  perhapsOf: [...providers.keys()].filter((name) => asked.kind !== undefined && companionsOf(providers, name).includes(asked.kind)),
   label: asked.label === undefined ? null : parseLabel(asked.label),
   createdUntil: asked.olderThanSeconds === undefined ? null : now - asked.olderThanSeconds * 1000,
 })
+
+/** What a provider may make beside that which an attempt is bound to. */
+export const companionsOf = (providers: ReadonlyMap<string, Provider>, name: string): readonly string[] => {
+  const provider = providers.get(name)
+  return (provider?.kinds ?? []).filter((kind) => kind !== provider?.ownerKind)
+}
 
 /** There only while it says something. */
 export const marked = <View extends object>(view: View, shown: Shown): View & { unknown?: string[] } =>

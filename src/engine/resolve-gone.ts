@@ -28,9 +28,11 @@ export const resolveGone = async (tx: Tx, gone: readonly Gone[]): Promise<void> 
   const open = await openAmong(tx, [
     ...keys.map(about('contradiction', 'resource')),
     ...keys.map(about('orphan', 'resource')),
+    ...keys.map(about('protected', 'resource')),
     ...leaseIds.map(about('retained-overdue', 'lease')),
     ...instanceIds.map(about('unexplained-absence', 'instance')),
     ...instanceIds.map(about('removal-needs-person', 'instance')),
+    ...instanceIds.map(about('removal-stuck', 'instance')),
   ])
   const standing = new Set(open.map((one) => one.targetId))
   const stands = (id: string | null): boolean => id !== null && standing.has(id)
@@ -39,7 +41,8 @@ export const resolveGone = async (tx: Tx, gone: readonly Gone[]): Promise<void> 
     const { project, scope } = (some[0] as Gone).work.removal
     const clear = some.filter((one) => one.contradictions.length === 0)
     await resolveAbout(tx, 'resource', clear.flatMap(keysOf).filter(stands), 'contradiction', { project, scope })
-    await resolveAbout(tx, 'resource', some.flatMap(keysOf).filter(stands), 'orphan', { project, scope })
+    for (const code of ['orphan', 'protected'] as const)
+      await resolveAbout(tx, 'resource', some.flatMap(keysOf).filter(stands), code, { project, scope })
   }
   await resolveAbout(tx, 'lease', leaseIds.filter(stands), 'retained-overdue')
   await resolveWaiting(

@@ -14,5 +14,6 @@ export const resolveWaiting = async (tx: Tx, removals: readonly Pick<RemovalRow,
   const others = (await rowsIn(tx, 'removals', 'instance_id', instances)).filter((row) => !over.has(row.id) && waits(row))
   const waiting = new Set(others.map((row) => row.instance_id))
   const settled = instances.filter((id) => !waiting.has(id))
-  for (const code of ['unexplained-absence', 'removal-needs-person'] as const) await resolveAbout(tx, 'instance', settled, code)
+  for (const code of ['unexplained-absence', 'removal-needs-person', 'removal-stuck'] as const)
+    await resolveAbout(tx, 'instance', settled, code)
 }

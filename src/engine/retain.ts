@@ -2,8 +2,8 @@
  * What is over goes after its time, in small pages: events (orphans R86), the rows of what has ended and is proved gone, resolved findings, certificates that no
  * removal stands on. Audit records, removals, attempts, the ledger and the events of a deletion are kept for ever; who reads them later has to find the whole chain.
  */
-import { setImmediate as yieldToOthers } from 'node:timers/promises'
 import { errorText } from '../lib/redact.ts'
+import { giveWay } from '../lib/turns.ts'
 import { isLasting } from '../model/codes.ts'
 import { defaultRetainDays } from '../model/config.ts'
 import { compact, dropResolvedFindings, dropSweepsAfter, readEnded, type Place } from '../store/compacted.ts'
@@ -65,18 +65,18 @@ export const compactOld = async (
     after = last
     const ids = ended.map((one) => one.id)
     went.instances += await store.write((tx) => compact(tx, ids))
-    await yieldToOthers()
+    await giveWay()
   }
   while (!stopped()) {
     const dropped = await store.write((tx) => dropResolvedFindings(tx, now - policy.findingsMs, page))
     went.findings += dropped
     if (dropped === 0) break
-    await yieldToOthers()
+    await giveWay()
   }
   for (let after: Place | null = { at: 0, id: '' }; after !== null && !stopped();) {
     const from: Place = after
     after = await store.write((tx) => dropSweepsAfter(tx, now - policy.sweepsMs, page, from))
-    await yieldToOthers()
+    await giveWay()
   }
   return went
 }

@@ -3,9 +3,9 @@
  * that does it, another takes over a few seconds after that one's last word, and its fence makes sure that of two at once exactly one writes (I3).
  * No deletion waits for it: what a deletion needs is its committed intent.
  */
-import { setImmediate as yieldToOthers } from 'node:timers/promises'
 import { errorText } from '../lib/redact.ts'
 import { sha256 } from '../lib/sha256.ts'
+import { giveWay } from '../lib/turns.ts'
 import { sealsFor, type Seal } from '../model/audit-chain.ts'
 import { chainRow, unsealedRecords, writeSeals, type Held } from '../store/audit-chain.ts'
 import type { Store } from '../store/store.ts'
@@ -51,7 +51,7 @@ export const sealAll = async (store: Store, owner: string, goOn: () => boolean =
     if (!(await applySeals(store, prepared, owner))) break
     sealed += prepared.seals.length
     if (prepared.seals.length < batch) break
-    await yieldToOthers()
+    await giveWay()
   }
   return sealed
 }

@@ -1,16 +1,17 @@
 /** From rows to what the wire says. */
-import { stuckAfter, cleanupState } from '../model/removal.ts'
+import { cleanupState, failsOn } from '../model/removal.ts'
 import { isLive } from '../model/lease.ts'
 import type { AttemptView, CleanupView, InstanceView, LeaseView } from '../model/wire.ts'
 import { attemptsOf, type AttemptRow } from '../store/attempts.ts'
 import { rowsIn } from '../store/bulk.ts'
 import { waitsUntil } from '../store/due.ts'
+import { openUnderRefs } from '../store/findings.ts'
 import { leftByFork, readInstallation, type InstallationRow } from '../store/installation.ts'
 import { instancesByIds, type InstanceRow } from '../store/instances.ts'
 import type { LeaseRow } from '../store/leases.ts'
 import { removalsOfLeases, type RemovalRow } from '../store/removals.ts'
 import type { Session } from '../store/store.ts'
-import { leftTexts, stoppedOf } from './removal-row.ts'
+import { failingOf, isUnreached, leftTexts, stoppedOf } from './removal-row.ts'
 
 export const iso = (ms: number): string => new Date(ms).toISOString()
 export const isoOrNull = (ms: number | null): string | null => (ms === null ? null : iso(ms))
@@ -30,6 +31,7 @@ const noCleanup: CleanupView = {
   heldBy: null,
   closedBy: null,
   mayBeLeft: null,
+  foundAgain: [],
   leftTo: null,
 }
 
@@ -58,13 +60,14 @@ const cleanupOf = (
       startedAt: isoOrNull(removal.started_at),
       claimExpiresAt: isoOrNull(removal.lock_until),
       goneAt: isoOrNull(removal.gone_at),
-      stuck: removal.failures >= stuckAfter,
+      stuck: failsOn(failingOf(removal)) || isUnreached(removal),
       heldBy: removal.held_by,
       closedBy: removal.closed_by,
       mayBeLeft: mayBeLeft(
         removal,
         attempts.find((one) => one.id === removal.attempt_id),
       ),
+      foundAgain: [],
       leftTo: null,
     }
   if (lease.returned_at !== null) return { ...noCleanup, state: 'returned' }
@@ -153,7 +156,7 @@ export const leaseView = (
   }
 }
 
-/** The views of many leases in at most five statements, in the order given. */
+/** The views of many leases in at most six statements, in the order given. */
 export const leaseViews = async (session: Session, leases: readonly LeaseRow[]): Promise<LeaseView[]> => {
   const instances = new Map(
     (
@@ -174,9 +177,16 @@ export const leaseViews = async (session: Session, leases: readonly LeaseRow[]):
   )
   // What lives is this installation's: a fork ends all that is not.
   const own = leases.every((lease) => isLive(lease.state)) ? undefined : await readInstallation(session)
-  return leases.map((lease) =>
-    leaseView(lease, instances.get(lease.instance_id), attempts.get(lease.instance_id) ?? [], removals.get(lease.id), own),
-  )
+  const ended = leases.flatMap((lease) => (isLive(lease.state) ? [] : (instances.get(lease.instance_id) ?? [])))
+  // A box that waits in its fleet, or that another lease has, is not this one's any more.
+  const refs = ended.filter((row) => row.state === 'terminated').map((row) => row.ref)
+  const again = await openUnderRefs(session, refs)
+  return leases.map((lease) => {
+    const instance = instances.get(lease.instance_id)
+    const view = leaseView(lease, instance, attempts.get(lease.instance_id) ?? [], removals.get(lease.id), own)
+    const found = instance?.state === 'terminated' && !isLive(lease.state) ? again.get(instance.ref) : undefined
+    return found === undefined ? view : { ...view, cleanup: { ...view.cleanup, foundAgain: found } }
+  })
 }
 
 const attemptView = (row: AttemptRow): AttemptView => ({

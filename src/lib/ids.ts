@@ -28,12 +28,15 @@ export const hex = (bytes: number): string => {
 // Counts on for ever, so that transactions of several milliseconds that make ids in turn keep the order of each; 26 bits, begun low.
 let counter = randomInt(2 ** 20)
 
+/** What ids of this millisecond begin with: every later one is greater. */
+export const timeHex = (ms: number): string => Math.max(0, ms).toString(16).padStart(12, '0')
+
 /** A UUIDv7 as 32 hex digits: ordered by the milliseconds given, and within one process and millisecond by the calls (RFC 9562, 6.2). */
 export const uuidv7Hex = (nowMs: number): string => {
   counter = (counter + 1) % 2 ** 26
   const high = counter >>> 14
   const low = counter & 0x3fff
-  return nowMs.toString(16).padStart(12, '0') + (0x7000 | high).toString(16) + (0x8000 | low).toString(16) + hex(6)
+  return timeHex(nowMs) + (0x7000 | high).toString(16) + (0x8000 | low).toString(16) + hex(6)
 }
 
 /** A secret for bearer tokens: 32 random bytes as base64url, after a prefix that secret scanners can match. */

@@ -37,6 +37,7 @@ export const eventCodes = {
         ? 'Lease released, box retained'
         : 'Lease released, box to be removed',
   ),
+  'lease.unretained': entry<Record<never, never>>('info', () => 'Retained box given up, to be removed'),
   'lease.expired': entry<{ clock: 'idle' | 'ttl' }>('info', (p) =>
     p.clock === 'ttl' ? 'Lease ended at its maximum lifetime' : 'Lease ended after its idle time',
   ),
@@ -109,6 +110,10 @@ export const eventCodes = {
   ),
   'finding.resolved': entry<{ code: string }>('info', (p) => `Finding ${p.code} resolved`),
   'plan.approved': entry<{ removals: number; reason: string }>('warning', (p) => `Plan of ${p.removals} removals approved: ${p.reason}`),
+  'plan.dropped': entry<{ pending: number; begun: number; reason: string }>(
+    'warning',
+    (p) => `Plan taken back: ${p.pending} removals never begin, ${p.begun} that began and were not called are closed: ${p.reason}`,
+  ),
   'plan.begun': entry<{ begun: number; dropped: number; pending: number }>(
     'info',
     (p) => `Approved plan: ${p.begun} removals begun, ${p.dropped} dropped because they changed, ${p.pending} not seen yet`,
@@ -181,6 +186,51 @@ export const eventCodes = {
     (p) => `Backend for ${p.provider} made${p.scope ? `, account ${p.scope}` : ''}`,
   ),
   'backend.deleted': entry<Record<never, never>>('info', () => 'Backend deleted; it drains'),
+  'applications.loaded': entry<{ applications: number; source: string; commit: string | null }>(
+    'info',
+    (p) => `App set loaded from ${p.source}${p.commit ? ` at ${p.commit}` : ''}: ${p.applications} applications`,
+  ),
+  'applications.unreadable': entry<{ source: string; why: string; stale: boolean }>(
+    'warning',
+    (p) => `App set in ${p.source} not taken (${p.stale ? 'the one before goes on' : 'nothing is deployed'}): ${p.why}`,
+  ),
+  'applications.empty': entry<{ source: string }>(
+    'warning',
+    (p) => `App set in ${p.source} names no application: nothing is taken back for that until a person says so`,
+  ),
+  'applications.writing': entry<{ swarm: string; epoch: number }>(
+    'info',
+    (p) => `Controller at work on the Swarm ${p.swarm}, as epoch ${p.epoch}`,
+  ),
+  'applications.report-only': entry<{ swarm: string; code: string; why: string }>(
+    'warning',
+    (p) => `Controller writes nothing on the Swarm ${p.swarm} (${p.code}): ${p.why}`,
+  ),
+  'application.added': entry<{ swarm: string }>('info', (p) => `Application in the app set${p.swarm ? `, for the Swarm ${p.swarm}` : ''}`),
+  'application.removed': entry<Record<never, never>>('info', () => 'Application left the app set; what it deployed stays'),
+  'application.requested': entry<{ plan: string | null }>(
+    'info',
+    (p) => `Sync asked for${p.plan ? `, of exactly the plan ${p.plan}` : ''}`,
+  ),
+  'application.request-ended': entry<{ outcome: string; text: string }>(
+    'info',
+    (p) => `Sync that was asked for ended (${p.outcome}): ${p.text}`,
+  ),
+  'application.out-of-sync': entry<{ commit: string; releases: string }>(
+    'info',
+    (p) => `Commit ${p.commit} differs from what is deployed, and waits for a person: ${p.releases}`,
+  ),
+  'application.sync-started': entry<{ commit: string; plan: string }>('info', (p) => `Sync to commit ${p.commit} begun, plan ${p.plan}`),
+  'application.synced': entry<{ commit: string; releases: string }>('info', (p) => `Synced to commit ${p.commit}: ${p.releases}`),
+  'application.sync-failed': entry<{ failures: number; error: string }>(
+    'warning',
+    (p) => `Pass failed (${p.failures} in a row): ${p.error}`,
+  ),
+  'application.recovered': entry<{ failures: number }>('info', (p) => `Pass came to its end after ${p.failures} that failed`),
+  'application.drifted': entry<{ what: string }>('warning', (p) => `Not any more as it was deployed: ${p.what}`),
+  'application.drift-ended': entry<Record<never, never>>('info', () => 'As it was deployed again'),
+  'application.degraded': entry<{ health: string; what: string }>('warning', (p) => `Health ${p.health}: ${p.what}`),
+  'application.healthy': entry<Record<never, never>>('info', () => 'Healthy again'),
 } as const
 
 export type EventCode = keyof typeof eventCodes
@@ -202,7 +252,7 @@ export const findingCodes = {
   'retained-overdue': 'A box that a release kept is past its reminder.',
   orphan: 'Ours by two facts, and nobody wants it any more.',
   'malformed-ref': 'Something carries a ref tag that is no ref.',
-  stuck: 'An instance has been pending for far longer than an attempt may take.',
+  stuck: 'An instance has been pending for far longer than an attempt may take, or nobody can say whether its attempt made anything.',
   protected: 'It would be an orphan, and something protects it.',
   'left-behind': 'A person closed its removal, and what that left is there: nothing takes it back by itself.',
   'not-seen': 'A complete inventory did not show a box that should be there; a second one and an exact read decide.',
@@ -212,6 +262,7 @@ export const findingCodes = {
   'counts-implausible': 'A listing shows so much less than it should that nothing is concluded from it.',
   'plan-waiting': 'A plan of removals is beyond the limits and waits for a person.',
   'fleet-held': 'Boxes of a fleet ended one after the other without having served anybody: no more are made until a person says so.',
+  'removal-stuck': 'A removal has been tried for an hour, and what it is to take back is still there or not proved gone: it is tried on.',
   'removal-needs-person': 'A removal can not succeed without a person.',
   elsewhere: 'This database was started where it did not live: it may be a copy, and removes nothing.',
   rewound: 'Something of ours is there that this database has forgotten: it may be a restored or copied one, and removes nothing there.',

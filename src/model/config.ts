@@ -1,9 +1,11 @@
 /**
  * Settings and where each came from. Pure: flags, environment and the parsed file come in, values with their origin go out.
- * Precedence is flag, environment, file, default. An empty environment variable counts as unset.
+ * Precedence is flag, environment, file, default. An empty environment variable counts as unset, but for a token's.
  */
 import { parseDuration } from '../lib/duration.ts'
 import { defaultLimits } from './limits.ts'
+import { controllerIdProblem, controllerNameProblem, defaultControllerId } from './prune/owner.ts'
+import { parseSwarms } from './prune/swarm-settings.ts'
 import { switchOf } from './sweep-settings.ts'
 
 export const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'silent'] as const
@@ -51,6 +53,23 @@ export interface Settings {
   fourEyes: Setting<boolean>
   /** Project of new leases where none is named; null: the one of the token. */
   project: Setting<string | null>
+  /** Where the app set is, one of the three; none: no applications are followed. A file that is mounted or written by hand. */
+  appsetFile: Setting<string | null>
+  /** A folder that another process publishes to. */
+  appsetDir: Setting<string | null>
+  /** A repository, with its revision. */
+  appsetRepo: Setting<string | null>
+  appsetRevision: Setting<string | null>
+  /** Its path in the folder or the repository; null: `applications.yaml`. */
+  appsetPath: Setting<string | null>
+  /** Between two readings of it; null: 180 from a repository, else 10. */
+  appsetIntervalSeconds: Setting<number | null>
+  /** Two installations that write on one Swarm must differ in it (prune R13). */
+  controllerId: Setting<string>
+  /** A file of lines `https://user:password@host`. */
+  gitCredentials: Setting<string | null>
+  /** As `parseSwarms` reads it; null: `LEASEHOLD_DOCKER_HOST`, else the Engine of this machine. */
+  swarms: Setting<string | null>
 }
 export type SettingName = keyof Settings
 
@@ -79,6 +98,10 @@ interface Definition<T> {
   flag: string | null
   secret?: 'whole' | 'password'
   isPath?: true
+  /** A look-up of a secret that failed leaves its variable empty: that must not make an admin of whoever meant to be less. */
+  emptyIsGiven?: true
+  /** In the file it may be a mapping, which is read as its JSON. */
+  mapping?: true
   read: (text: string) => Read<T>
   fallback: (sources: ConfigSources) => T
 }
@@ -90,6 +113,7 @@ const text =
   (value: string): Read<string> =>
     pattern.test(value) ? good(value) : bad(expected)
 
+const readToken = text(/^[\x21-\x7e]+$/, 'must be printable ASCII without spaces')
 const readPort = (value: string): Read<number> => {
   const port = /^\d{1,5}$/.test(value) ? Number(value) : Number.NaN
   const fromKubernetes = value.startsWith('tcp://')
@@ -137,6 +161,30 @@ const readSwitch = (value: string): Read<boolean> => {
   return on === null ? bad('must be on or off') : good(on)
 }
 
+const readInterval = (value: string): Read<number> => {
+  const read = readSeconds(value)
+  if (!read.ok) return read
+  return read.value >= 1 && read.value <= 86_400 ? read : bad('must be from 1 s to 1 day')
+}
+
+const readControllerId = (value: string): Read<string> => {
+  const problem = controllerIdProblem(value) ?? controllerNameProblem(value)
+  return problem === null ? good(value) : bad(`is none: ${problem}`)
+}
+
+const readSwarms = (value: string): Read<string> => {
+  const read = parseSwarms(value)
+  return read.ok ? good(value) : bad(read.problem)
+}
+
+const path = (environment: string, flag: string, what: string): Definition<string | null> => ({
+  environment,
+  flag,
+  isPath: true,
+  read: text(/^[^\0]+$/, `must be ${what}`),
+  fallback: () => null,
+})
+
 const cap = (environment: string): Definition<number | null> => ({
   environment,
   flag: null,
@@ -176,7 +224,8 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     environment: 'LEASEHOLD_TOKEN',
     flag: null,
     secret: 'whole',
-    read: text(/^[\x21-\x7e]+$/, 'must be printable ASCII without spaces'),
+    emptyIsGiven: true,
+    read: (value) => (value.trim() === '' ? bad('is set, and empty: give it a token, or unset it') : readToken(value)),
     fallback: () => null,
   },
   databaseUrl: { environment: 'LEASEHOLD_DATABASE_URL', flag: null, secret: 'password', read: readDatabaseUrl, fallback: () => null },
@@ -209,6 +258,41 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     read: text(/^[a-z0-9][a-z0-9_-]*$/, 'must be a project name: lower-case letters, digits, - and _'),
     fallback: () => null,
   },
+  appsetFile: path('LEASEHOLD_APPSET_FILE', '--appset-file', 'a file'),
+  appsetDir: path('LEASEHOLD_APPSET_DIR', '--appset-dir', 'a folder'),
+  // What is wrong with an address or a revision is said where all of them are looked at together.
+  appsetRepo: {
+    environment: 'LEASEHOLD_APPSET_REPO',
+    flag: '--appset-repo',
+    read: text(/^(?:https:\/\/|\/)/, 'must be https://… or an absolute path'),
+    fallback: () => null,
+  },
+  appsetRevision: {
+    environment: 'LEASEHOLD_APPSET_REVISION',
+    flag: '--appset-revision',
+    read: text(/^[^\s\0]+$/, 'must be a branch, a tag, or a whole commit id'),
+    fallback: () => null,
+  },
+  appsetPath: {
+    environment: 'LEASEHOLD_APPSET_PATH',
+    flag: '--appset-path',
+    read: text(/^[^\0]+$/, 'must be a path in the folder or the repository'),
+    fallback: () => null,
+  },
+  appsetIntervalSeconds: {
+    environment: 'LEASEHOLD_APPSET_INTERVAL_SECONDS',
+    flag: '--appset-interval',
+    read: readInterval,
+    fallback: () => null,
+  },
+  controllerId: {
+    environment: 'LEASEHOLD_CONTROLLER_ID',
+    flag: '--controller-id',
+    read: readControllerId,
+    fallback: () => defaultControllerId,
+  },
+  gitCredentials: path('LEASEHOLD_GIT_CREDENTIALS', '--git-credentials', 'a file'),
+  swarms: { environment: 'LEASEHOLD_SWARMS', flag: '--swarms', mapping: true, read: readSwarms, fallback: () => null },
 }
 
 export const settingNames = Object.keys(definitions) as SettingName[]
@@ -225,12 +309,15 @@ const givenFor = (name: SettingName, sources: ConfigSources, entries: Map<string
   const flag = sources.flags[name]
   if (flag !== undefined) return { text: flag, from: 'flag', origin: `flag ${definition.flag ?? `--${name}`}` }
   const variable = sources.environment[definition.environment]
-  if (variable !== undefined && variable !== '')
+  if (variable !== undefined && (variable !== '' || definition.emptyIsGiven))
     return { text: variable, from: 'environment', origin: `environment ${definition.environment}` }
   const entry = entries.get(name)
   if (!entry || !sources.file) return null
-  return { text: String(entry.value), from: 'file', origin: `file ${sources.file.path}:${entry.line}` }
+  return { text: textOf(entry.value), from: 'file', origin: `file ${sources.file.path}:${entry.line}` }
 }
+
+const textOf = (value: unknown): string => (isPlain(value) ? String(value) : JSON.stringify(value))
+const isPlain = (value: unknown): value is string | number | boolean => ['string', 'number', 'boolean'].includes(typeof value)
 
 /** Every setting with its origin, or the first problem, which names the place and never shows a secret. */
 export const resolveConfig = (sources: ConfigSources): ConfigResult => {
@@ -242,14 +329,15 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
     }
     // `port:` with nothing behind it is the default, as everywhere.
     if (entry.value === null) continue
-    if (!['string', 'number', 'boolean'].includes(typeof entry.value))
+    const isMapping = typeof entry.value === 'object' && !Array.isArray(entry.value)
+    if (!isPlain(entry.value) && !(isMapping && definitions[entry.key as SettingName].mapping))
       return { ok: false, problem: `${place}: ${entry.key} must be one plain value` }
     entries.set(entry.key, entry)
   }
   const settings: Partial<Record<SettingName, Setting<unknown>>> = {}
   // What a stronger source hides is checked too: a mistake in the file must not wait for the day the flag is left out.
   for (const entry of entries.values()) {
-    const read = definitions[entry.key as SettingName].read(String(entry.value))
+    const read = definitions[entry.key as SettingName].read(textOf(entry.value))
     if (!read.ok) return { ok: false, problem: `${sources.file?.path}:${entry.line}: ${entry.key} ${read.problem}` }
   }
   for (const name of settingNames) {
@@ -263,7 +351,7 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
     if (!read.ok) {
       const place = given.from === 'file' ? given.origin.slice('file '.length) : given.origin
       // An address may hold a password in its user part or its query.
-      const shown = definition.secret || /[@?]/.test(given.text) ? '' : `, not ${JSON.stringify(given.text)}`
+      const shown = definition.secret || definition.mapping || /[@?]/.test(given.text) ? '' : `, not ${JSON.stringify(given.text)}`
       return { ok: false, problem: `${place}: ${name} ${read.problem}${shown}` }
     }
     const value = definition.isPath ? sources.absolute(String(read.value), given.from) : read.value

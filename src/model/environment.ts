@@ -31,7 +31,7 @@ export interface UnknownVariable {
 }
 
 const safetySettings = ['limitPerSweep', 'limitSharePercent', 'limitPerDay', 'fourEyes'] as const
-const looksSafe = /ORPHAN|SWEEP|CLEAN_?UP|GRACE|LIMIT|FREEZE|FOUR_?EYES/
+const looksSafe = /ORPHAN|SWEEP|CLEAN_?UP|GRACE|LIMIT|FREEZE|FOUR_?EYES|DRY_?RUN|DELET|REMOV|PROTECT|^LEASEHOLD_(?:MODE|KEEP|HOLDS?)$/
 /** Of a provider that this program may not have: it concerns nothing here, unless the provider's name is what is misspelt. */
 const ofProvider = /^LEASEHOLD_([A-Z0-9_]+)_ORPHAN_SWEEP_(?:ENABLED|DELETE|INTERVAL_SECONDS|GRACE_SECONDS)$/
 
@@ -59,7 +59,9 @@ export const unknownVariables = (environment: Environment, providers: readonly s
     .map(([name]) => {
       const near = nearest(name, known)
       const safety = isSafety(name, near, safe, providers)
-      return { name, nearest: safety ? nearest(name, safe) : near, safety }
+      // A beginning of one is nearer to it than any other of the same length.
+      const begun = [...safe].filter((one) => one.startsWith(`${name}_`))
+      return { name, nearest: safety ? (begun[0] ?? nearest(name, safe)) : near, safety }
     })
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }

@@ -76,6 +76,8 @@ export interface RemovalEvidence {
   id: string
   attemptId: string
   open: boolean
+  /** What a sweep began and somebody or something stops now, a part of it perhaps gone already; null or missing: it is not stopped, or not begun. */
+  stoppedBy?: string | null
   bound: readonly { scope: string; location: string; kind: string; immutableId: string; nativeId: string }[]
   /** Immutable ids of what of it is proved gone; missing: nothing is known of that. */
   progress?: readonly string[]
@@ -105,6 +107,8 @@ export interface SweepPolicy {
   /** The account as the provider itself named it before the listing (orphans U16). */
   scope: string
   ownerKind: string
+  /** Its provider's listings show the labels that all was made with. */
+  writesLabels?: true
   /** Every kind that an attempt makes there, the owner's too. */
   kinds: readonly string[]
   /** How long around the listing a change of the owner makes a group unjudgeable (orphans R62, R63). */

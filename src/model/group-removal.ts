@@ -2,6 +2,7 @@
  * The judgement of a removal of several members: what is bound, what its progress and its own records explain, and what a fresh read of every survivor shows
  * (leases R77-R84). Pure; the engine reads, writes and calls.
  */
+import { memberNames } from './member-key.ts'
 import type { Identity } from './removal.ts'
 import { progressIn } from './removal-record.ts'
 
@@ -20,10 +21,11 @@ export interface BoundMember extends Identity {
 export interface Baseline {
   /** ms */
   boundAt: number
-  /** Immutable ids that earlier removals of the same attempt had proved gone: their records hold the proofs. Missing: none had. */
+  /** Names, as the progress has them, of what earlier removals of the same attempt had proved gone: their records hold the proofs. Missing: none had. */
   before?: readonly string[]
-  /** Immutable ids of those that were taken in without tags: they stay so, or get what their group carries (leases R85). Missing: none. */
+  /** Names of those that were taken in without tags: they stay so, or get what their group carries (leases R85). Missing: none. */
   untagged?: readonly string[]
+  /** `immutableId` is its name here too. */
   members: readonly Pick<BoundMember, 'immutableId' | 'labelsHash' | 'attachedTo' | 'takesAlong'>[]
 }
 
@@ -43,17 +45,17 @@ export type MemberRead =
   | { kind: 'contradiction'; why: string }
 
 export interface GroupFacts {
-  /** In the order in which they go. */
+  /** In the order in which they go. What follows names them as `memberNames` of these does. */
   members: readonly BoundMember[]
-  /** Immutable ids, in order. */
+  /** Names, in order. */
   progress: readonly string[]
-  /** Immutable ids with an intent of this removal whose outcome, accepted or gone, is recorded. */
+  /** Those with an intent of this removal whose outcome, accepted or gone, is recorded. */
   answered: ReadonlySet<string>
-  /** Immutable ids of which a person said that they know why they are gone: by immutable id, who and why. */
+  /** Those of which a person said that they know why they are gone: who and why. */
   acknowledged: ReadonlyMap<string, string>
   /** The member whose removal was accepted just now and is looked for; missing: none. */
   underWay?: string
-  /** By immutable id, of every survivor. */
+  /** Of every survivor. */
   reads: ReadonlyMap<string, MemberRead>
 }
 
@@ -73,53 +75,57 @@ export type GroupJudgement =
 
 export const named = (member: Pick<Identity, 'kind' | 'nativeId'>): string => `${member.kind} ${member.nativeId}`
 
+const nameIn = ({ members }: Pick<GroupFacts, 'members'>): ((member: BoundMember) => string) => memberNames(members)
+
 const takersOf = ({ members }: GroupFacts, member: BoundMember): BoundMember[] =>
   members.filter((other) => other.takesAlong?.includes(member.nativeId) === true)
 
 /** Our own call is doing it: the answer is recorded, and it is on its way out, or absent. What still stands has taken nothing along. */
 const isGoing = (facts: GroupFacts, taker: BoundMember): boolean => {
-  const read = facts.reads.get(taker.immutableId)
-  return facts.answered.has(taker.immutableId) && (read?.kind === 'absent' || (read?.kind === 'present' && read.going === true))
+  const name = nameIn(facts)(taker)
+  const read = facts.reads.get(name)
+  return facts.answered.has(name) && (read?.kind === 'absent' || (read?.kind === 'present' && read.going === true))
 }
 
 /** It may have gone with a member that was taken on just now, and that a read still shows as if nothing were: the next look tells. */
 const awaitsTaker = (facts: GroupFacts, member: BoundMember): boolean =>
-  takersOf(facts, member).some(
-    (taker) =>
-      taker.immutableId === facts.underWay &&
-      facts.answered.has(taker.immutableId) &&
-      facts.reads.get(taker.immutableId)?.kind === 'present',
-  )
+  takersOf(facts, member)
+    .map(nameIn(facts))
+    .some((taker) => taker === facts.underWay && facts.answered.has(taker) && facts.reads.get(taker)?.kind === 'present')
 
 /**
  * What of the bound cascades is none any more: the taker's own read, before it is called, does not show it, or the taker is proved gone and the member still
  * stands. Whatever becomes of such a member, that taker did not do it (leases R80).
- * @returns by immutable id of the taker, the native ids that it takes along as far as is still known; empty: nothing has changed
+ * @returns by name of the taker, the native ids that it takes along as far as is still known; empty: nothing has changed
  */
 export const cascadesNow = (facts: GroupFacts): ReadonlyMap<string, readonly string[]> => {
+  const nameOf = nameIn(facts)
   const stands = new Set(
-    facts.members.flatMap(({ immutableId, nativeId }) => {
-      const read = facts.reads.get(immutableId)
-      return read?.kind === 'present' && read.going !== true ? [nativeId] : []
+    facts.members.flatMap((member) => {
+      const read = facts.reads.get(nameOf(member))
+      return read?.kind === 'present' && read.going !== true ? [member.nativeId] : []
     }),
   )
   const now = new Map<string, readonly string[]>()
-  for (const { immutableId, takesAlong } of facts.members) {
+  for (const member of facts.members) {
+    const { takesAlong } = member
     if (takesAlong === null || takesAlong.length === 0) continue
-    const read = facts.reads.get(immutableId)
-    const shown = read?.kind === 'present' && read.going !== true && !facts.answered.has(immutableId) ? read.takesAlong : undefined
-    const isGone = facts.progress.includes(immutableId)
+    const name = nameOf(member)
+    const read = facts.reads.get(name)
+    const shown = read?.kind === 'present' && read.going !== true && !facts.answered.has(name) ? read.takesAlong : undefined
+    const isGone = facts.progress.includes(name)
     const left = takesAlong.filter((id) => (shown === undefined || shown.includes(id)) && !(isGone && stands.has(id)))
-    if (left.length < takesAlong.length) now.set(immutableId, left)
+    if (left.length < takesAlong.length) now.set(name, left)
   }
   return now
 }
 
 const explained = (facts: GroupFacts, member: BoundMember, proof: string): string | null => {
-  if (facts.answered.has(member.immutableId)) return proof
-  const who = facts.acknowledged.get(member.immutableId)
+  const nameOf = nameIn(facts)
+  if (facts.answered.has(nameOf(member))) return proof
+  const who = facts.acknowledged.get(nameOf(member))
   if (who !== undefined) return `${proof}; its absence was acknowledged by ${who}`
-  const taker = takersOf(facts, member).find((other) => facts.progress.includes(other.immutableId) || isGoing(facts, other))
+  const taker = takersOf(facts, member).find((other) => facts.progress.includes(nameOf(other)) || isGoing(facts, other))
   return taker === undefined ? null : `${proof}; it went with ${named(taker)}`
 }
 
@@ -139,7 +145,8 @@ export const memberChange = (
   const { labelsHash } = read
   const isAsBound = labelsHash === undefined || member.labelsHash === null || labelsHash === member.labelsHash
   if (!isAsBound && !gotItsTags(member, labelsHash, facts)) return `the labels of ${named(member)} have changed`
-  const goneIds = new Set(facts.members.filter((one) => facts.progress.includes(one.immutableId)).map((one) => one.nativeId))
+  const nameOf = nameIn(facts)
+  const goneIds = new Set(facts.members.filter((one) => facts.progress.includes(nameOf(one))).map((one) => one.nativeId))
   for (const [now, then, word] of [
     [read.attachedTo, member.attachedTo, 'attached to'],
     [read.takesAlong, member.takesAlong, 'deleted together with'],
@@ -155,14 +162,15 @@ export const memberChange = (
 
 /** One step of a removal. The first that holds: an explained absence is kept, a doubt stops, and only then the next member goes (leases R78-R80). */
 export const judgeGroup = (facts: GroupFacts): GroupJudgement => {
-  const survivors = facts.members.filter((member) => !facts.progress.includes(member.immutableId))
+  const nameOf = nameIn(facts)
+  const survivors = facts.members.filter((member) => !facts.progress.includes(nameOf(member)))
   const [first] = survivors
   if (first === undefined) return { kind: 'done' }
   const seen = survivors.map((member) => ({
     member,
-    read: facts.reads.get(member.immutableId) ?? ({ kind: 'unknown', error: 'it was not read' } as const),
+    read: facts.reads.get(nameOf(member)) ?? ({ kind: 'unknown', error: 'it was not read' } as const),
   }))
-  const back = seen.filter(({ member, read }) => read.kind === 'present' && facts.acknowledged.has(member.immutableId))
+  const back = seen.filter(({ member, read }) => read.kind === 'present' && facts.acknowledged.has(nameOf(member)))
   if (back.length > 0) return { kind: 'lapsed', members: back.map(({ member }) => member) }
   const missing: BoundMember[] = []
   for (const { member, read } of seen) {
@@ -178,7 +186,7 @@ export const judgeGroup = (facts: GroupFacts): GroupJudgement => {
   // A one-member group: an exact not-found for the bound id is all the proof there is to have.
   if (missing.length > 0 && facts.members.length === 1 && missing[0]) {
     const [only] = missing
-    const read = facts.reads.get(only.immutableId)
+    const read = facts.reads.get(nameOf(only))
     return { kind: 'append', member: only, proof: read?.kind === 'absent' ? read.proof : '' }
   }
   if (missing.length > 0) return { kind: 'unexplained', members: missing }

@@ -1,4 +1,9 @@
-/** Labels by which people say "not this" (leases R56, R68, R95; cases H6, K7). */
+/**
+ * Labels by which people say "not this" (leases R56, R68, R95; cases H6, K7). Whoever writes one knows no list of ours, so any plausible spelling protects: what
+ * is protected by mistake is told, and what is deleted by mistake is not there any more.
+ */
+import { isAscii, wordsOf } from './label-words.ts'
+import { isWrittenByUs } from './labels.ts'
 
 /** As keys are compared: without case, blanks, separators and our prefix. */
 const plain = (key: string): string =>
@@ -7,30 +12,84 @@ const plain = (key: string): string =>
     .replace(/^\s*leasehold(\.dev)?\s*[./:_-]\s*/, '')
     .replace(/[^a-z0-9]/g, '')
 
-const protecting: ReadonlySet<string> = new Set([
-  'keep',
-  'keepuntil',
-  'keepalive',
-  'donotdelete',
-  'dontdelete',
-  'nodelete',
-  'protect',
-  'protected',
-])
 /** leases R95: everything else protects, also what nobody can read as a yes. */
-const denying: ReadonlySet<string> = new Set(['', 'false', '0', 'no', 'n', 'off'])
+const denying: ReadonlySet<string> = new Set(['false', '0', 'no', 'n', 'off'])
 
 /** A key in a namespace of its own (`team/keep`, `x.keep`) says the same. */
 const lastPart = (key: string): string => plain(key.split(/[./:]/).at(-1) ?? key)
 
+const ends = 'delet[eai]|remov|terminat|destroy|destruct|stop|kill|reap|clean|prun|purg|shutdown|nuke|evict|wipe|expir|touch$'
+const negations =
+  'donot|dont|doesnot|not|no|non|never|cannot|cant|without|prevent|disabled?|block|deny|forbid|skip|exempt|exclude|ignore|avoid'
+
+/** A word that protects wherever it stands. Who keeps house, books or a gate keeps nothing here, nor does who holds something. */
+const says = [
+  /^keep(?!er|ing|sake|alived$)/,
+  /keep(me|it|this|forever|alive|until)?$/,
+  /^(kept|preserv|retain|retention|persist|permanent|forever|immortal|indestruct)/,
+  /^un(delet|remov|stopp|destr|terminat|kill)/,
+  /^(locked|pinned|immutable|nogc|handsoff|leave(me|it|this)?alone)$/,
+  /^safe(from|to)keep|^safefrom/,
+  /(?<!un)protect/,
+  /^(on|legal)?hold(s|me|it|this|until|forever)?$/,
+]
+const keepsNothing = /^(up|house|book|gate|time|zoo|inn|bee|goal|door)keep/
+const runTogether = new RegExp(`(^|do)(${negations})(to|be|from|auto)?(${ends})`)
+const isEnd = new RegExp(`^(auto)?(${ends}|shut$|teardown$|gc$)`)
+const isNegation = new RegExp(`^(${negations}|lock(ed)?|exempted|excluded|ignored|blocked|prevented|skipped)$`)
+/** The cheap look first: of a million resources few have such a key. */
+const worthALook =
+  /keep|kept|hold|protect|preserv|retain|retention|persist|permanent|forever|immortal|shut|teardown|gc|locked|pinned|immutable|hands|alone|safe/i
+const endsSomething = new RegExp(ends.replace('$', ''), 'i')
+
+const protects = (key: string): boolean => {
+  const letters = key.replace(/[^a-z]/gi, '')
+  if (!worthALook.test(letters) && !endsSomething.test(letters) && isAscii(key)) return false
+  const words = [...wordsOf(key).filter((word) => word !== 'leasehold'), lastPart(key)]
+  if (words.some((word) => !keepsNothing.test(word) && (says.some((rule) => rule.test(word)) || runTogether.test(word)))) return true
+  return (
+    words.some((word, at) => isNegation.test(word) || (/^(don|doesn|can)$/.test(word) && words[at + 1] === 't')) &&
+    words.some((word) => isEnd.test(word))
+  )
+}
+
+/** A bare `keep` says nothing (leases R95); that there is a `do-not-delete` at all says it. */
+const denies = (key: string, value: string): boolean => {
+  const said = value.trim().toLowerCase()
+  return denying.has(said) || (said === '' && lastPart(key) === 'keep')
+}
+
+const isKeeper = /^(janitor|sweeper|cleaner|reaper|nuke|gc)$/
+const neverSaid = /^(never|none|exempt(ed)?|ignored?|skip(ped)?|excluded?|disabled?|manual(ly)?)$/
+const keptSaid = /^(keep|kept|retain(ed)?|preserved?|protect(ed)?|permanent|forever|persist(ent)?|pinned|locked|immutable)$/
+
+/** A word of ending, and that it is not to be: `allow_delete=false`, `cleanup=never`, `aws-nuke=exempt`. What was `deleted` is none. */
+const deniesEnd = (key: string, value: string): boolean => {
+  const said = value.trim().toLowerCase()
+  if (isWrittenByUs(key) || (!denying.has(said) && !neverSaid.test(said))) return false
+  return wordsOf(key).some((word) => isKeeper.test(word) || (isEnd.test(word) && !word.endsWith('ed')))
+}
+
+/** What a key of anybody's says of it: `deletionPolicy=Retain`, `Name=DO NOT DELETE`. Names hold many words, so one alone must be all of it. */
+const valueProtects = (key: string, value: string): boolean => {
+  if (value.length > 64 || isWrittenByUs(key) || /^leasehold/i.test(key) || !(worthALook.test(value) || endsSomething.test(value)))
+    return false
+  const words = wordsOf(value)
+  if (keptSaid.test(value.trim().toLowerCase())) return true
+  return (
+    words.length < 7 &&
+    words.some((word) => runTogether.test(word) || isNegation.test(word)) &&
+    words.some((word) => runTogether.test(word) || isEnd.test(word))
+  )
+}
+
 /** The label that protects, as it is written; null: none does. */
 export const keepLabel = (labels: Readonly<Record<string, string>>): string | null => {
   for (const key in labels) {
-    // The cheap look first: of a million resources few have such a key.
-    if (!/keep|delete|protect/i.test(key.replace(/[^a-z]/gi, ''))) continue
-    if (!protecting.has(plain(key)) && !protecting.has(lastPart(key))) continue
     const value = labels[key]
-    if (typeof value !== 'string' || !denying.has(value.trim().toLowerCase())) return key
+    if (protects(key)) {
+      if (typeof value !== 'string' || !denies(key, value)) return key
+    } else if (typeof value === 'string' && (deniesEnd(key, value) || valueProtects(key, value))) return key
   }
   return null
 }

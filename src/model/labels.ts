@@ -96,6 +96,16 @@ export const fleetLabels = (
   created_at: String(Math.floor(facts.createdAtMs / 1000)),
 })
 
+/** On all that we make, whoever holds it. */
+const always = 'created_by'
+/**
+ * Whoever reads this much and not what we wrote reads labels that somebody took away, or that it may not see: among them may be one that protects (case I2).
+ */
+export const lostOurLabels = (labels: Readonly<Record<string, string>>): boolean => !Object.hasOwn(labels, always)
+
+/** A key whose value we wrote. */
+export const isWrittenByUs = (key: string): boolean => writtenByUs.has(key.toLowerCase())
+
 const writtenByUs: ReadonlySet<string> = new Set([
   'fleet',
   ...Object.keys(

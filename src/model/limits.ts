@@ -13,6 +13,8 @@ export interface PlanEntry {
   /** The orphan's reason code. */
   rule: string
   fingerprint: string
+  /** What its provider says of each member, such as `running`; missing: an older version wrote it down, and nobody compares it. */
+  states?: string
   /** It was begun before and dropped, and nothing of it has changed since: it stands behind the others of its kind and rule. */
   dropped?: true
 }
@@ -94,9 +96,22 @@ export type PlanDecision<E extends PlanEntry = PlanEntry> =
 const inOrder = <E extends PlanEntry>(entries: readonly E[]): E[] =>
   entries.toSorted((a, b) => compare(a.target, b.target) || compare(a.fingerprint, b.fingerprint))
 
-/** The id stands for exactly these targets, in whatever order they were found. */
+/** What was looked through: a machine that is stopped since, or started, is not that any more, though its quarantine goes on (case C7). */
+export const isAsShown = (shown: PlanEntry, now: PlanEntry): boolean =>
+  shown.fingerprint === now.fingerprint && shown.rule === now.rule && (shown.states === undefined || shown.states === now.states)
+
+const shownOf = ({ target, provider, kind, rule, fingerprint, states }: PlanEntry): string[] => [
+  target,
+  provider,
+  kind,
+  rule,
+  fingerprint,
+  ...(states === undefined ? [] : [states]),
+]
+
+/** The id stands for exactly these targets as they were shown, in whatever order they were found. */
 export const planId = (entries: readonly PlanEntry[], hash: (text: string) => string): string =>
-  `pl_${hash(JSON.stringify(inOrder(entries).map((one) => [one.target, one.provider, one.kind, one.rule, one.fingerprint])))}`
+  `pl_${hash(JSON.stringify(inOrder(entries).map(shownOf)))}`
 
 /** As people type it: enough of the hash to name one. */
 export const shortPlanId = (id: string): string => id.slice(0, 15)
@@ -154,7 +169,7 @@ const staged = <E extends PlanEntry>(entries: readonly E[], canaries: ReadonlyMa
 
 const tooMany = 'that is more than a person can look through: find out why so much is orphaned, and hold what must stay'
 const lookAndApprove = (id: string): string =>
-  `look through it with "leasehold plans ${shortPlanId(id)}", then "leasehold approve ${shortPlanId(id)}" begins it`
+  `look through it with "leasehold plans ${shortPlanId(id)}", then "leasehold approve ${shortPlanId(id)} --reason TEXT" begins it`
 
 /** @param eligible orphans whose quarantine has ended, in `delete` mode */
 export const planRemovals = <E extends PlanEntry>(

@@ -2,7 +2,7 @@
  * Plans that a person approved: exactly what was shown is begun, whatever the limits say; what changed since is dropped from it, and nothing is ever
  * added (I8). What no inventory that counts has shown yet waits for the next one.
  */
-import { planRemovals, type LimitPolicy, type PlanContext, type PlanDecision, type PlanEntry } from './limits.ts'
+import { isAsShown, planRemovals, type LimitPolicy, type PlanContext, type PlanDecision, type PlanEntry } from './limits.ts'
 
 export const planStates = ['waiting', 'approved', 'begun', 'dropped'] as const
 export type PlanState = (typeof planStates)[number]
@@ -41,7 +41,7 @@ const granted = <E extends PlanEntry>(
   const pending: PlanEntry[] = []
   for (const entry of plan.pending) {
     const same = eligible.get(entry.target)
-    if (same !== undefined && same.fingerprint === entry.fingerprint && same.rule === entry.rule) begin.push(same)
+    if (same !== undefined && isAsShown(entry, same)) begin.push(same)
     else if (same !== undefined || counts(entry)) dropped.push(entry)
     else pending.push(entry)
   }
@@ -63,7 +63,8 @@ export const planWith = <E extends PlanEntry>(
   const left = new Map(eligible.map((entry) => [entry.target, entry]))
   const all = approved.map((plan) => {
     const one = granted(plan, left, counts, now)
-    for (const entry of one.begin) left.delete(entry.target)
+    // What a person looked through and is not that any more begins by no other way in the same breath.
+    for (const entry of [...one.begin, ...one.dropped]) left.delete(entry.target)
     return one
   })
   const begun = all.reduce((sum, one) => sum + one.begin.length, 0)

@@ -1,4 +1,4 @@
-/** The ordered progress of a removal: immutable ids that are proved gone. It only grows (leases R79, R81). */
+/** The ordered progress of a removal: what is proved gone, named as `memberNames` does. It only grows (leases R79, R81). */
 
 export type Merged = { kind: 'merged'; progress: string[] } | { kind: 'diverged'; why: string }
 

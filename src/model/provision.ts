@@ -2,6 +2,7 @@
  * What comes next for an instance that is being made, and what becomes of an attempt that is found after a crash (orphans R1-R13, leases R5-R12,
  * decisions 3). Everything here is a value: the provision pipeline carries it out.
  */
+import { settleMs } from './absence.ts'
 
 export interface AttemptFacts {
   id: string
@@ -96,7 +97,7 @@ export const provedAbsent = (
 ): boolean =>
   attempt.absentSince !== null &&
   attempt.absentCount >= 2 &&
-  now - attempt.absentSince >= visibilitySeconds * 6000 &&
+  now - attempt.absentSince >= settleMs(visibilitySeconds) &&
   (callerDead || now >= attempt.deadlineAt)
 
 /** When to look again for an attempt that was not found. */

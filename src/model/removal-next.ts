@@ -1,15 +1,17 @@
 /** What a removal waits for, for people: what is stuck is shown with its next step, and never becomes "terminated" by itself (case E4). */
+import { credentialsAgain } from './account.ts'
 import { waitText } from './budget.ts'
-import { isFound, isOverRemoval, stuckAfter } from './removal.ts'
+import { canWithdraw, failsOn, isFound, isOverRemoval, stuckAfter, type Failing } from './removal.ts'
 import type { SweepMode } from './sweep-settings.ts'
 import type { RemovalState } from './wire.ts'
 
-export interface RemovalStanding {
+export interface RemovalStanding extends Failing {
   id: string
   state: RemovalState
   cause: string
-  failures: number
   acceptedAt: number | null
+  /** ms; null: no call was made of it. */
+  startedAt: number | null
   retryAt: number | null
   heldBy: string | null
   /** ms; null: it is not looked at by itself any more. */
@@ -20,6 +22,8 @@ export interface RemovalStanding {
   missing: boolean
   /** Something of it carries no tags, so that no sweep sees it (leases R85). */
   unlisted: boolean
+  /** The account that it is of, where its backend reaches another one; null: it does not. */
+  unreached: string | null
   /** A finding says that what is there contradicts what it is to take back. */
   contradicted: boolean
   /** The installation that a fork of this database left it to; null: it is held here. */
@@ -36,8 +40,9 @@ const longAcceptedMs = 3_600_000
 export const isStuck = (one: RemovalStanding, now: number): boolean =>
   !isOverRemoval(one.state) &&
   (one.state === 'gave-up' ||
+    one.unreached !== null ||
     one.dueAt === null ||
-    one.failures >= stuckAfter ||
+    failsOn(one) ||
     (one.acceptedAt !== null && now - one.acceptedAt > longAcceptedMs))
 
 /** It was refused so often that trying by itself may never end it: a person may (orphans R91). */
@@ -53,6 +58,7 @@ export const nextStep = (one: RemovalStanding, mode: SweepMode): string => {
     return `nothing here: installation ${one.leftTo} has it since this database was forked; do not end it by hand. ${close} takes it off this list`
   if (one.missing)
     return `find out why it is gone; then leasehold removal acknowledge-absence ${one.id} --fingerprint ${one.fingerprint.slice(0, 12)} --reason R`
+  if (one.unreached !== null) return `${credentialsAgain(one.unreached)}: it goes on by itself then`
   const ended = `end it by hand${one.byHand === '' ? '' : ` (${one.byHand})`}`
   if (one.state === 'gave-up')
     return mode === 'delete' && !one.unlisted
@@ -60,11 +66,15 @@ export const nextStep = (one: RemovalStanding, mode: SweepMode): string => {
       : `${ended}: its absence is found by itself; or ${close}`
   if (one.dueAt === null)
     return `look at the reason; leasehold stop tries it once more where a lease ordered it; ${close} gives it up for good`
-  if (one.heldBy !== null) return `the end of what holds it: ${one.heldBy}`
-  if (isFound(one.cause) && mode !== 'delete') return `mode delete: in mode ${mode} nothing found is taken back`
+  const withdraw = canWithdraw(one) ? `; or ${close}` : ''
+  if (one.heldBy !== null) return `the end of what holds it: ${one.heldBy}${withdraw}`
+  if (isFound(one.cause) && mode !== 'delete') return `mode delete: in mode ${mode} nothing found is taken back${withdraw}`
   if (one.waitsUntil !== null) return `none: it ${waitText(one.waitsUntil)}`
   if (one.retryAt !== null && isContradicted(one))
     return `what contradicts it is cleared up, for it is tried again at ${new Date(one.retryAt).toISOString()}; or ${close}`
-  if (one.retryAt !== null) return `the next try at ${new Date(one.retryAt).toISOString()}`
-  return one.state === 'verifying' ? 'the proof of its absence: it is looked for' : 'none: it is being worked on'
+  const orByHand = failsOn(one) ? `; or ${ended}, which is found by itself` : ''
+  if (one.retryAt !== null) return `the next try at ${new Date(one.retryAt).toISOString()}${orByHand}`
+  if (one.state !== 'verifying') return `none: it is being worked on${orByHand}`
+  const again = failsOn(one) ? ', and it is asked for once more where that does not come' : ''
+  return `the proof of its absence: it is looked for${again}${orByHand}`
 }

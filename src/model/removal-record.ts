@@ -34,7 +34,7 @@ export const membersIn = <M extends RecordedIdentity>(text: string | null): M[] 
   return Array.isArray(value) && value.every(isIdentity) ? (value as M[]) : null
 }
 
-/** Immutable ids of what is proved gone; null: they can't be read. */
+/** Names of what is proved gone; null: they can't be read. */
 export const progressIn = (text: string | null): string[] | null => {
   if (text === null) return []
   const value = parsed(text)

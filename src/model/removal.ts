@@ -11,6 +11,23 @@ const firstPollMs = 2_000
 const longestPollMs = 30_000
 /** From so many failures in a row on, the lease shows as stuck (leases R47). */
 export const stuckAfter = 3
+/** What has failed for so long shows as stuck however seldom it was tried, and a finding says so (case E4). */
+export const longFailingMs = 3_600_000
+
+export interface Failing {
+  /** In a row: nothing but an end, or progress, is none. That a call was accepted promises one, and ends no row. */
+  failures: number
+  /** ms, both; null: none failed. */
+  failedAt: number | null
+  firstFailedAt: number | null
+}
+
+/** Case E4: an hour between the first try that failed, or that was accepted and came to nothing, and the last. */
+export const failsLong = ({ failures, failedAt, firstFailedAt }: Failing): boolean =>
+  failures > 0 && failedAt !== null && firstFailedAt !== null && failedAt - firstFailedAt >= longFailingMs
+
+/** leases R47, case E4: is it tried on, and yet shown as stuck? */
+export const failsOn = (one: Failing): boolean => one.failures >= stuckAfter || failsLong(one)
 /** How often a removal that a hold or a freeze stops is looked at again. */
 export const heldRecheckMs = 60_000
 
@@ -26,6 +43,10 @@ export const retryDelayMs = (failures: number): number =>
  * rollback of a create; given up after 15 min (orphans R88-R91). `found`: a sweep's; never given up, because whatever is left is found again (orphans R98).
  */
 export type RemovalKind = 'ordered' | 'unheld' | 'found'
+
+/** What a person may end although it is still tried by itself: a sweep's, which nobody else ordered, while no call was made of it or something holds it. */
+export const canWithdraw = (removal: { cause: string; state: RemovalState; startedAt: number | null; heldBy: string | null }): boolean =>
+  isFound(removal.cause) && isOpenRemoval(removal.state) && (removal.startedAt === null || removal.heldBy !== null)
 
 /** `orphan.…`: a sweep found it, and mode, quarantine, plan and limits let it pass. */
 export const isFound = (cause: string): boolean => cause.startsWith('orphan.')
@@ -177,5 +198,6 @@ export const cleanupState = (
   if (!removal) return 'none'
   if (isOverRemoval(removal.state) || removal.state === 'gave-up') return removal.state
   if (removal.heldBy !== null) return 'held'
-  return removal.failedAt !== null ? 'failed' : removal.state
+  // What was accepted after it failed is looked for; what failed shows beside it (case E1).
+  return removal.failedAt !== null && removal.state !== 'verifying' ? 'failed' : removal.state
 }

@@ -17,6 +17,8 @@ export interface ReportFacts {
   owner: string | null
   /** Of each of its resources. */
   kinds: readonly string[] | null
+  /** It may have one of these as well: they come along with what it is bound to, and are counted nowhere. */
+  perhapsKinds?: readonly string[]
   /** Of each of its resources; null in the list: that one's can not be read. */
   labels: readonly (Readonly<Record<string, string>> | null)[] | null
 }
@@ -35,19 +37,29 @@ export const parseLabel = (text: string): Label | null => {
   return at < 1 ? null : { key: text.slice(0, at), value: text.slice(at + 1) }
 }
 
+/** What a finding keeps in the place of a value that looks like a secret. */
+export const maskedValue = '***'
+
 type Answer = 'yes' | 'no' | 'unknown'
 
 const labelAnswer = (labels: ReportFacts['labels'], wanted: Label | null): Answer => {
   if (labels === null) return 'unknown'
   if (wanted !== null && labels.some((one) => one !== null && Object.hasOwn(one, wanted.key) && one[wanted.key] === wanted.value))
     return 'yes'
-  return labels.includes(null) ? 'unknown' : 'no'
+  const isMasked =
+    wanted !== null && labels.some((one) => one !== null && Object.hasOwn(one, wanted.key) && one[wanted.key] === maskedValue)
+  return isMasked || labels.includes(null) ? 'unknown' : 'no'
+}
+
+const kindAnswer = ({ kinds, perhapsKinds = [] }: ReportFacts, wanted: string): Answer => {
+  if (kinds?.includes(wanted)) return 'yes'
+  return kinds === null || perhapsKinds.includes(wanted) ? 'unknown' : 'no'
 }
 
 export const shownBy = (filter: ReportFilter, facts: ReportFacts): Shown => {
   const answers: [Unknown, Answer][] = []
   if (filter.owner !== undefined) answers.push(['owner', facts.owner === null ? 'unknown' : facts.owner === filter.owner ? 'yes' : 'no'])
-  if (filter.kind !== undefined) answers.push(['kind', facts.kinds === null ? 'unknown' : facts.kinds.includes(filter.kind) ? 'yes' : 'no'])
+  if (filter.kind !== undefined) answers.push(['kind', kindAnswer(facts, filter.kind)])
   if (filter.label !== undefined) answers.push(['label', labelAnswer(facts.labels, parseLabel(filter.label))])
   if (answers.some(([, answer]) => answer === 'no')) return null
   return answers.filter(([, answer]) => answer === 'unknown').map(([name]) => name)

@@ -6,7 +6,13 @@ export interface MissingMember {
   immutableId: string | null
   nativeId: string | null
   kind: string
+  /** Missing: it was never bound, or an older version wrote it. */
+  location?: string
 }
+
+/** Is it this one that is missing? */
+export const isMissing = (one: MissingMember, member: { location: string; kind: string; immutableId: string }): boolean =>
+  one.immutableId === member.immutableId && one.kind === member.kind && (one.location === undefined || one.location === member.location)
 
 /** A member as it is known by name. */
 export interface SeenMember {
@@ -31,11 +37,25 @@ export interface Seen {
 export interface Stopped {
   /**
    * `incomplete`: companions were missing before anything was bound; `unexplained-absence`: a bound member is gone, and nothing of ours explains it; `looked`:
-   * it waits for no such word, and what stood of it when it was given up or closed is kept.
+   * it waits for no such word, and what stood of it when it was given up or closed, or which account is in the way, is kept.
    */
   code: 'incomplete' | 'unexplained-absence' | 'looked'
   missing: readonly MissingMember[]
   seen?: Seen
+  /** The account that its backend reaches instead of its own: nothing is called meanwhile (orphans U16). */
+  unreached?: string
+}
+
+export const withUnreached = (stopped: Stopped | null, reached: string): Stopped => ({
+  ...(stopped ?? { code: 'looked', missing: [] }),
+  unreached: reached,
+})
+
+/** @returns what else is kept of it; null: nothing */
+export const withoutUnreached = (stopped: Stopped | null): Stopped | null => {
+  if (stopped === null) return null
+  const { unreached: _unreached, ...rest } = stopped
+  return rest.code === 'looked' && rest.seen === undefined && rest.missing.length === 0 ? null : rest
 }
 
 /** @returns what is kept with it once it was looked at: why it waits stays */
@@ -52,11 +72,16 @@ export interface Acknowledged extends MissingMember {
 }
 
 /** leases R91: a person's word that something is gone counts no more once it is read again. Of what was never bound only the kind is known. */
-export const isLapsed = (one: Acknowledged, there: readonly { kind: string; immutableId: string }[]): boolean =>
-  there.some((member) => (one.immutableId === null ? one.kind === member.kind : one.immutableId === member.immutableId))
+export const isLapsed = (one: Acknowledged, there: readonly { location: string; kind: string; immutableId: string }[]): boolean =>
+  there.some((member) => (one.immutableId === null ? one.kind === member.kind : isMissing(one, member)))
 
 export const missingText = ({ kind, nativeId }: MissingMember): string => (nativeId === null ? `a ${kind}` : `${kind} ${nativeId}`)
 
 /** As the fingerprint names them. */
 export const missingKeys = (stopped: Stopped | null): string[] =>
-  stopped === null ? [] : stopped.missing.map((one) => one.immutableId ?? `kind ${one.kind}`)
+  stopped === null
+    ? []
+    : stopped.missing.map(({ immutableId, kind, location }) => {
+        if (immutableId === null) return `kind ${kind}`
+        return location === undefined ? immutableId : JSON.stringify([location, kind, immutableId])
+      })

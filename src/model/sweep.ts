@@ -89,6 +89,8 @@ export interface SweepFacts {
   newlyDenied: number
   /** Boxes that should be there and were not shown, until a second inventory and an exact read decide (decisions 2). */
   notSeen?: number
+  /** Resources that were told of, are not listed any more, and are not proved gone. */
+  hidden?: number
 }
 
 export interface Ended {
@@ -128,6 +130,11 @@ export const sweepOutcome = (facts: SweepFacts): Ended => {
   count(facts.awaitingApproval, 'orphan waits for an approval', 'orphans wait for an approval')
   count(facts.awaitingLimit, 'orphan waits for a limit', 'orphans wait for a limit')
   count(facts.changed, 'orphan changed and was dropped', 'orphans changed and were dropped')
+  count(
+    facts.hidden ?? 0,
+    'resource that was told of is not listed, and no read says that it is gone',
+    'resources that were told of are not listed, and no read says that they are gone',
+  )
   count(facts.notSeen ?? 0, 'box was not seen, and a second look decides', 'boxes were not seen, and a second look decides')
   return { outcome: why.length > 0 ? 'unsettled' : 'clean', why }
 }

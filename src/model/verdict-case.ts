@@ -31,3 +31,7 @@ export interface Case {
   policy: SweepPolicy
   listed: Fact
 }
+
+/** Groups that are proved ours, and no more: what a copy of our tags adds raises no limit (I8). What hides its labels may not have been proved. */
+export const isProvedOurs = ({ kind, reason }: Pick<Verdict, 'kind' | 'reason'>): boolean =>
+  kind === 'tracked' || kind === 'orphan' || (kind === 'protected' && reason !== 'protected.labels-unreadable')

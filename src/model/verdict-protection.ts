@@ -1,5 +1,6 @@
 /** Who, or what, protects what is provably ours: a hold, a label, and the shape that its provider lets be taken back; see `verdict.ts`. */
 import type { Fact, RefEvidence, RemovalEvidence, SeenResource } from './evidence.ts'
+import { expiryLabel } from './expiry-label.ts'
 import { goneBefore } from './gone-before.ts'
 import type { Group } from './group.ts'
 import { holdAmong } from './holds-index.ts'
@@ -86,6 +87,19 @@ const judgeRecords = ({ group, evidence, listed }: Case): Verdict | null => {
   return conclude('protected.removal-unreadable', [listed, fact('removal', evidence.readAt, `removal ${broken.id}: ${broken.unreadable}`)])
 }
 
+/** Is it wanted until later, by a label on any of its members (case H6)? */
+const judgeExpiry = ({ group, clock, listed }: Case): Verdict | null => {
+  for (const { labels, createdAt, resource } of group.members) {
+    const word = labels === null ? null : expiryLabel(labels, { createdAt, now: clock.now })
+    if (word === null) continue
+    const { label, until } = word
+    const text = `${resource.kind} ${resource.nativeId}: label ${label}=${labels?.[label] ?? ''}`
+    const how = until === null ? ', and nobody can read until when that is' : ''
+    return conclude('protected.expiry', [listed, fact('listing', clock.listingStartedAt, text + how)], until)
+  }
+  return null
+}
+
 /** Who protects it: one member is enough for the group (leases R68). */
 export const judgeProtection = (one: Case): Verdict | null => {
   const { group, clock, listed } = one
@@ -99,6 +113,8 @@ export const judgeProtection = (one: Case): Verdict | null => {
     const label = member.labels === null ? null : keepLabel(member.labels)
     if (label !== null) return conclude('protected.keep', told(member, `label ${label}=${member.labels?.[label] ?? ''}`))
   }
+  const expiry = judgeExpiry(one)
+  if (expiry !== null) return expiry
   // On a fleet's box nothing of a lease is written: what its holder said is in our own records alone.
   const { lease, readAt } = one.evidence
   if (lease?.keep != null)

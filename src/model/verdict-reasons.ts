@@ -166,6 +166,12 @@ export const verdictReasons = {
 
   'protected.hold': entry('info', 'A person holds it.', 'the end of that hold', told),
   'protected.keep': entry('info', 'A keep label protects it.', 'the keep label being removed or set to false', told),
+  'protected.expiry': entry(
+    'info',
+    'A label says that it is wanted for longer, or until when in a way that nobody can read.',
+    'that time passing, or that label being removed, or being a time that is past',
+    told,
+  ),
   'protected.labels-unreadable': entry(
     'warning',
     'Its labels can not be read, and one of them may protect it.',
@@ -189,6 +195,12 @@ export const verdictReasons = {
     'error',
     'The record of a removal of it can not be read here: nobody knows what of it was taken away, so nothing of it is.',
     'a coordinator that can read that record, or a person who ends by hand what is left',
+    told,
+  ),
+  'protected.removal-held': entry(
+    'warning',
+    'Its removal was begun and is held: what is left of it stands.',
+    'the end of what holds it, or a person who closes that removal: "leasehold removal close"',
     told,
   ),
   'protected.removal-closed': entry(

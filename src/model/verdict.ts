@@ -15,6 +15,7 @@ import {
   type InstanceEvidence,
   type LedgerEvidence,
   type RefEvidence,
+  type RemovalEvidence,
   type SweepClock,
   type SweepPolicy,
 } from './evidence.ts'
@@ -23,6 +24,7 @@ import { isRef } from './ids.ts'
 import { completeCell, type Inventory } from './inventory.ts'
 import { isLive } from './lease.ts'
 import { proofTexts, proveGroup, proveMember } from './ownership.ts'
+import { lostOurLabels } from './labels.ts'
 import { macExpected } from './own.ts'
 import { conclude, fact, type Case, type Other, type Verdict } from './verdict-case.ts'
 import { judgeProtection } from './verdict-protection.ts'
@@ -144,6 +146,12 @@ const judgeActive = (one: Case, instance: InstanceEvidence): Verdict | null => {
     : null
 }
 
+/** Nobody is at work on what is stopped half way, and it may stay so for ever: what is left of it is told. */
+const heldFacts = ({ id, stoppedBy, bound, progress = [] }: RemovalEvidence, readAt: number): Fact[] => [
+  fact('removal', readAt, `removal ${id} began, and its rest is held by ${stoppedBy}`),
+  ...(progress.length === 0 ? [] : [fact('removal', readAt, `${progress.length} of ${bound.length} that it binds are proved gone`)]),
+]
+
 /** orphans R52-R54, R87: somebody is at work. */
 const judgeUnderWay = (one: Case): Verdict | null => {
   const { group, evidence, clock, policy, listed } = one
@@ -161,6 +169,7 @@ const judgeUnderWay = (one: Case): Verdict | null => {
   const removal = evidence.removals.find(
     (candidate) => candidate.open && (candidate.attemptId === mine?.id || candidate.bound.some((bound) => ids.has(bound.immutableId))),
   )
+  if (removal?.stoppedBy != null) return conclude('protected.removal-held', [...facts, ...heldFacts(removal, evidence.readAt)])
   if (removal) return conclude('inFlight.removal-open', [...facts, fact('removal', evidence.readAt, `removal ${removal.id} is open`)])
   if (mine?.outcome === 'open' && clock.now < stuckAt(mine))
     return conclude('inFlight.attempt-open', [...facts, fact('attempt', evidence.readAt, `attempt ${mine.number} is open`)], stuckAt(mine))
@@ -248,6 +257,8 @@ const judgeCandidate = (one: Case): Verdict => {
     const { kind, nativeId } = proofs.member.resource
     return conclude(proofs.reason, [listed, state, fact('listing', clock.listingStartedAt, `${kind} ${nativeId} is not proved ours`)])
   }
+  if (policy.writesLabels && group.members.some(({ labels }) => labels !== null && lostOurLabels(labels)))
+    return conclude('protected.labels-unreadable', [listed, state])
   const protection = judgeProtection(one)
   if (protection) return protection
   const facts = [listed, state]

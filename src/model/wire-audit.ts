@@ -34,6 +34,7 @@ export type AuditProblem =
   | 'not-as-expected'
   | 'outcome-without-intent'
   | 'gone-without-outcome'
+  | 'removal-missing'
   | 'unsealed'
 export interface AuditProblemView {
   what: AuditProblem

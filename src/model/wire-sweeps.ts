@@ -31,6 +31,8 @@ export interface PlannedRemoval {
   kind: string
   rule: string
   fingerprint: string
+  /** What its provider said of each member then; missing: an older version wrote it down. */
+  states?: string
   name: string
   ref: string
   findingID: string | null

@@ -38,6 +38,8 @@ export interface CleanupView {
   closedBy: string | null
   /** Of one that was closed, by name what nobody has proved gone; empty: nobody knows what. Null: nothing of it is left, or it is not closed. */
   mayBeLeft: string[] | null
+  /** Of one that has ended: what a sweep found under its ref since, and what still stands. */
+  foundAgain: string[]
   /** The installation that a fork of this database left it to: nothing of it is to be ended on the word of this one. Null: it is this one's. */
   leftTo: string | null
 }

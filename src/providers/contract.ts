@@ -100,6 +100,8 @@ export interface FoundResource {
 export interface Precondition {
   /** Of the fresh read right before the call. */
   version?: string
+  /** The same of each that goes along: what was attached to one of them meanwhile would go too. A provider that deletes nothing along with it ignores this. */
+  along?: readonly { nativeId: string; version: string }[]
 }
 
 /** Something that carries our ref and yet is not what an attempt made: reported, never touched. */
@@ -112,7 +114,14 @@ export interface Contradiction {
 }
 
 export type FindOutcome = Rated &
-  ({ kind: 'complete'; found: FoundResource[]; contradictions: Contradiction[] } | { kind: 'incomplete'; why: string })
+  (
+    | { kind: 'complete'; found: FoundResource[]; contradictions: Contradiction[] }
+    /**
+     * Nothing is absent by it. `unreadable`: everything was read but the tags of these, by name, and each may carry the ref; `found` is then what does carry it, and
+     * that is what it is all the same.
+     */
+    | { kind: 'incomplete'; why: string; unreadable?: readonly string[]; found?: FoundResource[] }
+  )
 
 export type ReadOutcome = Rated &
   (
@@ -225,6 +234,8 @@ export interface Provider {
   readonly callDeadlineSeconds: number
   /** Has it room for a keyed tag of up to 63 characters (a-z, 0-9, -) on all that a create makes? Missing: it has none, and is given none. */
   readonly writesMac?: true
+  /** Does all that a create makes carry all labels of the request, and do listings show them? What shows none of them was not read whole (case I2). */
+  readonly writesLabels?: true
   readonly locations: readonly string[]
   /** The locations of one backend, where its configuration names them; default: `locations`. */
   locationsOf?(config: Record<string, unknown>): readonly string[]

@@ -5,11 +5,10 @@ import { readAppSet } from '../model/prune/app-set.ts'
 import { isMap, type Document } from '../model/prune/document.ts'
 import { faultAt, faultOf, inOrder, type Fault } from '../model/prune/fault.ts'
 import { readReleaseFile } from '../model/prune/release-file.ts'
-import { collisions } from '../model/prune/swarm/collisions.ts'
 import type { ReleaseObjects } from '../model/prune/swarm/types.ts'
 import { textOf } from './file-tree.ts'
 import { folderTree } from './folder-tree.ts'
-import { renderRelease } from './render-release.ts'
+import { renderReleases } from './render-releases.ts'
 import { parseYaml } from './yaml.ts'
 
 /** How many objects a release would have. */
@@ -62,23 +61,8 @@ export const validateFile = async (path: string, from: string): Promise<FileRepo
   if (!has('releases')) return report(null, [neither(document)])
   const read = readReleaseFile(document, inside)
   if (!read.ok) return report('releases', read.faults)
-  const faults: Fault[] = []
-  const releases: ReleaseSummary[] = []
-  const rendered: ReleaseObjects[] = []
-  for (const release of read.releases) {
-    const result = await renderRelease({ tree, release, stamp: null, allow: null, releaseFile: document })
-    if (!result.ok) {
-      faults.push(...result.faults)
-      continue
-    }
-    rendered.push(result.objects)
-    releases.push(summaryOf(result.objects, release.wave))
-  }
-  for (const { kind, name, first, second } of collisions(rendered)) {
-    const index = read.releases.find((one) => one.name === second)?.index ?? 0
-    const message = `the release ${second} would make the ${kind} "${name}", which is of the release ${first}`
-    faults.push(faultAt(document.spotOf(['releases', index, 'name']), message, 'Give it another name, or use it as an external one'))
-  }
+  const { rendered, faults } = await renderReleases({ tree, releases: read.releases, allow: null, releaseFile: document })
+  const releases = rendered.map(({ entry, objects }) => summaryOf(objects, entry.wave))
   return report('releases', faults, { releases })
 }
 

@@ -110,6 +110,14 @@ export interface RemovalOfIntent {
 }
 
 /** What became of the removals whose intents have no outcome. */
+/** Which of them have no row: their records stand, and the row that they tell of is gone. */
+export const removalsWithoutRow = async (session: Session, removalIds: readonly string[]): Promise<Set<string>> => {
+  if (removalIds.length === 0) return new Set()
+  const { rows } = await sql<{ id: string }>`select id from removals where id in ${among(session, removalIds)}`.execute(session.db)
+  const known = new Set(rows.map((row) => row.id))
+  return new Set(removalIds.filter((id) => !known.has(id)))
+}
+
 export const removalsOfIntents = async (session: Session, removalIds: readonly string[]): Promise<Map<string, RemovalOfIntent>> => {
   if (removalIds.length === 0) return new Map()
   const { rows } = await sql<{ id: string; state: RemovalState; explained: number }>`select removals.id as id, removals.state as state,

@@ -1,5 +1,7 @@
 /** Intents and outcomes of destructive calls, proofs of absence, and what operators did. Append-only, kept for ever (I7). */
 import type { Selectable } from 'kysely'
+import { timeHex } from '../lib/ids.ts'
+import { wholeKey, type Itself } from '../model/member-key.ts'
 import { insertEach, rowsIn } from './bulk.ts'
 import type { AuditTable } from './schema.ts'
 import type { Session, Tx } from './store.ts'
@@ -27,16 +29,15 @@ export const auditOfRemoval = (session: Session, removalId: string): Promise<Aud
     .orderBy('id')
     .execute()
 
-/** Immutable ids that this removal asked to be removed, with a recorded outcome that took it on: accepted or gone (leases R80). */
+/** By `wholeKey`: what this removal asked to be removed, with a recorded outcome that took it on: accepted or gone (leases R80). */
 export const answeredMembers = async (session: Session, removalId: string): Promise<Set<string>> => {
   const records = await auditOfRemoval(session, removalId)
-  const bodies = new Map(
-    records.map((record) => [record.id, JSON.parse(record.body) as { identity?: { immutableId?: string }; kind?: string }]),
-  )
+  const bodies = new Map(records.map((record) => [record.id, JSON.parse(record.body) as { identity?: Itself; kind?: string }]))
   const taken = records.flatMap((record) => {
     const kind = bodies.get(record.id)?.kind
     if (record.kind !== 'outcome' || (kind !== 'accepted' && kind !== 'gone')) return []
-    return bodies.get(record.intent_id ?? '')?.identity?.immutableId ?? []
+    const identity = bodies.get(record.intent_id ?? '')?.identity
+    return identity === undefined ? [] : [wholeKey(identity)]
   })
   return new Set(taken)
 }
@@ -44,6 +45,40 @@ export const answeredMembers = async (session: Session, removalId: string): Prom
 /** All that is kept of these removals, proofs included, oldest first. */
 export const recordsOfRemovals = (session: Session, removalIds: readonly string[]): Promise<AuditRecord[]> =>
   rowsIn(session, 'audit', 'removal_id', removalIds, { order: ['at', 'id'] })
+
+/** What is on record of a ref's removals that have no row any more. */
+export interface TornOfRef {
+  ref: string
+  records: number
+}
+
+/**
+ * Of these refs, the records of removals that have no row: a walk through those of the project since then. No row of a removal is ever deleted by us.
+ * @param since ms; no record of these is older
+ */
+export const tornOfRefs = async (
+  session: Session,
+  project: string | null,
+  refs: readonly string[],
+  since: number,
+): Promise<TornOfRef[]> => {
+  if (refs.length === 0) return []
+  const rows = await session.db
+    .selectFrom('audit')
+    .select(['ref', (select) => select.fn.countAll().as('n')])
+    .where('project', project === null ? 'is' : '=', project)
+    // Their ids begin with their time, and the index goes by them.
+    .where('id', '>=', `au_${timeHex(since)}`)
+    .where('removal_id', 'is not', null)
+    .where('ref', 'in', refs as never)
+    .where((where) =>
+      where.not(where.exists(where.selectFrom('removals').select('removals.id').whereRef('removals.id', '=', 'audit.removal_id'))),
+    )
+    .groupBy('ref')
+    .orderBy('ref')
+    .execute()
+  return rows.map((row) => ({ ref: row.ref as string, records: Number(row.n) }))
+}
 
 export interface AuditFilter {
   project: string | null

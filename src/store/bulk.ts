@@ -1,6 +1,6 @@
 /**
- * Statements over many rows at once. Their text depends on the table alone and the rows travel as one JSON parameter: nothing is compiled
- * per call, and both databases keep the statement prepared.
+ * Statements over many rows at once. Their text depends on the table alone, and the rows travel as one JSON parameter, or one by one where that costs nothing
+ * (`Session.each`): nothing is compiled per call, and both databases keep the statement prepared.
  */
 import { CompiledQuery, sql } from 'kysely'
 import type { Selectable } from 'kysely'
@@ -25,6 +25,8 @@ const relation = (dialect: DialectName, columns: readonly (readonly [string, Cel
     ? `(select ${columns.map(([name], i) => `json_extract(value, '$[${i}]') as ${name}`).join(', ')} from json_each(?)) as v`
     : `(select ${columns.map(([name, type], i) => `(value->>${i})::${type} as ${name}`).join(', ')} from json_array_elements($1::json)) as v`
 
+const assigned = (names: readonly string[]): string => names.map((name) => `${name} = ?`).join(', ')
+
 /**
  * Updates rows of one table, each with values of its own, in one statement.
  * @param columns the column names with their types; the first is the key
@@ -37,6 +39,15 @@ export const updateEach = async <T extends keyof Schema & string>(
 ): Promise<void> => {
   if (rows.length === 0) return
   const names = columns.map(([name]) => name)
+  if (session.each) {
+    const [key, ...others] = names as string[]
+    const one = textOf(`update each ${table} ${names.join()}`, () => `update ${table} set ${assigned(others)} where ${key} = ?`)
+    session.each(
+      one,
+      rows.map(([id, ...values]) => [...values, id]),
+    )
+    return
+  }
   const text = textOf(`update ${session.dialect} ${table} ${names.join()}`, () => {
     const [key, ...others] = names as string[]
     return `update ${table} set ${others.map((name) => `${name} = v.${name}`).join(', ')} from ${relation(session.dialect, columns)} where ${table}.${key} = v.${key}`
@@ -57,6 +68,18 @@ export const updateUnchanged = async <T extends keyof Schema & string>(
   rows: readonly (readonly Cell[])[],
 ): Promise<Set<string>> => {
   if (rows.length === 0) return new Set()
+  if (session.each) {
+    const [key, ...others] = columns.map(([name]) => name as string)
+    const one = textOf(
+      `compare each ${table} ${columns.map(([name]) => name).join()} ${seen.map(([name]) => name).join()}`,
+      () => `update ${table} set ${assigned(others)} where ${key} = ?${seen.map(([name]) => ` and ${name} = ?`).join('')}`,
+    )
+    const changed = session.each(
+      one,
+      rows.map(([id, ...values]) => [...values.slice(0, others.length), id, ...values.slice(others.length)]),
+    )
+    return new Set(rows.filter((_, i) => changed[i] === 1).map(([id]) => id as string))
+  }
   const text = textOf(
     `compare ${session.dialect} ${table} ${columns.map(([name]) => name).join()} ${seen.map(([name]) => name).join()}`,
     () => {
@@ -80,6 +103,15 @@ export const insertEach = async <T extends keyof Schema & string>(session: Sessi
   const [first] = rows
   if (first === undefined) return
   const names = Object.keys(first)
+  if (session.each) {
+    const marks = names.map(() => '?').join(', ')
+    const one = textOf(`insert each ${table} ${names.join()}`, () => `insert into ${table} (${names.join(', ')}) values (${marks})`)
+    session.each(
+      one,
+      rows.map((row) => names.map((name) => (row as Record<string, unknown>)[name] ?? null)),
+    )
+    return
+  }
   const text = textOf(`insert ${session.dialect} ${table} ${names.join()}`, () => {
     const list = names.join(', ')
     // PostgreSQL takes each type from the table itself; SQLite keeps the type that the JSON has.

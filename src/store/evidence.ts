@@ -5,7 +5,7 @@
 import { CompiledQuery } from 'kysely'
 import type { AttemptEvidence, RefEvidence, RemovalEvidence } from '../model/evidence.ts'
 import { keepOfLease } from '../model/keep.ts'
-import { isOpenRemoval } from '../model/removal.ts'
+import { isFound, isOpenRemoval } from '../model/removal.ts'
 import { systemActor } from '../model/removal-evidence.ts'
 import { membersIn, progressIn, whyUnreadable } from '../model/removal-record.ts'
 import type { InstanceState, LeaseState, RemovalState } from '../model/wire.ts'
@@ -45,6 +45,8 @@ interface Joined {
   lease_labels: string | null
   removal_id: string | null
   removal_state: RemovalState | null
+  removal_cause: string | null
+  held_by: string | null
   version: number | null
   identity: string | null
   planned: string | null
@@ -59,7 +61,7 @@ const text = (among: string): string => `select l.ref, l.project, l.owner_id, l.
   i.id as instance_id, i.state as instance_state, i.changed_at, i.terminated_at, i.gave_up_at, i.attempt_id as bound_attempt_id,
   a.id as attempt_id, a.number, a.token, a.scope, a.location, a.outcome, a.opened_at, a.deadline_at, a.ended_at, a.kind, a.native_id, a.immutable_id, a.mac_key,
   s.id as lease_id, s.state as lease_state, s.release_deletes, i.fleet, s.keep as lease_keep, s.labels as lease_labels,
-  r.id as removal_id, r.state as removal_state, r.version, r.identity, r.planned, r.progress, r.baseline,
+  r.id as removal_id, r.state as removal_state, r.cause as removal_cause, r.held_by, r.version, r.identity, r.planned, r.progress, r.baseline,
   r.closed_at, r.closed_by, r.closed_reason
   from ledger l
   left join instances i on i.ref = l.ref
@@ -89,10 +91,15 @@ const attemptOf = (row: Joined, id: string): AttemptEvidence => ({
   macKey: row.mac_key,
 })
 
+/** Only what was begun: of the rest everything stands, and is told by its orphan. */
+const stoppedBy = ({ removal_state: state, removal_cause: cause, held_by: by }: Joined): string | null =>
+  state !== null && isOpenRemoval(state) && state !== 'preparing' && isFound(cause ?? '') ? by : null
+
 const removalOf = (row: Joined, id: string): RemovalEvidence => ({
   id,
   attemptId: row.attempt_id ?? '',
   open: row.removal_state !== null && isOpenRemoval(row.removal_state),
+  stoppedBy: stoppedBy(row),
   bound: membersIn(row.identity) ?? [],
   progress: progressIn(row.progress) ?? [],
   unreadable: whyUnreadable({ ...row, version: row.version ?? 0, progress: row.progress ?? '[]' }),

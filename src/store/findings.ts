@@ -1,6 +1,6 @@
 /** What needs time or a person: durable, and not repeated while it stands (orphans U6). */
 import { sql, type Selectable } from 'kysely'
-import { forUpdate } from './bulk.ts'
+import { forUpdate, rowsIn } from './bulk.ts'
 import type { FindingCode } from '../model/codes.ts'
 import type { FindingsTable } from './schema-sweeps.ts'
 import type { AttemptId, ScopeId } from '../model/ids.ts'
@@ -103,6 +103,13 @@ export const markReported = async (tx: Tx, id: string): Promise<void> => {
   await tx.db.updateTable('findings').set({ reported_at: tx.now }).where('id', '=', id).execute()
 }
 
+/** By ref, the resources of which a finding stands open. */
+export const openUnderRefs = async (session: Session, refs: readonly string[]): Promise<Map<string, string[]>> => {
+  const rows = await rowsIn(session, 'findings', 'ref', refs, { order: ['target_id'] })
+  const open = rows.filter((row) => row.state === 'open' && row.target_type === 'resource')
+  return new Map([...Map.groupBy(open, (row) => row.ref as string)].map(([ref, of]) => [ref, [...new Set(of.map((row) => row.target_id))]]))
+}
+
 /** Whose: only of this project, and of this account. */
 export interface Whose {
   project?: string
@@ -162,6 +169,8 @@ export const openAmong = async (session: Session, abouts: readonly About[]): Pro
 
 export interface FindingFilter {
   project: string | null
+  /** The project's accounts: what is of no project and holds for one of these, or for every account, concerns it too. */
+  scopes?: ReadonlySet<string>
   state: 'open' | 'resolved' | null
   /** Missing or empty: of every code. */
   codes?: readonly string[]
@@ -178,11 +187,17 @@ const ofBackend = (backend: string) =>
   sql<boolean>`(backend = ${backend} or (target_type = 'backend' and target_name = ${backend})
     or exists (select 1 from instances i where i.ref = findings.ref and i.backend = ${backend}))`
 
+const ofProject = (project: string, scopes: ReadonlySet<string> | undefined) => {
+  if (scopes === undefined) return sql<boolean>`project = ${project}`
+  const theirs = scopes.size === 0 ? sql`` : sql`or scope in (${sql.join([...scopes].map((scope) => sql`${scope}`))})`
+  return sql<boolean>`(project = ${project} or (project is null and (scope is null ${theirs})))`
+}
+
 export const listFindings = (session: Session, filter: FindingFilter): Promise<FindingRow[]> =>
   session.db
     .selectFrom('findings')
     .selectAll()
-    .$if(filter.project !== null, (query) => query.where('project', '=', filter.project))
+    .$if(filter.project !== null, (query) => query.where(ofProject(filter.project as string, filter.scopes)))
     .$if(filter.state !== null, (query) => query.where('state', '=', filter.state as 'open'))
     .$if((filter.codes ?? []).length > 0, (query) => query.where('code', 'in', filter.codes as string[]))
     .$if(filter.backend != null, (query) => query.where(ofBackend(filter.backend as string)))
@@ -212,11 +227,19 @@ export const findingsAbout = (session: Session, targetType: string | null, targe
 export const findingById = (session: Session, id: string): Promise<FindingRow | undefined> =>
   session.db.selectFrom('findings').selectAll().where('id', '=', id).executeTakeFirst()
 
+const fromTheBeginning = { standing_since: null, complete_sightings: 0, last_complete_at: null } as const
+
+/** The same for these findings. */
+export const restartQuarantineOf = async (tx: Tx, ids: readonly string[]): Promise<void> => {
+  if (ids.length === 0) return
+  await tx.db.updateTable('findings').set(fromTheBeginning).where('id', 'in', ids).where('state', '=', 'open').execute()
+}
+
 /** What was seen of an attempt's orphans so far counts no more: their quarantine begins with the next sighting (leases R59). */
 export const restartQuarantine = async (tx: Tx, attemptId: AttemptId, scope: ScopeId): Promise<void> => {
   await tx.db
     .updateTable('findings')
-    .set({ standing_since: null, complete_sightings: 0, last_complete_at: null })
+    .set(fromTheBeginning)
     .where('attempt_id', '=', attemptId)
     .where('scope', '=', scope)
     .where('state', '=', 'open')

@@ -10,10 +10,12 @@ import type { DialectName } from './store.ts'
 export interface ReportConditions {
   owner: string | null
   kind: string | null
+  /** Of these providers a group may have that kind beside what is recorded of it. */
+  perhapsOf: readonly string[]
   label: Label | null
   createdUntil: number | null
 }
-export const anyReport: ReportConditions = { owner: null, kind: null, label: null, createdUntil: null }
+export const anyReport: ReportConditions = { owner: null, kind: null, perhapsOf: [], label: null, createdUntil: null }
 
 /** Does a column with a JSON object of labels have this one? */
 export const hasLabel = (dialect: DialectName, column: RawBuilder<unknown>, { key, value }: Label): RawBuilder<boolean> =>
@@ -22,8 +24,10 @@ export const hasLabel = (dialect: DialectName, column: RawBuilder<unknown>, { ke
     : sql<boolean>`coalesce(${column}::json ->> ${key} = ${value}, false)`
 
 /** Of an instance that has no bound attempt, or one that recorded nothing, nobody knows the kind. */
-const kindOf = (instanceId: RawBuilder<unknown>, kind: string): RawBuilder<boolean> =>
-  sql<boolean>`not exists (select 1 from instances i join attempts a on a.id = i.attempt_id where i.id = ${instanceId} and a.kind <> ${kind})`
+const kindOf = (instanceId: RawBuilder<unknown>, { kind, perhapsOf }: ReportConditions): RawBuilder<boolean> => {
+  const others = perhapsOf.length === 0 ? sql`` : sql` and i.provider not in (${sql.join(perhapsOf)})`
+  return sql<boolean>`not exists (select 1 from instances i join attempts a on a.id = i.attempt_id where i.id = ${instanceId} and a.kind <> ${kind}${others})`
+}
 
 const every = (conditions: (RawBuilder<boolean> | null)[]): RawBuilder<boolean> | null => {
   const asked = conditions.filter((one) => one !== null)
@@ -36,7 +40,7 @@ export const leaseCondition = (dialect: DialectName, asked: ReportConditions): R
     asked.owner === null ? null : sql<boolean>`leases.owner = ${asked.owner}`,
     asked.createdUntil === null ? null : sql<boolean>`leases.created_at <= ${asked.createdUntil}`,
     asked.label === null ? null : hasLabel(dialect, sql`leases.labels`, asked.label),
-    asked.kind === null ? null : kindOf(sql`leases.instance_id`, asked.kind),
+    asked.kind === null ? null : kindOf(sql`leases.instance_id`, asked),
   ])
 
 /** Owner and labels are those of the lease; an instance without one has none that anybody knows. */
@@ -49,5 +53,5 @@ export const instanceCondition = (dialect: DialectName, asked: ReportConditions)
     asked.label === null
       ? null
       : sql<boolean>`not exists (select 1 from leases l where l.id = instances.lease_id and not ${hasLabel(dialect, sql`l.labels`, asked.label)})`,
-    asked.kind === null ? null : kindOf(sql`instances.id`, asked.kind),
+    asked.kind === null ? null : kindOf(sql`instances.id`, asked),
   ])

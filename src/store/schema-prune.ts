@@ -1,5 +1,6 @@
 /** The tables of prune's controllers; see `schema.ts`. What is deployed stands on the Swarm and not here. */
 import type { Generated } from 'kysely'
+import type { Drift, Health, Sync } from '../model/prune/application.ts'
 
 export interface ControllerKeysTable {
   /** SPKI, DER, base64. */
@@ -23,4 +24,48 @@ export interface ControllerLeasesTable {
   lock_fence: Generated<number>
   lock_owner: string | null
   lock_until: number | null
+}
+
+export interface AppSetsTable {
+  controller_id: string
+  /** JSON: of the app set and the Swarms, as the holder saw them last; null: none has yet. */
+  body: string | null
+  updated_at: number | null
+  lock_fence: Generated<number>
+  lock_owner: string | null
+  lock_until: number | null
+}
+
+export interface ApplicationsTable {
+  controller_id: string
+  application: string
+  /** As its Swarm calls itself; null: it never answered. */
+  cluster_id: string | null
+  /** JSON of what the app set says of it. */
+  spec: string
+  spec_hash: string
+  state: 'waiting' | 'active' | 'draining'
+  /** Of the newest pass that read one. */
+  commit_id: string | null
+  sync: Sync
+  health: Health
+  drift: Drift
+  /** JSON: releases, error, faults. */
+  body: string
+  /** JSON of the newest plan, without secrets; null: none was made. */
+  plan: string | null
+  plan_hash: string | null
+  /** JSON list of releases of the last plan that was made whole; null: none was. */
+  declared: string | null
+  /** JSON: the cluster, the hash of the spec and the commit that `declared` is of (prune R30). */
+  declared_from: string | null
+  failures: Generated<number>
+  due_at: number | null
+  planned_at: number | null
+  synced_at: number | null
+  /** JSON: a sync that somebody asked for; null: none waits. */
+  request: string | null
+  /** JSON: the last one that ended, and how. */
+  ended: string | null
+  updated_at: number
 }

@@ -14,6 +14,11 @@ export type DialectName = 'sqlite' | 'postgresql'
 export interface Session {
   readonly db: Db
   readonly dialect: DialectName
+  /**
+   * Runs one prepared statement for each row of values, in order, and says how many rows each changed. Only the embedded database has it: to it a call costs nothing,
+   * and rows that travel as JSON are parsed once for each of their values.
+   */
+  readonly each?: (text: string, rows: readonly (readonly unknown[])[]) => number[]
 }
 /** A write transaction. `now` is the database's time in ms at its start (I4). */
 export interface Tx extends Session {
@@ -44,6 +49,8 @@ export interface Store {
   read<T>(body: (session: Session) => Promise<T>): Promise<T>
   /** Commits when the body resolves, rolls back when it throws. Transactions of one tick share a commit. */
   write<T>(body: (tx: Tx) => Promise<T>): Promise<T>
+  /** A `write` that resolved is on the disk, whatever its connection is set to. */
+  readonly flushesItself?: boolean
   /** Tells the other processes on this database; absent where there are none to tell. Only a shortcut: what is lost is found by polling. */
   readonly news?: News
   /** What lies behind the file or URL, without secrets; for messages. */

@@ -8,6 +8,7 @@ const everybody = ['user', 'operator', 'approver', 'admin'] as const
 type Who = 'user' | 'operator' | 'approver' | 'admin' | 'all-user' | 'all-operator' | 'all-approver' | 'all-admin'
 const every: readonly Who[] = [...everybody, 'all-user', 'all-operator', 'all-approver', 'all-admin']
 const operators: readonly Who[] = ['operator', 'admin', 'all-operator', 'all-admin']
+const overAll: readonly Who[] = ['all-user', 'all-operator', 'all-approver', 'all-admin']
 const admins: readonly Who[] = ['admin', 'all-admin']
 
 /** An allowed request may still be refused for what it asks; never with 401 or 403. */
@@ -43,6 +44,7 @@ const matrix: readonly [method: string, path: string, body: object | undefined, 
   ['GET', '/v1/plans/pl_0123456789ab', undefined, every],
   ['POST', '/v1/plans', { backend: 'no-such-backend' }, operators],
   ['POST', '/v1/plans/pl_0123456789ab/approve', { reason: 'r' }, ['approver', 'admin', 'all-approver', 'all-admin']],
+  ['POST', '/v1/plans/pl_0123456789ab/drop', { reason: 'r' }, ['approver', 'admin', 'all-approver', 'all-admin']],
   ['GET', '/v1/removals', undefined, every],
   ['GET', '/v1/removals/rm_0', undefined, every],
   [
@@ -63,6 +65,18 @@ const matrix: readonly [method: string, path: string, body: object | undefined, 
   ['POST', '/v1/installation/adopt', { reason: 'r' }, ['all-admin']],
   ['POST', '/v1/installation/fork', { reason: 'r' }, ['all-admin']],
   ['POST', '/v1/installation/keys', { reason: 'r' }, ['all-admin']],
+  ['GET', '/v1/prune/status', undefined, overAll],
+  ['GET', '/v1/prune/swarms', undefined, overAll],
+  ['GET', '/v1/prune/applications', undefined, overAll],
+  ['GET', '/v1/prune/applications/edge', undefined, overAll],
+  ['GET', '/v1/prune/applications/edge/diff', undefined, overAll],
+  ['GET', '/v1/prune/applications/edge/history', undefined, overAll],
+  ['POST', '/v1/prune/plans', {}, ['all-operator', 'all-approver', 'all-admin']],
+  ['POST', '/v1/prune/applications/edge/apply', {}, ['all-operator', 'all-admin']],
+  ['POST', '/v1/prune/applications/edge/apply', { approve: '0'.repeat(64) }, ['all-operator', 'all-approver', 'all-admin']],
+  ['POST', '/v1/prune/controller/reclaim', { instance: 'k3f9a1bc', reason: 'x' }, ['all-admin']],
+  ['POST', '/v1/prune/controller/adopt', { from: 'old', original: 'stopped', reason: 'x' }, ['all-admin']],
+  ['POST', '/v1/prune/applications/edge/claim', { release: 'web', fingerprint: '0'.repeat(64), reason: 'x' }, ['all-admin']],
   ['GET', '/v1/admin/leases', undefined, admins],
   ['GET', '/v1/admin/lease-audit', undefined, admins],
   ['GET', '/v1/admin/audit', undefined, admins],

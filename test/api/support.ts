@@ -2,7 +2,7 @@
 import { Compile, type Validator } from 'typebox/compile'
 import type { TSchema } from 'typebox'
 import { afterAll, beforeAll, expect } from 'vitest'
-import { createApi, type Api } from '../../src/api/index.ts'
+import { createApi, type Api, type PruneDoor } from '../../src/api/index.ts'
 import { createToken, firstStart } from '../../src/engine/admin/index.ts'
 import { silentLog, type Log } from '../../src/engine/context.ts'
 import type { Actor } from '../../src/engine/actor.ts'
@@ -88,6 +88,8 @@ export interface BenchOptions {
   host?: string
   /** false: the pipelines stand still. */
   start?: boolean
+  /** The applications behind it; missing: there are none. */
+  prune?: PruneDoor
 }
 
 /** Projects `default` and `other`, each with a backend of its own account. */
@@ -118,6 +120,7 @@ export const makeBench = async (store: Store, options: BenchOptions = {}): Promi
     log,
     metrics,
     ...(options.host === undefined ? {} : { host: options.host }),
+    prune: options.prune ?? null,
   })
   await api.ready()
   const admin = adminToken as string

@@ -21,6 +21,7 @@ import type {
   Token,
 } from '../../src/api/schemas/views.ts'
 import type { Plan } from '../../src/api/schemas/plans.ts'
+import type * as prune from '../../src/api/schemas/prune.ts'
 import type { Removal } from '../../src/api/schemas/removals.ts'
 import type { Explanation, HeldBack, Sweep, SweepCell, SweepOrphan } from '../../src/api/schemas/sweeps.ts'
 import type {
@@ -33,6 +34,7 @@ import type {
 } from '../../src/api/schemas/audit.ts'
 import type * as wire from '../../src/model/wire.ts'
 import type * as wireRemovals from '../../src/model/wire-removals.ts'
+import type * as wirePrune from '../../src/prune/wire.ts'
 import type * as wireAudit from '../../src/model/wire-audit.ts'
 import { leaseViews } from '../../src/engine/views.ts'
 import { benchForAll } from './support.ts'
@@ -71,6 +73,14 @@ describe('the schemas of the API', () => {
     expectTypeOf<Static<typeof ReceiptRemoval>>().branded.toEqualTypeOf<wireAudit.ReceiptRemovalView>()
     expectTypeOf<Static<typeof Receipt>>().branded.toEqualTypeOf<wireAudit.ReceiptView>()
     expectTypeOf<Static<typeof ErrorAnswer>>().branded.toEqualTypeOf<wire.ErrorAnswer>()
+    expectTypeOf<Static<typeof prune.PruneStatus>>().branded.toEqualTypeOf<wirePrune.PruneStatusView>()
+    expectTypeOf<Static<typeof prune.Application>>().branded.toEqualTypeOf<wirePrune.ApplicationView>()
+    expectTypeOf<Static<typeof prune.SwarmPlace>>().branded.toEqualTypeOf<wirePrune.SwarmView>()
+    expectTypeOf<Static<typeof prune.Leftovers>>().branded.toEqualTypeOf<wirePrune.LeftoversView>()
+    expectTypeOf<Static<typeof prune.PlanAnswer>>().branded.toEqualTypeOf<wirePrune.PlanAnswerView>()
+    expectTypeOf<Static<typeof prune.Diff>>().branded.toEqualTypeOf<wirePrune.DiffView>()
+    expectTypeOf<Static<typeof prune.History>>().branded.toEqualTypeOf<wirePrune.HistoryView>()
+    expectTypeOf<Static<typeof prune.applied>>().branded.toEqualTypeOf<wirePrune.ApplyAnswerView>()
     expect(Object.keys(Cleanup.properties)).toContain('stuck')
   })
 

@@ -34,7 +34,7 @@ export const standUp = async ({ store, provider, engine }: Pick<Crowd, 'store' |
       existence: 'exists',
       name: row.ref,
       createdAt: null,
-      labels: {},
+      labels: { leasehold: 'true' },
       attachedTo: [],
       reportOnly: null,
     })

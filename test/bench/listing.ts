@@ -33,7 +33,7 @@ export async function* seededPages({ context }: Engine): AsyncGenerator<ListingI
       existence: 'exists',
       name: row.ref,
       createdAt: null,
-      labels: {},
+      labels: { leasehold: 'true' },
       attachedTo: [],
       reportOnly: null,
     }))

@@ -3,6 +3,7 @@
  * A speed is a ratio to something measured in the same run; the absolute numbers stand beside it.
  */
 import { parseArgs } from 'node:util'
+import { applications } from './applications.ts'
 import { drain } from './drain.ts'
 import { heartbeats } from './heartbeats.ts'
 import { hung } from './hung.ts'
@@ -18,7 +19,20 @@ import { sweep } from './sweep.ts'
 
 /** `open`: another fresh database of the same kind. */
 type Bench = (database: BenchDatabase, open: () => Promise<BenchDatabase>) => Promise<Row[]>
-const benches: Record<string, Bench> = { heartbeats, drain, slow, hung, replicas, lists, pickup, obsolete, start, sweep, idle }
+const benches: Record<string, Bench> = {
+  heartbeats,
+  drain,
+  slow,
+  hung,
+  replicas,
+  lists,
+  pickup,
+  obsolete,
+  start,
+  sweep,
+  idle,
+  applications,
+}
 const { values } = parseArgs({ options: { only: { type: 'string' }, database: { type: 'string' }, json: { type: 'boolean' } } })
 const unknown = values.only !== undefined && !(values.only in benches)
 if (unknown || (values.database !== undefined && !['sqlite', 'postgresql'].includes(values.database))) {

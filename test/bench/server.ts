@@ -38,6 +38,8 @@ if (spread === 'spread')
     sql`update leases set created_at = created_at - v.n from (select id, row_number() over (order by id) as n from leases) as v
       where leases.id = v.id`.execute(tx.db),
   )
+// As the database does by itself within a minute of such a change.
+await store.write((tx) => sql`analyze`.execute(tx.db))
 const ids = (await store.read(({ db }) => db.selectFrom('leases').select('id').execute())).map((row) => row.id)
 await store.write((tx) => enrol(tx, 'default', 'local', tx.now))
 const work = await loadSweep(engine.context, 'default/local')

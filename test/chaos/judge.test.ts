@@ -67,6 +67,14 @@ const sound = (): History => {
   }
 }
 
+/** The same, but the answer to the call for the box of `lh_a` died with its replica, and a person answered for it. */
+const answeredFor = (): History => {
+  const history = sound()
+  Object.assign(first(history.leases), { state: 'failed', failureCode: 'removal_needs_person' })
+  ;(history.events[3] as EventFact).code = 'lease.failed'
+  return history
+}
+
 const first = <T>(all: readonly T[]): T => all[0] as T
 
 /** What is done to a sound history, and what is said of it then. */
@@ -120,6 +128,19 @@ describe('the judge of the chaos suite', () => {
     const history = sound()
     history.ends.push({ replica: 'replica 0', status: 1, signal: null, served: false, log: 'the database could not be opened' })
     expect(judge(history)).toEqual([])
+  })
+
+  it('lets a lease fail whose removal a person had to answer for, when its time was over and its event says so; and no other (leases R46)', () => {
+    expect(judge(answeredFor())).toEqual([])
+    const early = answeredFor()
+    first(early.told).aliveUntil = iso(12_000)
+    expect(judge(early)).toEqual([expect.stringMatching(/lh_a failed at .* promised/)])
+    const untold = answeredFor()
+    ;(untold.events[3] as EventFact).code = 'removal.needs-person'
+    expect(judge(untold)).toEqual([expect.stringMatching(/lh_a is failed, and no event says so/)])
+    const other = answeredFor()
+    first(other.leases).failureCode = 'provisioning_failed'
+    expect(judge(other)).toEqual([expect.stringMatching(/lh_a was answered as active, and failed/)])
   })
 
   it.each(Object.entries(doctored))('finds %s', (_, [doctor, says]) => {

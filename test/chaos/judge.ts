@@ -46,6 +46,9 @@ const earlyEnds = (history: History): string[] => {
   })
 }
 
+/** A call whose answer died with its replica leaves a group that stops until a person answers: its lease ends as failed then (leases R46, R80). */
+const needsPerson = 'removal_needs_person'
+
 const clientOf = (told: Told, lease: LeaseFact | undefined): string[] => {
   const id = told.lease
   const problems: string[] = []
@@ -55,9 +58,11 @@ const clientOf = (told: Told, lease: LeaseFact | undefined): string[] => {
   if (lease === undefined) return told.created ? [...problems, `${id} was answered, and is not in the database`] : problems
   if (told.released && lease.state !== 'released') problems.push(`${id} was answered as released, and is ${lease.state}`)
   if (told.cancelled && lease.state !== 'released') problems.push(`${id} was answered as cancelled, and is ${lease.state}`)
-  if (told.active && lease.state === 'failed') problems.push(`${id} was answered as active, and failed (${lease.failureCode})`)
-  if (told.aliveUntil !== null && lease.state === 'expired' && lease.endedAt !== null && lease.endedAt < Date.parse(told.aliveUntil))
-    problems.push(`${id} expired at ${time(lease.endedAt)}, and its holder had been promised ${told.aliveUntil}`)
+  if (told.active && lease.state === 'failed' && lease.failureCode !== needsPerson)
+    problems.push(`${id} was answered as active, and failed (${lease.failureCode})`)
+  const ranOut = lease.state === 'expired' || lease.failureCode === needsPerson
+  if (told.aliveUntil !== null && ranOut && lease.endedAt !== null && lease.endedAt < Date.parse(told.aliveUntil))
+    problems.push(`${id} ${lease.state} at ${time(lease.endedAt)}, and its holder had been promised ${told.aliveUntil}`)
   return problems
 }
 

@@ -54,6 +54,13 @@ describe('which coordinator and which token', () => {
     expect(coordinator.seen[0]?.authorization).toBe('Bearer canary-token')
   })
 
+  it('LEASEHOLD_TOKEN that is set and empty makes no admin of anybody: exit 2, and nothing is sent', async () => {
+    withAdminToken()
+    const { status, err } = await box.run(['list'], { environment: { LEASEHOLD_DATA: box.data, LEASEHOLD_TOKEN: '' } })
+    expect([status, err]).toEqual([2, expect.stringMatching(/LEASEHOLD_TOKEN.* is set, and empty: give it a token, or unset it/)])
+    expect(coordinator.seen).toEqual([])
+  })
+
   it("does not send this machine's admin.token to another one", async () => {
     withAdminToken()
     const { out } = await box.run(['config', '--json'], {

@@ -41,6 +41,7 @@ export const cleanup = (state: CleanupView['state'] = 'none', changes: Partial<C
   claimExpiresAt: null,
   closedBy: null,
   mayBeLeft: null,
+  foundAgain: [],
   leftTo: null,
   goneAt: null,
   stuck: false,

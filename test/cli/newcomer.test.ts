@@ -48,7 +48,7 @@ describe('a create', () => {
 })
 
 describe('a lease that is not there', () => {
-  const advice = 'a slug names live leases only; "leasehold list --all" shows ended ones'
+  const advice = 'a slug names live leases only; "leasehold list --all" shows ended ones, "leasehold explain" the newest of that slug'
   it.each([[['status']], [['stop']], [['heartbeat']], [['lease', 'release']], [['lease', 'get']]])(
     '%j by slug says that slugs name live leases only; by id it does not',
     async (words) => {

@@ -7,6 +7,7 @@ import type { ListedResource } from '../../src/providers/contract.ts'
 import type { Store } from '../../src/store/store.ts'
 import { makeBench, root, type Bench } from '../api/support.ts'
 import { sqliteDatabase } from '../support/databases.ts'
+import { reportFinding } from '../../src/engine/record.ts'
 import { advance, setClock } from '../support/stores.ts'
 import { until } from '../support/until.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
@@ -146,7 +147,12 @@ describe('sweep, orphans, sweeps and explain', () => {
     const { status, out } = await box.run(['orphans'])
     expect(status).toBe(0)
     expect(out).toMatch(/^ID +CODE +STATE +TARGET +REASON +FIRST SEEN +TIMES +QUARANTINE +ELIGIBLE +MESSAGE$/m)
-    expect(out).toMatch(new RegExp(`^fd_\\w+ +orphan +open +${key} +orphan\\.owner-ended .* 1x since .* ago +Its owner has ended\\.$`, 'm'))
+    expect(out).toMatch(
+      new RegExp(
+        `^fd_\\w+ +orphan +open +${key} +orphan\\.owner-ended .* 1x since .* ago +with the next complete sweep +Its owner has ended\\.$`,
+        'm',
+      ),
+    )
     expect(await json<FindingView[]>('orphans', '--code', 'contradiction')).toEqual([])
     expect(await json<FindingView[]>('orphans', '--code', 'orphan', '--all')).toHaveLength(1)
     expect((await box.run(['orphans', '--code', 'missing'])).err).toBe('leasehold: none of 1 open finding fits the filter\n')
@@ -283,6 +289,18 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect(status).toBe(0)
     expect(out).toMatch(/^contradiction +process\/here\/copy .* fd_\w+ +Only its tags name us/m)
     expect(out).toContain('1 finding stands until a person decides')
+    await store.write((tx) =>
+      reportFinding(tx, {
+        code: 'unexplained-absence',
+        project: 'default',
+        scope: null,
+        target: { type: 'instance', id: 'in_of_no_backend', name: 'half-gone' },
+        message: 'disk d-1 of its group is gone, and nothing of ours explains it',
+        evidence: {},
+      }),
+    )
+    await advance(store, 1000)
+    expect((await box.run(['sweep', '--backend', 'local'])).out).toMatch(/^unexplained-absence +in_of_no_backend /m)
     await advance(store, 1000)
     // Only of what was swept, and --json is the API's answer alone.
     expect((await box.run(['sweep', '--project', 'other'])).out).not.toContain('NEEDS A PERSON')

@@ -67,6 +67,16 @@ const commands = [
   ['unfreeze'],
   ['doctor'],
   ['claims', 'list'],
+  ['prune', 'plan'],
+  ['prune', 'apply'],
+  ['prune', 'status'],
+  ['prune', 'list'],
+  ['prune', 'diff'],
+  ['prune', 'history'],
+  ['prune', 'controller'],
+  ['prune', 'controller', 'reclaim'],
+  ['prune', 'adopt'],
+  ['prune', 'claim'],
 ]
 
 describe('every command', () => {

@@ -255,6 +255,8 @@ eachStore('a coordinator that was away', (open) => {
     await marked()
     await marked()
     expect((await getLease(engine.context, ann, lease.id)).state).toBe('active')
+    // The event can be read a little before it is on the disk, and it is believed when it is.
+    await until(() => engine.awake.paused(), 'it is believed')
     expect(engine.awake.paused()).toMatch(/clock ran \d+ s ahead of the monotonic one/)
     expect(await events(store, 'clock.jumped')).toHaveLength(1)
     expect(provider.count('remove')).toBe(0)

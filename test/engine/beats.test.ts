@@ -62,7 +62,7 @@ eachStore('the beats of a lease', (open) => {
     const calls = provider.calls.length
     /** The looks of the pipelines for work, and what the sealer does, are not its own. */
     const isOwn = (text: string): boolean =>
-      /leases|instances|attempts/.test(text) && (!/due_at/.test(text) || text.includes('seen_due_at'))
+      /leases|instances|attempts/.test(text) && (!/due_at/.test(text) || /seen_due_at|due_at = \?/.test(text))
     const beaten = async (): Promise<string[]> => (await statementsOf(engine.context.store, () => beat(ann, lease.id, {}))).filter(isOwn)
     // What never changes of a lease is read with its first beat, and known after.
     await beaten()

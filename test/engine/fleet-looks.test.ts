@@ -95,6 +95,25 @@ eachStore('a look at a fleet’s box', (open) => {
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'returned')
   })
 
+  it('wipes nothing, and ends nothing, that was made so short a while ago that a not-found may be nothing (I5)', async () => {
+    const { engine, provider } = await started(wipingProvider('scripted', { visibilitySeconds: 10 }))
+    const { context } = engine
+    await fleetOf(engine, 1)
+    const { lease } = await createLease(context, ann, { fleet: 'ci', ttlSeconds: 3600 })
+    provider.onRead = () => ({ kind: 'absent', proof: 'not in the list', contradictions: [] })
+    await releaseLease(context, ann, lease.id, {})
+    const isPutOff = async () => {
+      const row = (await instancesOf(context.store)).find((one) => one.id === lease.instanceID)
+      return row?.lock_owner === null && (row.due_at ?? 0) > (await context.store.now())
+    }
+    await until(isPutOff, 'it is put off')
+    expect([provider.count('clear'), (await getLease(context, ann, lease.id)).cleanup.state]).toEqual([0, 'wiping'])
+    // The twin: still not found when that counts, it has ended, and its removal proves it.
+    await advance(context.store, 121_000)
+    await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')
+    expect([provider.count('clear'), provider.count('remove')]).toEqual([0, 0])
+  })
+
   it.each(['instance', 'resource'] as const)(
     'does not give out one with a hold on its %s, makes another in its place, and takes it back into use when the hold has ended',
     async (targetType) => {

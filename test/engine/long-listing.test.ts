@@ -37,7 +37,7 @@ eachStore('a listing of very many resources', (open) => {
       existence: 'exists',
       name: row.ref,
       createdAt: null,
-      labels: {},
+      labels: { leasehold: 'true' },
       attachedTo: [],
       reportOnly: null,
     }))

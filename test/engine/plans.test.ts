@@ -1,5 +1,15 @@
 import { afterEach, expect, it } from 'vitest'
-import { addFreeze, addHold, approvePlan, getPlan, listPlans, makePlans, requestSweep } from '../../src/engine/admin/index.ts'
+import {
+  addFreeze,
+  addHold,
+  approvePlan,
+  dropPlan,
+  getPlan,
+  listPlans,
+  makePlans,
+  removeFreeze,
+  requestSweep,
+} from '../../src/engine/admin/index.ts'
 import { receiptText } from '../../src/cli/support/receipt-text.ts'
 import { readReceipt } from '../../src/engine/receipt/index.ts'
 import type { Actor } from '../../src/engine/actor.ts'
@@ -73,7 +83,9 @@ eachStore('a plan', (open) => {
     const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
     const hold = await addHold(w.engine.context, root, { targetType: 'resource', targetID: first.key, reason: 'mine' })
     const approved = await approvePlan(w.engine.context, bea, plan?.id ?? '', 'looked through')
-    expect(approved.warning).toBe(`1 of 6 removals can not go on for now: stopped by hold ${hold.id}`)
+    expect(approved.warning).toBe(
+      `1 of 6 removals will be dropped from the plan by the sweep that was asked for, if it still finds hold ${hold.id}`,
+    )
     await until(() => standing(w) === 1, 'the others go')
     await w.sweep(61)
     const after = await getPlan(w.engine.context, bea, plan?.id ?? '')
@@ -143,6 +155,103 @@ eachStore('a plan', (open) => {
     await until(async () => calls > 0 && (await held()).length === 4 - calls, 'the others are held')
     expect((await held()).map((row) => row.held_by)).toEqual(Array.from({ length: 4 - calls }, () => 'mode report'))
     expect(standing(w)).toBe(4 - calls)
+  })
+
+  it.each([
+    [600, 'waiting', 1],
+    [602, 'begun', 0],
+  ] as const)(
+    'counts all that were begun in the last day, however large its limit: 601 of %i, and it is %s (I8)',
+    async (perDay, state, left) => {
+      const w = await world()
+      w.engine.context.limits = { perSweep: 10, sharePercent: 100, perDay }
+      await w.orphan()
+      await w.store.write(async (tx) => {
+        const row = await tx.db.selectFrom('removals').selectAll().executeTakeFirstOrThrow()
+        const begun = { ...row, cause: 'orphan.owner-ended', opened_at: tx.now + 1_400_000, gone_at: tx.now + 1_400_000 }
+        const rows = Array.from({ length: 601 }, (_, i) => ({ ...begun, id: `rm_${i}` as never, attempt_id: `at_${i}` as never }))
+        while (rows.length > 0) await tx.db.insertInto('removals').values(rows.splice(0, 200)).execute()
+      })
+      await w.sweep(700)
+      await w.sweep(700)
+      if (state === 'begun') await until(() => standing(w) === 0, 'it goes')
+      expect(standing(w)).toBe(left)
+      const waiting = (await listPlans(w.engine.context, bea, { limit: 10 })).filter((one) => one.state === 'waiting')
+      expect(waiting.map((one) => one.why)).toEqual(left === 0 ? [] : [expect.stringContaining('601 of 600 removals a day')])
+    },
+  )
+  it('drops a machine that is stopped or started after it was shown, and its quarantine goes on (case C7, leases R59)', async () => {
+    const w = await world()
+    const [first, second] = await ripe(w, 2)
+    if (!first || !second) return
+    const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
+    expect(plan?.removals[0]?.states).toContain(': running')
+    w.provider.boxes.set(first.box.resource.nativeId, { ...first.box, providerState: 'stopped' })
+    await w.advance(30)
+    await approvePlan(w.engine.context, bea, plan?.id ?? '', 'looked through')
+    await until(async () => (await getPlan(w.engine.context, bea, plan?.id ?? '')).state === 'begun', 'the sweep is made')
+    await until(() => standing(w) === 1, 'the other goes')
+    expect([...w.provider.boxes.keys()]).toEqual([first.box.resource.nativeId])
+    expect(await getPlan(w.engine.context, bea, plan?.id ?? '')).toMatchObject({ state: 'begun', dropped: [first.key], pending: [] })
+    const findings = await w.store.read(({ db }) =>
+      db.selectFrom('findings').selectAll().where('target_id', '=', first.key).where('state', '=', 'open').execute(),
+    )
+    expect(findings[0]?.complete_sightings).toBeGreaterThan(2)
+  })
+
+  it('that was approved is taken back while nothing of it was called: its removals are closed, and each orphan is counted from the beginning (I8, leases R59)', async () => {
+    const w = await world()
+    await ripe(w, 5)
+    const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
+    const id = plan?.id ?? ''
+    const frozen = await addFreeze(w.engine.context, root, { scope: '*', reason: 'wait' })
+    await approvePlan(w.engine.context, bea, id, 'looked through')
+    await w.sweep(61)
+    const rows = () => w.store.read(({ db }) => db.selectFrom('removals').selectAll().where('cause', 'like', 'orphan.%').execute())
+    await until(async () => (await rows()).filter((row) => row.held_by !== null && row.lock_owner === null).length === 5, 'all are held')
+    expect(await refusal(dropPlan(w.engine.context, opal, id, 'the wrong cluster'))).toMatch(/^forbidden: this needs the role approver/)
+    expect(await refusal(dropPlan(w.engine.context, bea, id, ' '))).toMatch(/^bad_request: reason/)
+    await dropPlan(w.engine.context, bea, id, 'the wrong cluster')
+    expect((await rows()).map((row) => [row.state, row.closed_by, row.started_at])).toEqual(
+      Array.from({ length: 5 }, () => ['closed', 'bea', null]),
+    )
+    expect((await rows())[0]?.closed_reason).toBe(`plan ${id} was dropped: the wrong cluster`)
+    expect((await audit(w)).map((row) => (JSON.parse(row.body) as { action: string }).action)).toContain('drop-plan')
+    await removeFreeze(w.engine.context, root, frozen.scope)
+    await w.sweep(30)
+    const findings = await w.store.read(({ db }) =>
+      db.selectFrom('findings').selectAll().where('state', '=', 'open').where('code', '=', 'orphan').execute(),
+    )
+    expect(findings.map((row) => row.complete_sightings)).toEqual([1, 1, 1, 1, 1])
+    expect(standing(w)).toBe(5)
+    expect(await refusal(dropPlan(w.engine.context, bea, id, 'again'))).toMatch(/^plan_not_waiting: .*taken back any more/)
+  })
+
+  it('that waits is taken back, is not approved any more, and comes back only after a quarantine of its own', async () => {
+    const w = await world()
+    await ripe(w, 5)
+    const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
+    const id = plan?.id ?? ''
+    expect(await dropPlan(w.engine.context, bea, id.slice(0, 15), 'mine')).toMatchObject({ state: 'dropped', pending: [] })
+    expect(await refusal(approvePlan(w.engine.context, bea, id, 'yes'))).toMatch(/^plan_not_waiting: .*it is dropped/)
+    const waits = () =>
+      w.store.read(({ db }) =>
+        db.selectFrom('findings').select('id').where('state', '=', 'open').where('code', '=', 'plan-waiting').execute(),
+      )
+    expect(await waits()).toEqual([])
+    await w.sweep(30)
+    expect(await waits()).toEqual([])
+    await w.sweep(700)
+    expect((await listPlans(w.engine.context, bea, { limit: 10 }))[0]).toMatchObject({ id, state: 'waiting' })
+  })
+
+  it('of which calls were made is not taken back: it goes on (the twin)', async () => {
+    const w = await world()
+    await ripe(w, 2)
+    const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
+    await approvePlan(w.engine.context, bea, plan?.id ?? '', 'looked through')
+    await until(() => standing(w) === 0, 'both go')
+    expect(await refusal(dropPlan(w.engine.context, bea, plan?.id ?? '', 'too late'))).toMatch(/^plan_not_waiting/)
   })
 
   it('whose place a sweep could not see wholly waits for one that does', async () => {

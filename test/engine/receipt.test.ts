@@ -37,6 +37,25 @@ eachStore('the receipt of a deletion', (open) => {
     await until(async () => (await verify(store)).unsealed.count === 0, 'all is sealed')
   }
   const receipt = (w: SweepWorld, key: string, actor: Actor = root): Promise<ReceiptView> => readReceipt(w.engine.context, actor, key)
+  it('says in words why it was ordered, also of what a fleet ordered', async () => {
+    const w = await start()
+    const lease = await leaseOn(w.engine, long)
+    await releaseLease(w.engine.context, ann, lease.id, {})
+    await leaseWhen(w.engine, lease.id, (view) => view.cleanup.state === 'gone')
+    for (const [cause, words] of [
+      ['released', 'its holder gave the lease up'],
+      ['fleet-surplus', 'its fleet had more boxes than it was to have'],
+      ['fleet-old', 'it had waited in its fleet for as long as it may'],
+      ['fleet-deleted', 'its fleet was deleted'],
+      ['fleet-died', 'its box ended while it waited in its fleet'],
+      ['wipe-failed', 'it came back from its holder, and was not proved clean'],
+      ['of-another-version', ''],
+    ] as const) {
+      await w.store.write((tx) => tx.db.updateTable('removals').set({ cause }).execute())
+      expect((await only(w, lease.id)).causeText).toBe(words)
+    }
+  })
+
   const only = async (w: SweepWorld, key: string): Promise<ReceiptRemovalView> => {
     const { removals } = await receipt(w, key)
     expect(removals).toHaveLength(1)
@@ -280,6 +299,72 @@ eachStore('the receipt of a deletion', (open) => {
     expect(text).not.toMatch(/no call was made|was absent already|was deleted/)
     // The twin: where really nothing was called nothing is missing.
     expect(await receipt(w, untouched.id)).toMatchObject({ whole: true, removals: [{ verdict: 'already-absent', missing: [] }] })
+  })
+
+  it('where the rows of its removals were taken away its records still tell that something was done (case M, I7)', async () => {
+    const w = await start()
+    const lease = await released(w)
+    const untouched = await leaseOn(w.engine, long)
+    await w.store.write((tx) =>
+      tx.db
+        .deleteFrom('removals')
+        .where('ref', '=', lease.ref as never)
+        .execute(),
+    )
+    for (const key of [lease.id, lease.ref as string]) {
+      const told = await receipt(w, key)
+      expect(told).toMatchObject({ whole: false, removals: [] })
+      expect(told.summary).toMatch(/^what was done can not be told: 3 audit records of its removals stand, and their rows are gone$/)
+    }
+    await seal(w.store)
+    const verified = await verify(w.store)
+    expect(verified).toMatchObject({ ok: false, problem: { what: 'removal-missing', seq: 1 } })
+    // The twin: what nothing was ever ordered for is whole.
+    expect(await receipt(w, untouched.id)).toMatchObject({
+      whole: true,
+      summary: 'nothing was deleted: no removal was ever ordered for it',
+    })
+  })
+
+  it('where one of several rows was taken away, every name that asks for all of them says so, and of which ref (case M, I7)', async () => {
+    const w = await start({ mode: 'delete', graceMs: 0 })
+    // Two removals of one ref: the release, and a sweep that takes back what turned up again.
+    const { lease, key } = await w.orphan()
+    for (let i = 0; i < 3 && w.provider.count('remove') < 2; i++) await w.sweep()
+    const rows = () => w.store.read(({ db }) => db.selectFrom('removals').selectAll().orderBy('opened_at').execute())
+    await until(async () => (await rows()).filter((row) => row.state === 'gone').length === 2, 'both are gone')
+    const [first, second] = await rows()
+    const names = [lease.id, lease.slug, lease.instanceID, lease.ref as string, key]
+    // The twin: with both rows it is whole.
+    for (const name of names) expect(await receipt(w, name), name).toMatchObject({ whole: true, removals: [{}, {}] })
+    for (const gone of [first, second]) {
+      if (!gone) throw new Error('there are not two')
+      const left = gone === first ? second : first
+      await w.store.write((tx) => tx.db.deleteFrom('removals').where('id', '=', gone.id).execute())
+      for (const name of names) {
+        const told = await receipt(w, name)
+        expect(told, name).toMatchObject({ whole: false, removals: [{ removalID: left?.id }] })
+        expect(told.summary).toMatch(
+          new RegExp(
+            `^what was done can not all be told: 3 audit records of ${lease.ref} stand, and the rows of their removals are gone; `,
+          ),
+        )
+      }
+      // What is asked for by its own id is that and no more.
+      expect(await receipt(w, left?.id ?? '')).toMatchObject({ whole: true, removals: [{}] })
+      await w.store.write((tx) => tx.db.insertInto('removals').values(gone).execute())
+    }
+  })
+
+  it('where a member was cut out of its row it says so, and does not claim to know what was done (case M, I7)', async () => {
+    const w = await start()
+    const lease = await released(w)
+    await seal(w.store)
+    expect(await receipt(w, lease.id)).toMatchObject({ whole: true })
+    await w.store.write((tx) => tx.db.updateTable('removals').set({ identity: '[]', progress: '[]' }).execute())
+    const told = await receipt(w, lease.id)
+    expect(told).toMatchObject({ whole: false, removals: [{ verdict: 'unknown' }] })
+    expect(told.removals[0]?.missing[0]).toMatch(/^the removal's own row does not name box .*, which its records are of$/)
   })
 
   it('shows no secret, whatever a provider puts into its words, and no token of an attempt', async () => {

@@ -55,7 +55,9 @@ eachStore('two releases of one lease', (open) => {
       }))
     const first = await of(same.id)
     expect([first.removals.length, first.released.length]).toEqual([1, 1])
-    expect((await of(differ.id)).removals).toHaveLength(1)
+    const second = await of(differ.id)
+    expect([second.removals.length, second.released.length]).toEqual([1, 1])
+    await leaseWhen(engine, same.id, (view) => view.cleanup.startedAt !== null)
     // The one that comes late, with another wish, is refused and moves nothing.
     const before = await getLease(engine.context, ann, same.id)
     expect(await code(releaseLease(engine.context, ann, same.id, { delete: false }))).toBe('cleanup_in_progress')

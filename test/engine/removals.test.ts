@@ -372,6 +372,8 @@ eachStore('the removal of a box', (_open, database) => {
       cleanup: { state: 'failed', retryAt: null },
     })
     expect(await findings(store)).toMatchObject([{ code: 'removal-needs-person', state: 'open', target_id: lost.instanceID }])
+    const ends = await store.read(({ db }) => db.selectFrom('events').select('payload').where('code', '=', 'lease.failed').execute())
+    expect(ends.map((one) => JSON.parse(one.payload))).toEqual([{ code: 'removal_needs_person', error: failed.failureError }])
     expect(await cleanup(engine, unclear, 'failed')).toMatchObject({ state: 'active', cleanupError: 'page 2 answered 500' })
     listing = 'works'
     await at(engine, t0 + 310_000)

@@ -13,6 +13,16 @@ import { sweepsAs } from '../support/sweep-settings.ts'
 import { intervalMs, long, sweepRounds, t0 } from '../support/sweep-rounds.ts'
 import { until } from '../support/until.ts'
 
+/** The same database, whose replicas have no way to tell each other anything. */
+const withoutNews = (store: Store): Store =>
+  new Proxy(store, {
+    get(target, name) {
+      if (name === 'news') return undefined
+      const value: unknown = Reflect.get(target, name)
+      return typeof value === 'function' ? (value.bind(target) as unknown) : value
+    },
+  })
+
 eachStore('replicas', (open) => {
   const engines: Engine[] = []
   afterEach(async () => {
@@ -93,6 +103,24 @@ eachStore('replicas', (open) => {
     expect((await status(first)).replicas.flatMap((one) => one.locksOf)).toEqual([])
   })
 
+  it('that hear nothing of each other work all the same: news that is lost costs a look', async () => {
+    const store = await open()
+    await setClock(store, t0)
+    const provider = scriptedProvider()
+    // As behind a pooler that passes no LISTEN on.
+    const deaf = withoutNews(store)
+    expect(deaf.news).toBeUndefined()
+    const door = await makeEngine(deaf, provider)
+    engines.push(door)
+    const worker = await replica(deaf, provider)
+    await worker.start()
+    // Only the other one works: this one is a door, and tells nobody.
+    const lease = await leaseOn(door)
+    expect(lease.state).toBe('active')
+    await releaseLease(door.context, ann, lease.id, {})
+    await until(() => provider.boxes.size === 0, 'what the door asked for is taken back by the other')
+  })
+
   it('that stop let a call in flight finish and record its answer (shutdown)', async () => {
     const store = await open()
     await setClock(store, t0)
@@ -144,11 +172,13 @@ eachStore('replicas', (open) => {
     const second = await replica(store, provider)
     await second.start()
     const newer = await leaseOn(second, long)
-    await advance(store, 31_000)
-    second.context.signals.wake('sweep')
     const after = await until(async () => {
       const row = await w.cleanup()
-      return row.lock_fence > held.lock_fence && row.lock_owner === null ? row : undefined
+      if (row.lock_fence > held.lock_fence) return row.lock_owner === null ? row : undefined
+      // The first may just have renewed it: then that lock ends too.
+      await advance(store, 31_000)
+      second.context.signals.wake('sweep')
+      return undefined
     }, 'the second replica has swept')
     expect(after.lock_fence).toBe(held.lock_fence + 1)
     const now = await w.certificates()

@@ -12,6 +12,7 @@ import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
 import { everything } from '../support/scripted-provider.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
 import { engines, intervalMs, long, marginMs, sweepRounds, type Rounds } from '../support/sweep-rounds.ts'
+import { until } from '../support/until.ts'
 
 /** The same session, and whatever is asked of its database. */
 const counting = (session: Session, asked: string[]): Session => ({
@@ -237,7 +238,11 @@ eachStore('the order of a sweep', (open) => {
     await w.round(1000)
     expect(errors.filter(([fields]) => (fields as { ref?: string }).ref === stuck.ref)).toEqual([])
     await w.round()
-    const told = errors.map(([fields]) => fields).filter((fields) => 'reason' in fields)
+    // Said once the sweep is on the disk, which is a moment after it can be read.
+    const told = await until(() => {
+      const some = errors.map(([fields]) => fields).filter((fields) => 'reason' in fields)
+      return some.length >= 2 ? some : undefined
+    }, 'both are said')
     expect(told).toContainEqual(expect.objectContaining({ reason: 'inFlight.stuck', ref: stuck.ref, owner: stuck.instanceID }))
     expect(told).toContainEqual(expect.objectContaining({ reason: 'contradiction.no-provisioning-data', ref: bare.ref }))
     expect((await w.open()).map((row) => row.code).toSorted()).toEqual(['contradiction', 'stuck'])

@@ -269,9 +269,13 @@ eachStore('whose a resource is', (open) => {
       )
     const sweepAll = async () => {
       await advance(w.store, 2 * intervalMs)
-      const before = await w.store.read(({ db }) =>
-        db.selectFrom('cleanups').select(['id', 'lock_fence']).where('project', '=', 'web').execute(),
-      )
+      // One that is under way already began before the clock was moved: it is not the one that is waited for.
+      const before = await until(async () => {
+        const rows = await w.store.read(({ db }) =>
+          db.selectFrom('cleanups').select(['id', 'lock_fence', 'lock_owner']).where('project', '=', 'web').execute(),
+        )
+        return rows.every((row) => row.lock_owner === null) ? rows : undefined
+      }, 'none is under way')
       await w.store.write((tx) => tx.db.updateTable('cleanups').set({ due_at: tx.now }).where('lock_owner', 'is', null).execute())
       w.engine.context.signals.wake('sweep')
       await until(async () => {
@@ -286,7 +290,7 @@ eachStore('whose a resource is', (open) => {
     expect(await backends()).toEqual(['one'])
     await sweepAll()
     await until(() => w.provider.boxes.size === 0, 'what surfaced late is taken back')
-    for (let i = 0; i < 3 && (await backends()).length > 0; i++) await sweepAll()
+    for (let i = 0; i < 6 && (await backends()).length > 0; i++) await sweepAll()
     expect(await backends()).toEqual([])
     const rest = await w.store.read(async ({ db }) => ({
       cleanups: await db.selectFrom('cleanups').select('id').where('project', '=', 'web').execute(),

@@ -3,6 +3,7 @@ import { releaseLease } from '../../src/engine/leases/index.ts'
 import { readEvents } from '../../src/store/events.ts'
 import { enrol } from '../../src/store/cleanups.ts'
 import { enrolMissing } from '../../src/engine/sweep/enrol.ts'
+import { createLease } from '../../src/engine/leases/index.ts'
 import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
 import { everything } from '../support/scripted-provider.ts'
 import { advance, eachStore } from '../support/stores.ts'
@@ -149,6 +150,10 @@ eachStore('a sweep, and what it belongs to', (open) => {
     const w = await world('delete')
     const lease = await leaseOn(w.engine, { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     const { box } = await orphanOn(w)
+    // Asked for there, and never answered: whatever it made is there.
+    w.provider.onCreate = () => new Promise(() => undefined)
+    const { lease: asked } = await createLease(w.engine.context, ann, { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
+    await until(() => w.provider.count('create') === 3, 'the third is asked for')
     const lists = w.provider.count('list')
     w.provider.scope = async () => ({ kind: 'known', scope: 'scripted:two' as never, description: 'another' })
     for (let i = 0; i < 3; i++) await nextSweep(w)
@@ -157,6 +162,7 @@ eachStore('a sweep, and what it belongs to', (open) => {
     const [finding] = await openFindings(w.store)
     expect(finding?.code).toBe('scope-stranded')
     expect(finding?.evidence).toContain(lease.ref)
+    expect(finding?.evidence).toContain(asked.slug)
   })
 
   it('enrolment is for backends of projects with a ref, once, also when two do it at once (orphans R28-R32)', async () => {

@@ -31,7 +31,23 @@ describe('the generated pages', () => {
   })
 
   it('name the flag of each setting, and none for a secret', async () => {
-    const sample = { data: '/d', host: '::1', port: '1', url: 'none', logLevel: 'warn', project: 'p' } as const
+    const sample = {
+      data: '/d',
+      host: '::1',
+      port: '1',
+      url: 'none',
+      logLevel: 'warn',
+      project: 'p',
+      appsetFile: '/f',
+      appsetDir: '/d',
+      appsetRepo: '/r',
+      appsetRevision: 'main',
+      appsetPath: 'p',
+      appsetIntervalSeconds: '5m',
+      controllerId: 'c',
+      gitCredentials: '/g',
+      swarms: 'unix:///s',
+    } as const
     for (const name of settingNames) {
       const flag = flagOf(name)
       if (flag === null) {

@@ -56,6 +56,8 @@ describe('a run of the tests', { timeout: 120_000 }, () => {
     const failed = await run()
     expect(failed).toMatchObject({ code: 1 })
     expect(failed.lines.at(-1)).toBe('1 passed, 1 failed')
+    expect(failed.lines.at(-2)).toBe('FAILED: test/a.test.ts > b: expected 1 to be 2 // Object.is equality')
+    expect(first.lines.some((line) => line.startsWith('FAILED:'))).toBe(false)
   })
 
   it('counts a file that does not load, a failed beforeAll and an error outside of tests as failures', async () => {

@@ -106,3 +106,35 @@ describe('settings', () => {
     )
   })
 })
+
+describe('the settings of applications', () => {
+  it('come from the file, the environment and flags like all others, and paths are relative to where they were set', () => {
+    const environment = { LEASEHOLD_APPSET_REPO: 'https://git.example.org/ops', LEASEHOLD_CONTROLLER_ID: 'prod' }
+    const settings = resolve({ environment, flags: { appsetIntervalSeconds: '5m' }, file: file('appsetFile', 'apps.yaml', 3) })
+    expect(settings.appsetFile).toEqual({ value: '/file/apps.yaml', origin: 'file /etc/leasehold.yml:3' })
+    expect(settings.appsetRepo.value).toBe('https://git.example.org/ops')
+    expect(settings.controllerId).toEqual({ value: 'prod', origin: 'environment LEASEHOLD_CONTROLLER_ID' })
+    expect(settings.appsetIntervalSeconds).toEqual({ value: 300, origin: 'flag --appset-interval' })
+    expect(resolve().controllerId.value).toBe('default')
+  })
+
+  it('take an id of at most 40 characters that a Swarm can keep (prune R3, R13)', () => {
+    expect(resolve({ flags: { controllerId: 'c'.repeat(40) } }).controllerId.value).toHaveLength(40)
+    for (const id of ['c'.repeat(41), 'a/b', 'a:b', 'a b', 'ä', 'prod-'])
+      expect(problem({ environment: { LEASEHOLD_CONTROLLER_ID: id } })).toMatch(
+        /^environment LEASEHOLD_CONTROLLER_ID: controllerId is none: /,
+      )
+  })
+
+  it('take a mapping of Swarms in the file, and in no other key', () => {
+    const swarms = { west: 'ssh://ops@west' }
+    expect(resolve({ file: file('swarms', swarms) }).swarms.value).toBe(JSON.stringify(swarms))
+    expect(problem({ file: file('swarms', { west: 5 }, 7) })).toMatch(/^\/etc\/leasehold\.yml:7: swarms has nothing for the Swarm "west"/)
+    expect(problem({ file: file('swarms', ['unix:///s'], 7) })).toContain('swarms must be one plain value')
+  })
+
+  it('refuse an interval that is none, or longer than a day', () => {
+    for (const interval of ['0', '2d', 'often'])
+      expect(problem({ flags: { appsetIntervalSeconds: interval } })).toContain('--appset-interval')
+  })
+})

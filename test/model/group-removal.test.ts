@@ -8,6 +8,8 @@ import {
   type GroupFacts,
   type MemberRead,
 } from '../../src/model/group-removal.ts'
+import { goneBefore } from '../../src/model/gone-before.ts'
+import { memberNames } from '../../src/model/member-key.ts'
 import { mergeProgress } from '../../src/model/progress.ts'
 import { longRemoval } from '../simulation/soak/scale.ts'
 
@@ -167,6 +169,56 @@ describe('one step of a removal of several members', () => {
       }),
       { numRuns: 2000 },
     )
+  })
+})
+
+describe('members with one immutable id', () => {
+  const twins = [bound('m'), { ...bound('d'), immutableId: 'm#1' }] as const
+  const name = memberNames(twins)
+  const [machine, disk] = [name(twins[0]), name(twins[1])]
+  const judged = (given: Partial<GroupFacts>) => judgeGroup(facts({ members: twins, ...given }))
+  const still: MemberRead = { kind: 'present', labelsHash: 'h', attachedTo: ['m'], takesAlong: [] }
+  const readAs = (m: MemberRead, d: MemberRead): Map<string, MemberRead> =>
+    new Map([
+      [machine, m],
+      [disk, d],
+    ])
+
+  it('are named by all that makes them themselves, and what is alone with its id by that (leases R79)', () => {
+    expect(machine).not.toBe(disk)
+    expect(members.map(memberNames(members))).toEqual(['m#1', 'n#1', 'i#1', 'd#1'])
+    expect(memberNames(members)({ ...bound('m'), kind: 'disk' })).not.toBe('m#1')
+  })
+
+  it('go one after the other: that one is gone says nothing of the other', () => {
+    const reads = readAs(there('m'), still)
+    expect(judged({ reads })).toMatchObject({ kind: 'next', member: { kind: 'machine' } })
+    expect(judged({ reads: new Map([[disk, still]]), progress: [machine] })).toMatchObject({ kind: 'next', member: { kind: 'disk' } })
+    expect(
+      judged({
+        reads: readAs(absent, still),
+        answered: new Set([disk]),
+      }),
+    ).toMatchObject({ kind: 'unexplained' })
+  })
+
+  it('that an older version did not tell apart: its progress proves neither gone, and its recorded answer explains the one that is (leases R80)', () => {
+    const progress = ['m#1']
+    const reads = readAs(absent, still)
+    expect(judged({ reads, progress, answered: new Set([machine]) })).toMatchObject({ kind: 'append', member: { kind: 'machine' } })
+    expect(judged({ reads, progress })).toMatchObject({ kind: 'unexplained', members: [{ kind: 'machine' }] })
+    expect(
+      judged({
+        reads: readAs(there('m'), still),
+        progress,
+      }),
+    ).toMatchObject({ kind: 'next', member: { kind: 'machine' } })
+  })
+
+  it('that went with an earlier removal are each on record by themselves', () => {
+    expect(goneBefore([{ bound: twins, progress: [disk] }])).toEqual([twins[1]])
+    expect(goneBefore([{ bound: twins, progress: ['m#1'] }])).toEqual([])
+    expect(goneBefore([{ bound: [twins[0]], progress: ['m#1'] }])).toEqual([twins[0]])
   })
 })
 

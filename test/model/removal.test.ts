@@ -254,6 +254,7 @@ describe('what cleanup.state says (leases D8)', () => {
     [{ state: 'removing', failedAt: null, heldBy: null }, 'removing'],
     [{ state: 'verifying', failedAt: null, heldBy: null }, 'verifying'],
     [{ state: 'removing', failedAt: 1, heldBy: null }, 'failed'],
+    [{ state: 'verifying', failedAt: 1, heldBy: null }, 'verifying'],
     [{ state: 'preparing', failedAt: 1, heldBy: 'freeze' }, 'held'],
     [{ state: 'gone', failedAt: 1, heldBy: 'freeze' }, 'gone'],
     [{ state: 'gave-up', failedAt: 1, heldBy: null }, 'gave-up'],

@@ -1,7 +1,10 @@
 import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expect, it } from 'vitest'
+import { afterEach, describe, expect, it } from 'vitest'
+import { openSqliteStore } from '../../src/store/sqlite/index.ts'
+import { syncData, type Sync } from '../../src/store/sqlite/flush.ts'
 import type { Store } from '../../src/store/store.ts'
+import { sqliteDatabase } from '../support/databases.ts'
 import { eachStore } from '../support/stores.ts'
 import { until } from '../support/until.ts'
 import { program } from './processes/run.ts'
@@ -65,5 +68,94 @@ eachStore('what write has answered', (_open, database) => {
     })
     await expect(failing).rejects.toThrow('changed my mind')
     expect((await names(store)).has('never')).toBe(false)
+  })
+})
+
+describe('a file whose log is flushed beside the event loop', () => {
+  const undo: (() => Promise<void>)[] = []
+  afterEach(async () => {
+    for (const step of undo.splice(0).toReversed()) await step()
+  })
+  const add = (store: Store, name: string): Promise<void> =>
+    store.write(async (tx) => void (await tx.db.insertInto('projects').values({ name, created_at: tx.now, deleted_at: null }).execute()))
+
+  /** Every flush after the first, which is the schema's, waits until it is let go. */
+  const opened = async (): Promise<{
+    store: Store
+    flushes: { seen: () => Promise<Set<string>>; end: (error?: Error) => Promise<void> }[]
+  }> => {
+    const database = sqliteDatabase()
+    undo.push(() => database.drop())
+    const flushes: Awaited<ReturnType<typeof opened>>['flushes'] = []
+    let first = true
+    const sync: Sync = async (log) => {
+      if (first) return void (first = false)
+      const { promise, resolve, reject } = Promise.withResolvers<void>()
+      flushes.push({
+        seen: () => names(store),
+        end: async (error) => (error ? reject(error) : syncData(log).then(resolve)),
+      })
+      return promise
+    }
+    const store = await openSqliteStore(database.target, undefined, sync)
+    undo.push(() => store.close())
+    return { store, flushes }
+  }
+
+  it('tells of a write once the disk has it, and not before; what comes while two are flushed shares the next flush', async () => {
+    const { store, flushes } = await opened()
+    const told: string[] = []
+    const write = async (name: string): Promise<void> => {
+      await add(store, name)
+      told.push(name)
+    }
+    const one = write('one')
+    await until(() => flushes.length === 1, 'the first is flushed')
+    const two = write('two')
+    await until(() => flushes.length === 2, 'the second is flushed beside it')
+    const three = write('three')
+    await until(async () => (await names(store)).has('three'), 'the third is committed')
+    const four = write('four')
+    await until(async () => (await names(store)).has('four'), 'the fourth is committed')
+    expect(told).toEqual([])
+    expect(flushes).toHaveLength(2)
+    await flushes[1]?.end()
+    await two
+    await until(() => flushes.length === 3, 'the others are flushed together')
+    expect(told).toEqual(['two'])
+    await flushes[2]?.end()
+    await Promise.all([three, four])
+    await flushes[0]?.end()
+    await one
+    expect(told).toEqual(['two', 'three', 'four', 'one'])
+    expect(flushes).toHaveLength(3)
+  })
+
+  it('is closed when every flush has ended, also one that ends after a later one', async () => {
+    const { store, flushes } = await opened()
+    const one = add(store, 'one')
+    await until(() => flushes.length === 1, 'the first is flushed')
+    const two = add(store, 'two')
+    await until(() => flushes.length === 2, 'the second is flushed beside it')
+    await flushes[1]?.end()
+    await two
+    let closed = false
+    const closing = store.close().then(() => (closed = true))
+    // Whatever a close has to do of its own, it has had the time for.
+    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve))
+    expect(closed).toBe(false)
+    await flushes[0]?.end()
+    await one
+    await closing
+  })
+
+  it('says of nothing that it is written once the disk has failed, also when a later flush would succeed', async () => {
+    const { store, flushes } = await opened()
+    const failing = add(store, 'lost')
+    await until(() => flushes.length === 1, 'it is flushed')
+    await flushes[0]?.end(new Error('input/output error'))
+    await expect(failing).rejects.toThrow(/^the disk did not take what was written to SQLite file .*; restart once it does$/)
+    await expect(add(store, 'later')).rejects.toThrow('the disk did not take')
+    expect(flushes).toHaveLength(1)
   })
 })

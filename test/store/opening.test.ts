@@ -28,51 +28,55 @@ const schemaOf = async (store: Store): Promise<{ version: number; oldest_binary:
   return rows[0] as { version: number; oldest_binary: number }
 }
 
-eachStore('a database of another version (decisions 7)', (_open, database) => {
-  const made = async (...list: Migration[]): Promise<TestDatabase> => {
-    const db = await database()
-    await (await openWith(db.target, [...migrations, ...list])).close()
-    return db
-  }
+eachStore(
+  'a database of another version (decisions 7)',
+  (_open, database) => {
+    const made = async (...list: Migration[]): Promise<TestDatabase> => {
+      const db = await database()
+      await (await openWith(db.target, [...migrations, ...list])).close()
+      return db
+    }
 
-  it('is refused by a binary that is older than its contract mark, unchanged and with what to do', async () => {
-    const db = await made(beyond(1, 'contract'), beyond(2, 'expand'))
-    const refusal = await db.open().then(
-      () => null,
-      (error: unknown) => error,
-    )
-    expect(refusal).toBeInstanceOf(DatabaseTooNewError)
-    expect((refusal as DatabaseTooNewError).message).toMatch(
-      new RegExp(`schema ${newest + 2} .* knows schema ${newest + 1}; this one knows ${newest}: upgrade it`),
-    )
-    // The binary that knows the contract, and not what came after it, still opens it.
-    const store = await openWith(db.target, [...migrations, beyond(1, 'contract')])
-    expect(await schemaOf(store)).toEqual({ version: newest + 2, oldest_binary: newest + 1 })
-    await store.close()
-  })
-
-  it('is taken by an older binary when it was only expanded, and keeps its version', async () => {
-    const db = await made(beyond(1, 'expand'), beyond(2, 'expand'))
-    const store = await db.open()
-    expect(await schemaOf(store)).toMatchObject({ version: newest + 2 })
-    await store.write(async (tx) => {
-      await tx.db.insertInto('projects').values({ name: 'a', created_at: tx.now, deleted_at: null }).execute()
+    it('is refused by a binary that is older than its contract mark, unchanged and with what to do', async () => {
+      const db = await made(beyond(1, 'contract'), beyond(2, 'expand'))
+      const refusal = await db.open().then(
+        () => null,
+        (error: unknown) => error,
+      )
+      expect(refusal).toBeInstanceOf(DatabaseTooNewError)
+      expect((refusal as DatabaseTooNewError).message).toMatch(
+        new RegExp(`schema ${newest + 2} .* knows schema ${newest + 1}; this one knows ${newest}: upgrade it`),
+      )
+      // The binary that knows the contract, and not what came after it, still opens it.
+      const store = await openWith(db.target, [...migrations, beyond(1, 'contract')])
+      expect(await schemaOf(store)).toEqual({ version: newest + 2, oldest_binary: newest + 1 })
+      await store.close()
     })
-    // The newer one comes back and runs nothing twice.
-    const newer = await openWith(db.target, [...migrations, beyond(1, 'expand'), beyond(2, 'expand')])
-    expect(await schemaOf(newer)).toMatchObject({ version: newest + 2 })
-    await newer.close()
-  })
 
-  it('stays as it was when a migration fails half way', async () => {
-    const db = await database()
-    const broken: Migration = { ...beyond(2, 'contract'), statements: ['create table half_way (id integer)', 'this is no SQL'] }
-    await expect(openWith(db.target, [...migrations, beyond(1, 'contract'), broken])).rejects.toThrow(/syntax error/)
-    const store = await db.open()
-    expect(await schemaOf(store)).toEqual({ version: newest, oldest_binary: 0 })
-    await expect(store.read(({ db: kysely }) => sql`select * from half_way`.execute(kysely))).rejects.toThrow(/half_way/)
-  })
-})
+    it('is taken by an older binary when it was only expanded, and keeps its version', async () => {
+      const db = await made(beyond(1, 'expand'), beyond(2, 'expand'))
+      const store = await db.open()
+      expect(await schemaOf(store)).toMatchObject({ version: newest + 2 })
+      await store.write(async (tx) => {
+        await tx.db.insertInto('projects').values({ name: 'a', created_at: tx.now, deleted_at: null }).execute()
+      })
+      // The newer one comes back and runs nothing twice.
+      const newer = await openWith(db.target, [...migrations, beyond(1, 'expand'), beyond(2, 'expand')])
+      expect(await schemaOf(newer)).toMatchObject({ version: newest + 2 })
+      await newer.close()
+    })
+
+    it('stays as it was when a migration fails half way', async () => {
+      const db = await database()
+      const broken: Migration = { ...beyond(2, 'contract'), statements: ['create table half_way (id integer)', 'this is no SQL'] }
+      await expect(openWith(db.target, [...migrations, beyond(1, 'contract'), broken])).rejects.toThrow(/syntax error/)
+      const store = await db.open()
+      expect(await schemaOf(store)).toEqual({ version: newest, oldest_binary: 0 })
+      await expect(store.read(({ db: kysely }) => sql`select * from half_way`.execute(kysely))).rejects.toThrow(/half_way/)
+    })
+  },
+  'none',
+)
 
 const names = ['p0', 'p1', 'p2', 'p3']
 /** All open each database at the same moment, as replicas that a deployment starts. */

@@ -21,6 +21,8 @@ export interface CoordinatorOptions {
   port: number
   databaseUrl?: string
   env?: Record<string, string>
+  /** Missing: `serve`. */
+  command?: readonly string[]
 }
 
 export interface Coordinator {
@@ -64,7 +66,7 @@ export const startCoordinator = async (options: CoordinatorOptions): Promise<Coo
     ...(options.databaseUrl ? { LEASEHOLD_DATABASE_URL: options.databaseUrl } : {}),
     ...options.env,
   })
-  const child = spawn(executable, ['serve'], { env, cwd: options.data, stdio: ['ignore', 'ignore', 'pipe'] })
+  const child = spawn(executable, options.command ?? ['serve'], { env, cwd: options.data, stdio: ['ignore', 'ignore', 'pipe'] })
   running.add(child)
   child.once('exit', () => running.delete(child))
   let log = ''

@@ -28,9 +28,10 @@ const asAdmin = async (url: string, statement: string): Promise<void> => {
   await client.end()
 }
 
-export const postgresDatabase = async (url: string): Promise<TestDatabase> => {
+/** @param from what follows its name in the statement that makes it; an empty one else */
+export const postgresDatabase = async (url: string, from: string | null = null): Promise<TestDatabase> => {
   const name = `t_${randomBytes(6).toString('hex')}`
-  await asAdmin(url, `create database ${name}`)
+  await asAdmin(url, `create database ${name} ${from ?? ''}`)
   const own = new URL(url)
   own.pathname = `/${name}`
   return {

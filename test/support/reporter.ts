@@ -1,5 +1,5 @@
 /**
- * The last line of a run, alone: `12 passed, 0 failed`, with `, 3 skipped` when there are any. It is written when the process
+ * The last lines of a run: what failed, a line each, then, alone, `12 passed, 0 failed`, with `, 3 skipped` when there are any. They are written when the process
  * ends, after everything else that reports. A file that could not be loaded and an error outside of tests count as
  * failures; a run in which no test ran fails. `LEASEHOLD_TEST_SUMMARY` names a file that gets the same line, for scripts.
  */
@@ -32,6 +32,19 @@ const count = (modules: readonly TestModule[], errorsOutside: number): Counts =>
   return counts
 }
 
+/** `file > name: what it said first`, of each test and file that failed. */
+const failures = (modules: readonly TestModule[]): string[] =>
+  modules.flatMap((module) => {
+    const first = (errors: readonly { message?: string }[] | undefined): string => (errors?.[0]?.message ?? '').split('\n')[0] ?? ''
+    const tests = [...module.children.allTests('failed')].map((test) => `${test.fullName}: ${first(test.result().errors)}`)
+    const suites = [...module.children.allSuites()].filter((suite) => suite.errors().length > 0)
+    const whole = [
+      ...suites.map((suite) => `${suite.fullName}: ${first(suite.errors())}`),
+      ...module.errors().map((error) => first([error])),
+    ]
+    return [...tests, ...whole].map((text) => `${module.relativeModuleId} > ${text}`)
+  })
+
 /** A pipe that is full answers EAGAIN; the line must come out whole all the same. */
 const writeAll = (text: string): void => {
   let rest = Buffer.from(text)
@@ -46,6 +59,7 @@ const writeAll = (text: string): void => {
 
 export default class SummaryReporter implements Reporter {
   #counts: Counts = { passed: 0, failed: 0, skipped: 0 }
+  #failures: string[] = []
 
   onInit(): void {
     process.once('exit', () => {
@@ -54,11 +68,12 @@ export default class SummaryReporter implements Reporter {
       const line = `${summary(this.#counts)}\n`
       const file = process.env.LEASEHOLD_TEST_SUMMARY
       if (file !== undefined && file !== '') writeFileSync(file, line)
-      writeAll(line)
+      writeAll(`${this.#failures.map((text) => `FAILED: ${text}\n`).join('')}${line}`)
     })
   }
 
   onTestRunEnd(modules: readonly TestModule[], errorsOutside: readonly unknown[]): void {
     this.#counts = count(modules, errorsOutside.length)
+    this.#failures = failures(modules)
   }
 }

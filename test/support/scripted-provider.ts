@@ -153,8 +153,8 @@ export const scriptedProvider = (
 }
 
 /** The same with the capability to wipe: what is left in a box goes, unless the test scripts another answer. */
-export const wipingProvider = (name = 'scripted'): Scripted => {
-  const provider = scriptedProvider(name)
+export const wipingProvider = (name = 'scripted', tuning: Parameters<typeof scriptedProvider>[1] = {}): Scripted => {
+  const provider = scriptedProvider(name, tuning)
   return Object.assign(provider, {
     wipe: {
       async clear(resource: ResourceIdentity, _config: Record<string, unknown>, context: WipeContext): Promise<WipeOutcome> {

@@ -1,5 +1,6 @@
 /** Counts the statements that the work in question sends to the database, whatever the database. */
 import type { QueryExecutor } from 'kysely'
+import { SqliteConnection } from '../../src/store/sqlite/connection.ts'
 import type { Store } from '../../src/store/store.ts'
 
 const owner = (executor: object): { executeQuery: QueryExecutor['executeQuery'] } => {
@@ -18,10 +19,17 @@ export const statementsOf = async (store: Store, work: () => Promise<unknown>): 
     sent.push(args[0].sql)
     return original.apply(this, args) as never
   }
+  const embedded: { each: (this: SqliteConnection, ...args: Parameters<SqliteConnection['each']>) => number[] } = SqliteConnection.prototype
+  const { each } = embedded
+  embedded.each = function (text, rows) {
+    for (const _ of rows) sent.push(text)
+    return each.call(this, text, rows)
+  }
   try {
     await work()
   } finally {
     shared.executeQuery = original
+    embedded.each = each
   }
   return sent
 }

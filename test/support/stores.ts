@@ -7,8 +7,15 @@ import { serviceOr } from './services/skip.ts'
 export { postgresDatabase, sqliteDatabase, type TestDatabase }
 
 export type OpenStore = () => Promise<Store>
-/** @param body gets `open` (a fresh store per call, closed after the test) and `database` (to open one database more than once) */
-export const eachStore = (title: string, body: (open: OpenStore, database: () => Promise<TestDatabase>) => void): void => {
+/**
+ * @param body gets `open` (a fresh store per call, closed after the test) and `database` (to open one database more than once)
+ * @param schema `none`: the databases are empty, and get theirs when they are opened
+ */
+export const eachStore = (
+  title: string,
+  body: (open: OpenStore, database: () => Promise<TestDatabase>) => void,
+  schema: 'ready' | 'none' = 'ready',
+): void => {
   const suite = (make: () => Promise<TestDatabase>) => () => {
     const undo: (() => Promise<void>)[] = []
     const database = async (): Promise<TestDatabase> => {
@@ -30,14 +37,14 @@ export const eachStore = (title: string, body: (open: OpenStore, database: () =>
     `${title} on SQLite`,
     suite(async () => sqliteDatabase()),
   )
-  const { url } = inject('postgres')
+  const { url, ready } = inject('postgres')
   serviceOr(
     'PostgreSQL',
     url !== null,
     'apt-get install postgresql',
   )(
     `${title} on PostgreSQL`,
-    suite(() => postgresDatabase(url as string)),
+    suite(() => postgresDatabase(url as string, schema === 'ready' ? ready : null)),
   )
 }
 

@@ -26,6 +26,17 @@ interface Stored {
   createdAt: string
   updatedAt: string
   spec: Record<string, unknown> & { Name: string; Labels?: Record<string, string> | null }
+  /** Of a service that was updated. */
+  previous?: Stored['spec']
+  update?: { State: string; Message: string }
+}
+/** A task as it shall be, of one replica of a service; what is not said is that it runs as it should. */
+export interface FakeTask {
+  state?: string
+  desiredState?: string
+  error?: string
+  /** Made of another template than the service has now. */
+  old?: boolean
 }
 
 /** What happens at a call: the process dies before or after it, its answer is lost, or the Engine refuses. */
@@ -48,6 +59,11 @@ export class FakeSwarm {
   #fault: { at: number; fault: Fault } | null = null
   #dead = false
 
+  /** By the service's name: its tasks, instead of one that runs for each replica. */
+  readonly tasks = new Map<string, FakeTask[]>()
+  /** Called before each call that is answered: others change things in between. */
+  between: ((call: string) => void) | null = null
+
   /** At the `at`th call from now on, from 1. */
   plan(fault: Fault, at: number): void {
     this.#fault = { at: this.calls.length + at, fault }
@@ -59,6 +75,28 @@ export class FakeSwarm {
   revive(): void {
     this.#dead = false
     this.#fault = null
+  }
+
+  /** As Swarm does it where an update fails: the spec from before, and a status that says so. */
+  rollBack(service: string, state = 'rollback_completed'): void {
+    const found = this.#find('service', service)
+    if (found?.previous === undefined) throw new Error(`${service} was never updated`)
+    this.#index++
+    Object.assign(found, { spec: found.previous, index: this.#index, update: { State: state, Message: 'rollback completed' } })
+    delete found.previous
+  }
+  /** By other hands than the controller's. */
+  change(kind: Kind, name: string, change: (spec: Stored['spec']) => void): void {
+    const found = this.#find(kind, name)
+    if (found === undefined) throw new Error(`there is no ${kind} ${name}`)
+    this.#index++
+    found.index = this.#index
+    change(found.spec)
+  }
+  /** By other hands, whatever uses it. */
+  take(kind: Kind, name: string): void {
+    const found = this.#find(kind, name)
+    if (found !== undefined) this.#objects.delete(`${kind}/${found.id}`)
   }
 
   objects(kind: Kind): { id: string; name: string; labels: Record<string, string>; version: number; spec: Stored['spec'] }[] {
@@ -81,6 +119,7 @@ export class FakeSwarm {
     if (fault === 'die-before') this.#dead = true
     if (this.#dead) throw new KilledError('dead')
     if (fault === 'refuse') throw new EngineSaysNo(500, rpc('DeadlineExceeded', 'context deadline exceeded'))
+    this.between?.(`${request.method} ${request.path}`)
     const answer = this.#answer(request)
     if (fault === 'die-after') {
       this.#dead = true
@@ -96,7 +135,7 @@ export class FakeSwarm {
     const filters = JSON.parse(String(query?.['filters'] ?? '{}')) as { label?: string[]; name?: string[] }
     if (path === '/info') return { status: 200, body: { Swarm: this.#info() } }
     if (path === '/nodes') return { status: 200, body: [] }
-    if (path === '/tasks') return { status: 200, body: [] }
+    if (path === '/tasks') return { status: 200, body: this.#tasks() }
     if (kind === undefined) throw new EngineSaysNo(404, 'page not found')
     if (method === 'GET' && which === undefined) {
       const shown = [...this.#objects.values()]
@@ -112,6 +151,27 @@ export class FakeSwarm {
       return { status: 200, body: this.#update(found, query?.['version'], body as Stored['spec']) }
     if (method === 'DELETE') return { status: 204, body: this.#remove(found) }
     throw new EngineSaysNo(404, 'page not found')
+  }
+
+  #tasks(): unknown[] {
+    return [...this.#objects.values()]
+      .filter((one) => one.kind === 'service')
+      .flatMap((service) => {
+        const template = service.spec['TaskTemplate']
+        const mode = service.spec['Mode'] as { Replicated?: { Replicas?: number }; Global?: unknown } | undefined
+        const replicas = mode?.Global === undefined ? (mode?.Replicated?.Replicas ?? 1) : this.nodes
+        const given = this.tasks.get(service.spec.Name) ?? Array.from({ length: replicas }, (): FakeTask => ({}))
+        return given.map(({ state = 'running', desiredState = 'running', error, old }, index) => ({
+          ID: `task${service.id}${index}`,
+          ServiceID: service.id,
+          NodeID: `node${(index % this.nodes) + 1}`,
+          ...(mode?.Global === undefined && { Slot: (index % Math.max(1, replicas)) + 1 }),
+          Status: { State: state, Message: state, ...(error !== undefined && { Err: error }) },
+          DesiredState: desiredState,
+          Labels: {},
+          Spec: old === true ? { ContainerSpec: { Image: 'old:old' } } : template,
+        }))
+      })
   }
 
   #info(): unknown {
@@ -148,10 +208,20 @@ export class FakeSwarm {
 
   #show(one: Stored): unknown {
     const { Data: data, ...rest } = one.spec
-    if (one.kind === 'network') return { ...rest, Id: one.id, Created: one.createdAt, Scope: 'swarm' }
+    if (one.kind === 'network') return { Scope: 'swarm', ...rest, Id: one.id, Created: one.createdAt }
     if (one.kind === 'volume') return { ...rest, CreatedAt: one.createdAt, Scope: 'local', Driver: 'local' }
     const spec = one.kind === 'config' ? { ...rest, Data: data } : rest
-    return { ID: one.id, Version: { Index: one.index }, CreatedAt: one.createdAt, UpdatedAt: one.updatedAt, Spec: spec }
+    const update = one.update && { UpdateStatus: one.update }
+    // Which a task’s own spec does not have.
+    const task = one.kind === 'service' && { TaskTemplate: { ...(spec['TaskTemplate'] as object), Runtime: 'container' } }
+    return {
+      ID: one.id,
+      Version: { Index: one.index },
+      CreatedAt: one.createdAt,
+      UpdatedAt: one.updatedAt,
+      Spec: { ...spec, ...task },
+      ...update,
+    }
   }
 
   #create(kind: Kind, spec: Stored['spec']): unknown {
@@ -163,6 +233,7 @@ export class FakeSwarm {
     }
     if (kind === 'config' || kind === 'secret') this.#checkFile(kind, spec)
     if (kind === 'service' && name.length > 63) throw new EngineSaysNo(400, rpc('InvalidArgument', 'name must be 63 characters or fewer'))
+    if (kind === 'service') this.#checkReferences(spec)
     const twin = [...this.#objects.values()].find((one) => one.kind === kind && one.spec.Name.toLowerCase() === name.toLowerCase())
     if (twin) {
       if (kind === 'service')
@@ -201,6 +272,20 @@ export class FakeSwarm {
       throw new EngineSaysNo(400, rpc('InvalidArgument', `${kind} data must be larger than 0 and less than ${most} bytes`))
   }
 
+  /** What a service uses must be there. */
+  #checkReferences(spec: Stored['spec']): void {
+    const task = spec['TaskTemplate'] as
+      | { ContainerSpec?: { Secrets?: { SecretID: string }[]; Configs?: { ConfigID: string }[] }; Networks?: { Target: string }[] }
+      | undefined
+    for (const { SecretID: id } of task?.ContainerSpec?.Secrets ?? [])
+      if (!this.#objects.has(`secret/${id}`)) throw new EngineSaysNo(400, rpc('InvalidArgument', `secret not found: ${id}`))
+    for (const { ConfigID: id } of task?.ContainerSpec?.Configs ?? [])
+      if (!this.#objects.has(`config/${id}`)) throw new EngineSaysNo(400, rpc('InvalidArgument', `config not found: ${id}`))
+    for (const { Target: target } of task?.Networks ?? [])
+      if (!['host', 'bridge', 'none'].includes(target) && this.#find('network', target) === undefined)
+        throw new EngineSaysNo(404, `network ${target} not found`)
+  }
+
   #update(found: Stored, version: unknown, spec: Stored['spec']): null {
     if (found.kind === 'network' || found.kind === 'volume') throw new EngineSaysNo(404, 'page not found')
     if (version === undefined) throw new EngineSaysNo(400, `invalid ${found.kind} version`)
@@ -210,7 +295,12 @@ export class FakeSwarm {
         (data === undefined || data === found.spec['Data']) && Object.entries(rest).every(([key, value]) => found.spec[key] === value)
       if (!same) throw new EngineSaysNo(400, rpc('InvalidArgument', 'only updates to Labels are allowed'))
     }
+    if (found.kind === 'service') this.#checkReferences(spec)
     if (Number(version) !== found.index) throw new EngineSaysNo(500, rpc('Unknown', 'update out of sequence'))
+    if (found.kind === 'service') {
+      found.previous = found.spec
+      found.update = { State: 'completed', Message: 'update completed' }
+    }
     this.#index++
     found.index = this.#index
     found.updatedAt = new Date(this.clock).toISOString()

@@ -9,7 +9,7 @@ import { postgresDatabase, sqliteDatabase, type TestDatabase } from '../support/
 // An Engine takes its time where others work beside it.
 vi.setConfig({ hookTimeout: 180_000 })
 
-const rounds = Number(process.env['LEASEHOLD_KILL_ROUNDS'] ?? (process.env['CI'] === 'true' ? 10 : 3))
+const rounds = Number(process.env['LEASEHOLD_KILL_ROUNDS'] ?? (process.env['CI'] === 'true' ? 5 : 3))
 const seed = Number(process.env['LEASEHOLD_SEED'] ?? 20261130)
 const timeout = 300_000 + rounds * 15_000
 

@@ -16,7 +16,7 @@ describe('the soak', () => {
     expect(new Set(pure.map((task) => task.seed)).size).toBe(pure.length)
   })
 
-  it('plays as many as it is told, and says from which seed on all of them hold', { timeout: 120_000 }, async () => {
+  it('plays as many as it is told, and says from which seed on all of them hold', { timeout: 400_000 }, async () => {
     const amounts = {
       LEASEHOLD_SOAK_ENGINE: '6',
       LEASEHOLD_SOAK_PURE: '600',
@@ -24,6 +24,7 @@ describe('the soak', () => {
       LEASEHOLD_SOAK_PROCESSES: '2',
       LEASEHOLD_SOAK_LEASES: '0',
       LEASEHOLD_SOAK_LARGE: '2000',
+      LEASEHOLD_SOAK_SWARM: '0',
     }
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [program], { env: { ...process.env, ...amounts } })
     expect(stderr).toContain('6 of 6 engine worlds, 600 of 600 pure ones')

@@ -3,7 +3,8 @@
  * one again. `LEASEHOLD_SOAK_ENGINE` and `LEASEHOLD_SOAK_PURE` say how many (300,000 and 10,000,000), `LEASEHOLD_SOAK_SEED` where they begin,
  * `LEASEHOLD_SOAK_PROCESSES` on how many processes. After them come real coordinators: `LEASEHOLD_SOAK_LEASES` leases and `LEASEHOLD_SOAK_CRASHES` crashes at random
  * moments (10,000 and 200; 0 leases: none), after which nothing may be left (case M11).
- * Before them it plays what is about size: a listing of `LEASEHOLD_SOAK_LARGE` (1,000,000; 0: none).
+ * Before them it plays what is about size: a listing of `LEASEHOLD_SOAK_LARGE` (1,000,000; 0: none); and a controller that dies at every call of an apply on a
+ * real Swarm of three nodes (`LEASEHOLD_SOAK_SWARM=0`: not).
  */
 import { fork, spawn, type ChildProcess } from 'node:child_process'
 import { availableParallelism } from 'node:os'
@@ -12,6 +13,7 @@ import { properties } from '../simulation/pure/properties.ts'
 import type { Played, Task } from '../simulation/soak/player.ts'
 import { tasksOf } from '../simulation/soak/tasks.ts'
 import { playLarge } from './soak-large.ts'
+import { playDeaths } from './soak-swarm.ts'
 
 const number = (variable: string, fallback: number): number => {
   const value = Number(process.env[variable] ?? fallback)
@@ -103,6 +105,11 @@ const items = number('LEASEHOLD_SOAK_LARGE', 1_000_000)
 const tooLarge = items === 0 ? null : await playLarge(items)
 if (tooLarge !== null) {
   process.stdout.write(`${tooLarge}\n`)
+  process.exit(1)
+}
+const died = number('LEASEHOLD_SOAK_SWARM', 1) === 0 ? null : await playDeaths()
+if (died !== null) {
+  process.stdout.write(`${died}\n`)
   process.exit(1)
 }
 process.stderr.write(`seed ${amounts.seed}, ${processes} processes\n`)

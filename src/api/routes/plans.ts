@@ -1,6 +1,6 @@
 /** Plans of removals, and their approval. */
 import { Type } from 'typebox'
-import { approvePlan, getPlan, listPlans, makePlans } from '../../engine/admin/index.ts'
+import { approvePlan, dropPlan, getPlan, listPlans, makePlans } from '../../engine/admin/index.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
 import { answer, defaultLimit, nothing, ref, withoutNulls } from '../schemas/kinds.ts'
 import { approveBody, Plan, planBody, planId, planQuery } from '../schemas/plans.ts'
@@ -77,6 +77,26 @@ export const planRoutes = (app: Api, { context, closing }: Wiring): void => {
     },
     async (request) => ({
       plan: await approvePlan(context, request.actor, request.params.id, request.body.reason.trim()),
+    }),
+  )
+
+  app.post(
+    '/v1/plans/:id/drop',
+    {
+      schema: {
+        operationId: 'dropPlan',
+        summary: 'Take a plan back, as far as nothing of it was called',
+        description:
+          'For approvers and admins. What did not begin never does; removals that began without a call are closed, and are orphans again, counted from the beginning.',
+        tags,
+        params: planId,
+        querystring: nothing,
+        body: approveBody,
+        response: answers({ 200: one('The plan, as far as it stands.') }),
+      },
+    },
+    async (request) => ({
+      plan: await dropPlan(context, request.actor, request.params.id, request.body.reason.trim()),
     }),
   )
 }

@@ -64,9 +64,9 @@ export const removalRoutes = (app: Api, { context }: Wiring): void => {
     '/v1/removals/:id/close',
     word(closeBody, {
       operationId: 'closeRemoval',
-      summary: 'End a removal that was given up or waits for a person',
+      summary: 'End a removal that was given up, is held or waits for a person',
       description:
-        'For approvers and admins. Nothing is proved by it; what it left is taken back only where a sweep finds it to be a whole group.',
+        'For approvers and admins. Of what a sweep found also one of which no call was made yet. Nothing is proved by it; what it left is taken back only where a sweep finds it to be a whole group.',
       answered: 'The removal, closed, with what it leaves behind.',
     }),
     async (request) => ({ removal: await closeRemoval(context, request.actor, request.params.id, request.body) }),

@@ -70,6 +70,7 @@ const problems = [
   'not-as-expected',
   'outcome-without-intent',
   'gone-without-outcome',
+  'removal-missing',
   'unsealed',
 ] as const
 

@@ -26,6 +26,9 @@ export const PlannedRemoval = component(
     kind: text(),
     rule: text({ description: 'The reason of its verdict.' }),
     fingerprint: text(),
+    states: may(
+      text({ description: 'What its provider said of each member then. A stop or a start before it begins drops it from the plan.' }),
+    ),
     name: text(),
     ref: text(),
     findingID: textOrNull(),

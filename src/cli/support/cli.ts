@@ -42,6 +42,15 @@ const settingFlags = (flags: Flags): SettingFlags => {
     port: text('port'),
     logLevel: text('logLevel'),
     project: text('project'),
+    appsetFile: text('appsetFile'),
+    appsetDir: text('appsetDir'),
+    appsetRepo: text('appsetRepo'),
+    appsetRevision: text('appsetRevision'),
+    appsetPath: text('appsetPath'),
+    appsetIntervalSeconds: text('appsetInterval'),
+    controllerId: text('controllerId'),
+    gitCredentials: text('gitCredentials'),
+    swarms: text('swarms'),
   }
 }
 

@@ -5,6 +5,8 @@ export const exitCodes = {
   failure: 1,
   /** Wrong usage, bad input, refused claim. */
   usage: 2,
+  /** A check says no: what was asked about is not as it should be. */
+  checkFailed: 3,
   /** Not found, or not yours. */
   notFound: 4,
   waitTimeout: 5,

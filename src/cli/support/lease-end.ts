@@ -46,7 +46,7 @@ const byWhom = async (client: Client, id: string): Promise<string> => {
   const query = { target: id, limit: 500 }
   try {
     const { events } = await client.get<{ events: EventView[] }>('/v1/events', { query, deadlineMs: budgetMs })
-    const release = events.findLast(({ code }) => code === 'lease.released')
+    const release = events.findLast(({ code }) => code === 'lease.released' || code === 'lease.unretained')
     return release ? ` by ${release.actor}` : ''
   } catch {
     return ''

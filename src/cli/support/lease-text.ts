@@ -11,6 +11,12 @@ export const hasEnded = (lease: LeaseView): boolean => terminal.has(lease.state)
 
 /** What is still owed of an ended lease's resource, or what goes on with it. */
 const cleanupText = (lease: LeaseView): string => {
+  const { foundAgain } = lease.cleanup
+  const text = ownCleanupText(lease)
+  return foundAgain.length === 0 ? text : `${text === '' ? '' : `${text}; `}listed with its ref: ${foundAgain.join(', ')}`
+}
+
+const ownCleanupText = (lease: LeaseView): string => {
   const { state, stuck, heldBy, closedBy, mayBeLeft, leftTo } = lease.cleanup
   if (leftTo !== null) return `left to installation ${leftTo}`
   if (mayBeLeft !== null)
@@ -28,6 +34,7 @@ export const isLeftToOther = (lease: LeaseView): boolean => lease.cleanup.leftTo
 /** Nothing of it is left to look after here: ended, and its resource is gone, there never was one, or it is another installation's. */
 export const isHistory = (lease: LeaseView): boolean =>
   hasEnded(lease) &&
+  lease.cleanup.foundAgain.length === 0 &&
   (isLeftToOther(lease) ||
     lease.cleanup.state === 'gone' ||
     lease.cleanup.state === 'returned' ||
@@ -80,7 +87,7 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
     ['may exist', lease.provisioningResourceMayExist ? 'yes: the outcome of its create is uncertain' : null],
     ['access warning', lease.accessWarning],
     ['waiting', lease.waitsUntil === undefined ? null : waitText(Date.parse(lease.waitsUntil))],
-    ['cleanup', cleanup.state === 'none' ? null : cleanupText(lease)],
+    ['cleanup', cleanup.state === 'none' && cleanup.foundAgain.length === 0 ? null : cleanupText(lease)],
     ['cleanup attempts', cleanup.attempts > 0 ? cleanup.attempts : null],
     ['cleanup error', cleanup.error],
     ['cleanup retry', time(cleanup.retryAt, now)],

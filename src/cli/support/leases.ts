@@ -8,7 +8,7 @@ import { hasEnded } from './lease-text.ts'
 
 export const leasePath = (identifier: string): string => `/v1/leases/${segment(identifier)}`
 
-const slugAdvice = '(a slug names live leases only; "leasehold list --all" shows ended ones)'
+const slugAdvice = '(a slug names live leases only; "leasehold list --all" shows ended ones, "leasehold explain" the newest of that slug)'
 
 /**
  * By id or slug. The API resolves a slug only while its lease lives; for one that has ended the local claim may still know the

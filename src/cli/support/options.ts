@@ -55,6 +55,26 @@ export const withConnection = (command: Command): Command =>
     .addOption(new Option('--data <folder>', 'data folder'))
     .addOption(new Option('--config <file>', 'configuration file'))
 
+/** Where the app set is and what it may reach: settings, for commands that follow it. */
+export const withAppSet = (command: Command): Command =>
+  command
+    .optionsGroup('Applications:')
+    .addOption(new Option('--appset-file <file>', 'the app set is this file'))
+    .addOption(new Option('--appset-dir <folder>', 'or it is published to this folder'))
+    .addOption(new Option('--appset-repo <url>', 'or it is in this repository: https://… or an absolute path'))
+    .addOption(new Option('--appset-revision <revision>', "the repository's branch, tag or whole commit id"))
+    .addOption(new Option('--appset-path <path>', 'its path in the folder or repository (default applications.yaml)'))
+    .addOption(new Option('--appset-interval <duration>', 'how often it is read (default 3m from a repository, else 10s)'))
+    .addOption(new Option('--controller-id <id>', 'names this controller on a Swarm (default "default"); two on one Swarm must differ'))
+    .addOption(
+      new Option(
+        '--swarms <list>',
+        'Engines of Swarms, as address or name=address, with commas between (default $LEASEHOLD_DOCKER_HOST, else this machine)',
+      ),
+    )
+    .addOption(new Option('--git-credentials <file>', 'lines of https://user:password@host for repositories'))
+    .optionsGroup('Options:')
+
 export const withJson = (command: Command): Command => command.option('--json', "print the API's objects as JSON, nothing else")
 
 /** Text behind the options of a help page. */

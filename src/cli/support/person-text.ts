@@ -6,16 +6,15 @@ import type { Cli } from './cli.ts'
 import type { Client } from './http.ts'
 import { relative } from './text.ts'
 
-const most = 50
+const most = 500
 
-/** Of the backends that were swept, last seen first. */
+/** Of the backends that were swept, and those of no backend in particular: a removal that stopped, a database that was copied. Last seen first. */
 export const findingsForPerson = async (client: Client, sweeps: readonly SweepView[]): Promise<FindingView[]> => {
-  const found: FindingView[] = []
-  for (const { project, backend } of sweeps) {
-    const query = { state: 'open', code: [...needsPerson].join(','), project, backend, limit: most }
-    found.push(...(await client.get<{ findings: FindingView[] }>('/v1/findings', { query })).findings)
-  }
-  return found
+  const query = { state: 'open', code: [...needsPerson].join(','), limit: most }
+  const { findings } = await client.get<{ findings: FindingView[] }>('/v1/findings', { query })
+  const concerns = (one: FindingView): boolean =>
+    one.project === null || sweeps.some(({ project, backend }) => one.project === project && (one.backend ?? backend) === backend)
+  return findings.filter(concerns)
 }
 
 export const personText = (cli: Cli, findings: readonly FindingView[]): string => {

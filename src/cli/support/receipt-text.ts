@@ -17,6 +17,10 @@ const sealText = (record: ReceiptRecordView): string => {
   }
 }
 
+/** As the sweep was recorded: a removal that it began is itself something that must be looked at again. */
+const sweepText = (outcome: string | null): string =>
+  outcome === null ? 'no outcome' : outcome === 'unsettled' ? 'unsettled (something was left to look at again, as removals are)' : outcome
+
 const foundLines = (found: ReceiptFoundView): string[] => [
   `found by sweep ${found.sweepID}, listed at ${found.listedAt}`,
   ...indented([
@@ -26,7 +30,7 @@ const foundLines = (found: ReceiptFoundView): string[] => [
     `coverage: ${found.coverage.map((cell) => `${cell.location}/${cell.kind} ${cell.state} (${cell.resources})`).join(', ') || 'not recorded'}`,
     found.certificate === null
       ? 'certificate: not kept any more'
-      : `certificate: ${found.certificate.outcome ?? 'no outcome'}, guard on counts ${found.certificate.guard ?? 'unknown'}`,
+      : `certificate: ${sweepText(found.certificate.outcome)}, guard on counts ${found.certificate.guard ?? 'unknown'}`,
     found.planID === null ? 'plan: none' : `plan: ${found.planID} (${counted(found.planSize ?? 0, 'group')} begun)`,
     ...(found.planApproval === null
       ? []

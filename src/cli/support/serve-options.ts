@@ -1,5 +1,6 @@
 import type { Setting, Settings } from '../../model/config.ts'
 import type { SweepSettings } from '../../model/sweep-settings.ts'
+import type { PruneSettings } from '../../prune/loop/options.ts'
 
 /** What `leasehold serve` hands to the coordinator. */
 export interface ServeOptions {
@@ -9,4 +10,8 @@ export interface ServeOptions {
   sweeps: ReadonlyMap<string, SweepSettings>
   /** Calls a second in one account of each provider. */
   rates: ReadonlyMap<string, Setting<number | null>>
+  /** The applications that it follows; null: no app set is named. */
+  prune: PruneSettings | null
+  /** Leases and applications, or (`prune controller`) applications alone. */
+  work: 'all' | 'applications'
 }

@@ -1,5 +1,7 @@
 /** What may need a person, read for `status` and `doctor` alike: how sweeps run, which removals fail or were given up, which findings stand, which accounts wait. */
+import { sql } from 'kysely'
 import { findingCodes, needsPerson, type FindingCode } from '../../model/codes.ts'
+import { longFailingMs, stuckAfter } from '../../model/removal.ts'
 import { circuitOpenUntil } from '../../model/sweep.ts'
 import type { CircuitView, SweepModeView, TroubleView } from '../../model/wire.ts'
 import { listBackends } from '../../store/backends.ts'
@@ -35,14 +37,16 @@ export const sweepModes = async (session: Session, context: EngineContext, { pro
 /** What a fork left to another installation is nobody's trouble here. */
 export const ownSince = async (session: Session): Promise<number> => (await readInstallation(session))?.held_since ?? 0
 
+const isOutOfReach = sql<boolean>`coalesce(stopped, '') like '%"unreached":%'`
+/** It has failed, or its account is out of reach. */
+const isTroubled = sql<boolean>`(failures > 0 or ${isOutOfReach})`
+
 /** Removals that failed and are tried on, and those that were given up: newest failure first. */
 export const troubles = async (session: Session, project: string | null): Promise<TroubleView[]> => {
   const rows = await session.db
     .selectFrom('removals')
     .selectAll()
-    .where((where) =>
-      where.or([where('state', '=', 'gave-up'), where.and([where('state', 'not in', ['gone', 'closed']), where('failures', '>', 0)])]),
-    )
+    .where((where) => where.or([where('state', '=', 'gave-up'), where.and([where('state', 'not in', ['gone', 'closed']), isTroubled])]))
     .where('opened_at', '>=', await ownSince(session))
     .$if(project !== null, (query) => query.where('project', '=', project as string))
     .orderBy('failed_at', 'desc')
@@ -62,27 +66,28 @@ export const troubles = async (session: Session, project: string | null): Promis
   }))
 }
 
-/** How many failed `failures` times or more in a row and are tried on, and how many were given up. */
+/** How many failed and are tried on, how many of these are stuck, and how many were given up. */
 export const countTroubles = async (
   session: Session,
   project: string | null,
-  failures: number,
-): Promise<{ failing: number; gaveUp: number }> => {
+): Promise<{ failing: number; stuck: number; gaveUp: number }> => {
   const since = await ownSince(session)
-  const count = async (condition: 'failing' | 'gave-up'): Promise<number> => {
+  const count = async (condition: 'failing' | 'stuck' | 'gave-up'): Promise<number> => {
     const row = await session.db
       .selectFrom('removals')
       .select((select) => select.fn.countAll().as('n'))
       .where('opened_at', '>=', since)
       .$if(condition === 'gave-up', (query) => query.where('state', '=', 'gave-up'))
-      .$if(condition === 'failing', (query) =>
-        query.where('state', 'not in', ['gone', 'gave-up', 'closed']).where('failures', '>=', failures),
+      .$if(condition !== 'gave-up', (query) => query.where('state', 'not in', ['gone', 'gave-up', 'closed']).where(isTroubled))
+      // As `isUnreached` and `failsOn` say it.
+      .$if(condition === 'stuck', (query) =>
+        query.where(sql<boolean>`(${isOutOfReach} or failures >= ${stuckAfter} or failed_at - first_failed_at >= ${longFailingMs})`),
       )
       .$if(project !== null, (query) => query.where('project', '=', project as string))
       .executeTakeFirst()
     return Number(row?.n ?? 0)
   }
-  return { failing: await count('failing'), gaveUp: await count('gave-up') }
+  return { failing: await count('failing'), stuck: await count('stuck'), gaveUp: await count('gave-up') }
 }
 
 /** Open ones, by code. */

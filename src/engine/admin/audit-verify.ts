@@ -2,8 +2,8 @@
  * Is the chain whole? Reads it in pages, so that a chain of any length needs the same memory, and answers how far it came: whoever asks goes on from there.
  * It reads only, and it takes nobody's word: each hash is worked out anew.
  */
-import { setImmediate as yieldToOthers } from 'node:timers/promises'
 import { sha256 } from '../../lib/sha256.ts'
+import { giveWay } from '../../lib/turns.ts'
 import {
   chainStart,
   endProblem,
@@ -23,6 +23,7 @@ import {
   hashesAt,
   knownIntents,
   removalsOfIntents,
+  removalsWithoutRow,
   sealedAfter,
   type RemovalOfIntent,
 } from '../../store/audit-chain.ts'
@@ -94,7 +95,16 @@ const checkCalls = async (session: Session, records: readonly SealedText[]): Pro
     session,
     open.flatMap((record) => (record.removal_id === null ? [] : [record.removal_id])),
   )
+  const rowless = await removalsWithoutRow(session, [...new Set(records.flatMap((record) => record.removal_id ?? []))])
   const problems = [
+    ...records
+      .filter((record) => rowless.has(record.removal_id ?? ''))
+      .map((record): AuditProblemView => ({
+        what: 'removal-missing',
+        seq: record.seq,
+        recordID: record.id,
+        message: `record ${record.seq} (${record.id}) is of removal ${record.removal_id}, whose row is not there any more`,
+      })),
     ...outcomes
       .filter((record) => record.intent_id === null || !known.has(record.intent_id))
       .map((record): AuditProblemView => ({
@@ -174,7 +184,7 @@ export const verifyAudit = async (
       [calls.problem, surprise, page.problem].filter((one) => one !== null).toSorted((a, b) => (a.seq ?? 0) - (b.seq ?? 0))[0] ?? null
     const lastGood = page.good.at(-1)
     if (lastGood) last = { seq: lastGood.seq, hash: lastGood.hash }
-    await yieldToOthers()
+    await giveWay()
   }
   const waiting = await store.read((session) => countUnsealed(session, mostCounted))
   if (problem === null && complete) {

@@ -17,7 +17,7 @@ const checkSqlite = async (store: Store): Promise<DoctorCheck> => {
   const [journal, synchronous] = await store.write(
     async (tx) => [await setting(tx, 'pragma journal_mode'), await setting(tx, 'pragma synchronous')] as const,
   )
-  if (journal === 'wal' && (synchronous === '2' || synchronous === '3'))
+  if (journal === 'wal' && (store.flushesItself === true || synchronous === '2' || synchronous === '3'))
     return ok(`${store.description} answers, and every commit is flushed to the disk`)
   return {
     name,

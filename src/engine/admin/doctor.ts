@@ -110,8 +110,7 @@ const checkClocks = async (session: Session, now: number, self: string): Promise
 }
 
 const checkRemovals = async (session: Session, project: string | null): Promise<DoctorCheck[]> => {
-  const { failing, gaveUp } = await countTroubles(session, project, 1)
-  const stuck = (await countTroubles(session, project, stuckAfter)).failing
+  const { failing, stuck, gaveUp } = await countTroubles(session, project)
   const rows = await troubles(session, project)
   const said = (row: TroubleView | undefined): string =>
     row ? `${row.removalID} of ${row.name}: ${row.error ?? 'no reason recorded'}` : 'none of the newest'
@@ -122,7 +121,7 @@ const checkRemovals = async (session: Session, project: string | null): Promise<
       : {
           name: 'removals',
           level: stuck > 0 ? 'error' : 'warning',
-          message: `${counted(failing, 'removal fails', 'removals fail')} and ${failing === 1 ? 'is' : 'are'} tried on, ${stuck} of them failed ${stuckAfter} times or more in a row; the last: ${said(failed)}`,
+          message: `${counted(failing, 'removal fails', 'removals fail')} and ${failing === 1 ? 'is' : 'are'} tried on, ${stuck} of them failed ${stuckAfter} times or more in a row, or for an hour, or are of an account that is not reached; the last: ${said(failed)}`,
           remedy: 'mend the cause; see "leasehold admin lease-audit" and "leasehold explain" of the removal',
         }
   if (gaveUp === 0) return [tried]

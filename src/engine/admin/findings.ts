@@ -12,6 +12,7 @@ import { requireKnown, requireLabel } from '../known.ts'
 import { conditionsOf, marked } from '../report-marks.ts'
 import { iso, isoOrNull } from '../views.ts'
 import { findingFacts, nothingKnown } from './finding-facts.ts'
+import { scopesOfProject } from './scopes.ts'
 
 const quarantineView = (context: EngineContext, row: FindingRow): FindingView['quarantine'] => {
   const quarantine = row.code === 'orphan' ? quarantineOf(row) : null
@@ -69,10 +70,12 @@ const fitting = async (session: Session, filter: FindingFilter, asked: ReportFil
 export const listFindings = async (context: EngineContext, actor: Actor, input: FindingsInput): Promise<FindingView[]> => {
   requireFull(actor)
   const { state = null, code = [], backend = null, limit } = input
-  const firstSeenUntil = conditionsOf(input, await context.store.now()).createdUntil
+  const firstSeenUntil = conditionsOf(context.providers, input, await context.store.now()).createdUntil
   return context.store.read(async (session) => {
     const project = await requireKnown(context, session, actor, input)
-    const filter = { project, state, codes: code, backend, firstSeenUntil, limit }
+    // What stops every removal of an account is nobody's own, and everybody's there.
+    const scopes = project === null ? undefined : await scopesOfProject(session, project)
+    const filter = { project, ...(scopes ? { scopes } : {}), state, codes: code, backend, firstSeenUntil, limit }
     const plain = input.owner === undefined && input.kind === undefined && input.label === undefined
     if (plain) return (await list(session, filter)).map((row) => findingView(context, row))
     const found = await fitting(session, filter, input)

@@ -7,7 +7,7 @@ import { leasesByIds, type LeaseRow } from '../../store/leases.ts'
 import { requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { requireKnown, requireLabel } from '../known.ts'
-import { conditionsOf, marked } from '../report-marks.ts'
+import { companionsOf, conditionsOf, marked } from '../report-marks.ts'
 import { instanceViews } from '../views.ts'
 
 /** Newest first. */
@@ -20,7 +20,12 @@ export const listInstances = async (
   const now = await context.store.now()
   return context.store.read(async (session) => {
     const project = await requireKnown(context, session, actor, input)
-    const rows = await list(session, { project, state: input.state ?? null, report: conditionsOf(input, now), limit: input.limit })
+    const rows = await list(session, {
+      project,
+      state: input.state ?? null,
+      report: conditionsOf(context.providers, input, now),
+      limit: input.limit,
+    })
     const views = await instanceViews(session, rows)
     if (rows.length === 0 && input.label !== undefined) await requireLabel(session, project, input.label)
     if (input.owner === undefined && input.kind === undefined && input.label === undefined) return views
@@ -40,7 +45,8 @@ export const listInstances = async (
       const lease = leases.get(view.leaseID ?? '')
       const kind = kinds.get(view.id)
       const labels = lease === undefined ? null : [JSON.parse(lease.labels) as Record<string, string>]
-      return marked(view, shownBy(input, { owner: lease?.owner ?? null, kinds: kind === undefined ? null : [kind], labels }))
+      const perhapsKinds = companionsOf(context.providers, view.provider)
+      return marked(view, shownBy(input, { owner: lease?.owner ?? null, kinds: kind === undefined ? null : [kind], perhapsKinds, labels }))
     })
   })
 }

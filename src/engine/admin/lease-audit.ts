@@ -1,6 +1,7 @@
 /** `lease-audit`: which leases still owe a removal, beside what their provider says of them now (leases R49-R51). */
+import { counted } from '../../lib/counted.ts'
 import { systemActor } from '../../model/removal-evidence.ts'
-import { isOpenRemoval, isOverRemoval, stuckAfter } from '../../model/removal.ts'
+import { failsOn, isOpenRemoval, isOverRemoval } from '../../model/removal.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { leaseStates, type AuditRow, type LeaseState } from '../../model/wire.ts'
 import { attemptsOf, identityOf, type AttemptRow } from '../../store/attempts.ts'
@@ -13,7 +14,7 @@ import { requireAdmin, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { requireKnown } from '../known.ts'
 import { lookAtLeft } from '../removal-left.ts'
-import { leftText } from '../removal-row.ts'
+import { failingOf, isUnreached, leftText } from '../removal-row.ts'
 import { iso, isoOrNull } from '../views.ts'
 import { ownSince } from './attention.ts'
 import { eachBounded } from './bounded.ts'
@@ -94,9 +95,12 @@ const load = async (session: Session, leases: readonly LeaseRow[]): Promise<Case
       nativeId: attempt?.native_id ?? null,
       subject: {
         provider: lease.provider,
+        of: { project: lease.project, backend: lease.backend },
         config: JSON.parse(config ?? '{}') as Record<string, unknown>,
         ref: instance?.ref ?? null,
+        scope: attempt?.scope ?? attempts.get(lease.instance_id)?.at(-1)?.scope ?? null,
         identity: attempt ? identityOf(attempt) : null,
+        deadlineAt: attempts.get(lease.instance_id)?.findLast((one) => one.outcome !== 'absent')?.deadline_at ?? null,
         mayExist: lease.may_exist === 1,
       },
     }
@@ -119,7 +123,8 @@ const debtOf = ({ lease, removal, closed }: Case, now: number): string[] => {
 
 const standsOf = (removal: RemovalRow | undefined): string | null => {
   if (removal?.state === 'gave-up') return 'given up: nothing tries to take it back any more'
-  return removal !== undefined && removal.failures >= stuckAfter ? `stuck after ${removal.failures} failures in a row` : null
+  if (removal !== undefined && isUnreached(removal)) return `stuck: ${removal.error ?? 'its account is not reached'}`
+  return removal !== undefined && failsOn(failingOf(removal)) ? `stuck after ${counted(removal.failures, 'failure')} in a row` : null
 }
 
 /** What is left of it need not be what the lease was known by: its whole group is looked at, whatever of it was on record when it was closed (leases R50). */

@@ -1,9 +1,11 @@
 /** What the provider itself says of a lease's resource, read now: found, missing, or not known. A failed read is never `missing` (I5, leases R50). */
 import { DeadlineError, withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
+import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
 import type { Ref } from '../../model/ids.ts'
 import type { AuditRow } from '../../model/wire.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
+import { tellAccount, type OfBackend } from '../account.ts'
 import type { EngineContext } from '../context.ts'
 
 export interface Look {
@@ -13,10 +15,15 @@ export interface Look {
 }
 export interface Subject {
   provider: string
+  of: OfBackend
   config: Record<string, unknown>
   ref: Ref | null
+  /** The account that its attempts were for; null: nothing was ever attempted. */
+  scope: string | null
   /** As an attempt recorded it; null while none did. */
   identity: ResourceIdentity | null
+  /** ms: the newest of its creates had ended by then; null: of none is the outcome open. */
+  deadlineAt: number | null
   /** Something beside the recorded identity may exist (leases R7). */
   mayExist: boolean
 }
@@ -31,13 +38,25 @@ const byExistence = (found: FoundResource): Look =>
     ? { cloudStatus: 'found', cloudState: found.providerState, message: null }
     : missing(found.providerState, null)
 
-const readIdentity = async (provider: Provider, subject: Subject, identity: ResourceIdentity, signal: AbortSignal): Promise<Look> => {
+/** Nothing found says nothing of what was made just now (I5). */
+const notFound = async ({ store }: EngineContext, { visibilitySeconds }: Provider, { deadlineAt }: Subject, why: string): Promise<Look> => {
+  const from = deadlineAt === null ? 0 : absenceCountsFrom({ deadlineAt, knownAt: null }, visibilitySeconds)
+  return from > 0 && (await store.now()) < from ? failed(tooYoung(from)) : missing(null, why)
+}
+
+const readIdentity = async (
+  context: EngineContext,
+  provider: Provider,
+  subject: Subject,
+  identity: ResourceIdentity,
+  signal: AbortSignal,
+): Promise<Look> => {
   const answer = await provider.read(identity, subject.config, { signal })
   switch (answer.kind) {
     case 'present':
       return byExistence(answer.found)
     case 'absent':
-      return missing(null, answer.proof)
+      return notFound(context, provider, subject, answer.proof)
     case 'replaced':
       return missing(null, answer.why)
     case 'unknown':
@@ -45,20 +64,39 @@ const readIdentity = async (provider: Provider, subject: Subject, identity: Reso
   }
 }
 
-const findByRef = async (provider: Provider, subject: Subject, ref: Ref, signal: AbortSignal): Promise<Look> => {
+const findByRef = async (context: EngineContext, provider: Provider, subject: Subject, ref: Ref, signal: AbortSignal): Promise<Look> => {
   const answer = await provider.find(ref, subject.config, { signal })
   if (answer.kind === 'incomplete') return failed(errorText(answer.why))
   const looks = answer.found.map(byExistence)
-  return looks.find((look) => look.cloudStatus === 'found') ?? looks[0] ?? missing(null, `nothing carries the ref ${ref}`)
+  return (
+    looks.find((look) => look.cloudStatus === 'found') ?? looks[0] ?? notFound(context, provider, subject, `nothing carries the ref ${ref}`)
+  )
 }
 
-const look = async (provider: Provider, subject: Subject, signal: AbortSignal): Promise<Look> => {
+/** What another account does not have is not missing (leases R50, orphans R100, case leases 19). Null: it is the right one. */
+const wrongAccount = async (
+  context: EngineContext,
+  provider: Provider,
+  { scope, config, of }: Subject,
+  signal: AbortSignal,
+): Promise<Look | null> => {
+  if (scope === null) return null
+  const account = await provider.scope(config, { signal })
+  if (account.kind === 'unknown') return failed(`the account can't be read: ${errorText(account.error)}`)
+  if (account.scope === scope) return null
+  await tellAccount(context, of, account.scope, scope)
+  return failed(`this coordinator reaches ${account.scope}, not ${scope}`)
+}
+
+const look = async (context: EngineContext, provider: Provider, subject: Subject, signal: AbortSignal): Promise<Look> => {
   const { identity, ref } = subject
+  const wrong = await wrongAccount(context, provider, subject, signal)
+  if (wrong !== null) return wrong
   if (identity !== null) {
-    const known = await readIdentity(provider, subject, identity, signal)
+    const known = await readIdentity(context, provider, subject, identity, signal)
     if (known.cloudStatus !== 'missing' || !subject.mayExist) return known
   }
-  return ref === null ? missing(null, 'nothing was ever asked for') : findByRef(provider, subject, ref, signal)
+  return ref === null ? missing(null, 'nothing was ever asked for') : findByRef(context, provider, subject, ref, signal)
 }
 
 /** @param signal ends the look; what it then does not know is `error` */
@@ -71,7 +109,7 @@ export const lookAt = async (context: EngineContext, subject: Subject, signal: A
       `reading from ${subject.provider}`,
       Math.min(longestCallMs, provider.callDeadlineSeconds * 1000),
       signal,
-      (inner) => look(provider, subject, inner),
+      (inner) => look(context, provider, subject, inner),
     )
   } catch (error) {
     return failed(

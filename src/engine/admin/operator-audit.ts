@@ -8,7 +8,7 @@ import type { Actor } from '../actor.ts'
 /** @param body without secrets: it is never deleted */
 export const auditOperator = (
   tx: Tx,
-  actor: Actor,
+  actor: Pick<Actor, 'name'>,
   about: { project: string | null; scope: string | null; ref?: Ref; removalId?: RemovalId },
   body: { action: string } & Record<string, unknown>,
 ): Promise<void> =>

@@ -46,19 +46,19 @@ const view = (row: PlanRow): PlanView => ({
   settledAt: isoOrNull(row.settled_at),
 })
 
-const notFound = (key: string): LeaseholdError =>
+export const planNotFound = (key: string): LeaseholdError =>
   new LeaseholdError('not_found', `no plan "${key}" is visible to this token; "leasehold plans" lists them`)
 
 /** By its whole id, or by what it begins with where that names one only. */
-const resolvePlan = async (session: Session, actor: Actor, key: string): Promise<PlanRow> => {
+export const resolvePlan = async (session: Session, actor: Actor, key: string): Promise<PlanRow> => {
   const hash = key.startsWith('pl_') ? key.slice(3) : key
-  if (!/^[0-9a-f]{1,64}$/.test(hash)) throw notFound(key)
+  if (!/^[0-9a-f]{1,64}$/.test(hash)) throw planNotFound(key)
   if (hash.length < shortestPrefix)
     throw new LeaseholdError('bad_request', `"${key}" is too short: give at least ${shortestPrefix} characters of the plan's hash`)
   const rows = (await plansByPrefix(session, `pl_${hash}`, 3)).filter((row) => seesProject(actor, row.project))
   if (rows.length > 1) throw new LeaseholdError('bad_request', `"${key}" is the beginning of several plans: give more of the hash`)
   const [row] = rows
-  if (!row) throw notFound(key)
+  if (!row) throw planNotFound(key)
   return row
 }
 
@@ -121,7 +121,10 @@ const obstacle = (context: EngineContext, actor: Actor, row: PlanRow): string | 
   return null
 }
 
-/** What keeps it from taking anything back for now, though it is approved: a freeze, a stop, or holds. Null: nothing. */
+/**
+ * What keeps it from taking anything back, though it is approved. A freeze or a stop only lets it wait; what a hold names at the sweep is dropped from the
+ * plan, because a person said "not this" of it. Null: nothing.
+ */
 const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string | null> => {
   const now = await context.store.now()
   const { holds, frozenScopes } = await context.store.read((session) => readObstacles(session, now))
@@ -131,8 +134,19 @@ const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string
     return stop === null ? [] : [{ target, stop }]
   })
   if (by.length === 0) return null
-  const which = [...new Set(by.map((one) => one.stop))].join(', ')
-  return `${by.length} of ${counted(entriesOf(row).length, 'removal')} can not go on for now: stopped by ${which}`
+  const said = (some: typeof by, what: string): string[] => {
+    const which = [...new Set(some.map((one) => one.stop))].join(', ')
+    return some.length === 0 ? [] : [`${some.length} of ${counted(entriesOf(row).length, 'removal')} ${what} ${which}`]
+  }
+  const isHold = (one: { stop: string }): boolean => one.stop.startsWith('hold ')
+  const kept = said(by.filter(isHold), 'will be dropped from the plan by the sweep that was asked for, if it still finds')
+  return [
+    ...said(
+      by.filter((one) => !isHold(one)),
+      'can not go on for now: stopped by',
+    ),
+    ...kept,
+  ].join('; ')
 }
 
 /**
@@ -145,7 +159,7 @@ export const approvePlan = async (context: EngineContext, actor: Actor, key: str
   const { id } = await context.store.read((session) => resolvePlan(session, actor, key))
   const approved = await context.store.write(async (tx) => {
     const row = await lockPlan(tx, id)
-    if (!row) throw notFound(key)
+    if (!row) throw planNotFound(key)
     const why = obstacle(context, actor, row)
     if (why !== null) throw new LeaseholdError('plan_not_waiting', `plan ${id}: ${why}`)
     await tx.db

@@ -2,7 +2,7 @@
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLive } from '../../model/lease.ts'
 import { isContradicted } from '../../model/removal-next.ts'
-import { isOverRemoval } from '../../model/removal.ts'
+import { canWithdraw, isFound, isOverRemoval } from '../../model/removal.ts'
 import { isLeftByFork } from '../../model/stop.ts'
 import { asksWhy, missingText, type Acknowledged, type Seen } from '../../model/stopped.ts'
 import type { RemovalView } from '../../model/wire-removals.ts'
@@ -10,6 +10,7 @@ import { attemptById, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { contradictedRemovals } from '../contradicted.ts'
+import { restartQuarantine } from '../../store/findings.ts'
 import { leftByFork, readInstallation } from '../../store/installation.ts'
 import { lockInstances } from '../../store/instances.ts'
 import { closeOwners } from '../../store/ledger.ts'
@@ -144,16 +145,21 @@ export const acknowledgeAbsence = (
     return { action: 'acknowledge-absence', code: stopped.code, missing: stopped.missing }
   })
 
+/** A sweep ordered it, and no call was made of it. */
+export const isUntouched = (row: Pick<RemovalRow, 'cause' | 'state' | 'started_at'>): boolean =>
+  canWithdraw({ cause: row.cause, state: row.state, startedAt: row.started_at, heldBy: null })
+
 /** May it be given up for good? What is still tried is not: it would go on at the provider. */
 const requireIdle = async (tx: Tx, row: RemovalRow): Promise<void> => {
   const left = isLeftByFork(row.held_by ?? '')
   const contradicted = (await contradictedRemovals(tx, [row])).has(row.id)
   if (!isOverRemoval(row.state) && isContradicted({ failures: row.failures, contradicted })) return
+  if (canWithdraw({ cause: row.cause, state: row.state, startedAt: row.started_at, heldBy: row.held_by })) return
   if (row.state === 'gave-up' || (!isOverRemoval(row.state) && (row.due_at === null || left))) return
   const why = isOverRemoval(row.state) ? `is ${row.state}` : 'is still tried by itself'
   throw new LeaseholdError(
     'removal_not_stopped',
-    `removal ${row.id} ${why}: only what was given up, is contradicted or waits for a person can be closed`,
+    `removal ${row.id} ${why}: only what was given up, is contradicted or waits for a person can be closed, and of what a sweep found also what is held or not called yet`,
   )
 }
 
@@ -198,9 +204,50 @@ const leftSaid = (removal: RemovalRow, attempt: AttemptRow | undefined): string 
   return stoppedOf(removal)?.seen === undefined ? 'nobody knows what' : 'its provider shows nothing of it'
 }
 
+const close = async (tx: Tx, actor: Actor, locked: Locked, reason: string, seen: Seen | null): Promise<Said> => {
+  const { row: before, lease, targets } = locked
+  const removal = { ...before, ...seenOf(before, seen) }
+  await tx.db
+    .updateTable('removals')
+    .set((set) => ({
+      ...unlocked(null),
+      lock_fence: set('lock_fence', '+', 1),
+      state: 'closed',
+      closed_at: tx.now,
+      closed_by: actor.name,
+      closed_reason: reason,
+      retry_at: null,
+      held_by: null,
+      stopped: removal.stopped,
+    }))
+    .where('id', '=', removal.id)
+    .execute()
+  await endInstance(tx, removal)
+  // It is an orphan again where a sweep finds it so, and is counted from the beginning (leases R59).
+  if (isFound(removal.cause)) await restartQuarantine(tx, removal.attempt_id, removal.scope)
+  if (lease && isLive(lease.state)) {
+    const failure = { code: 'removal_closed', error: reason }
+    await tx.db
+      .updateTable('leases')
+      .set({ state: 'failed', failure_code: failure.code, failure_error: reason, ended_at: tx.now, updated_at: tx.now, due_at: null })
+      .where('id', '=', lease.id)
+      .execute()
+    await appendEvents(tx, [event(tx, 'lease.failed', failure, { project: lease.project, actor: actor.name, targets })])
+  }
+  const attempt = await attemptById(tx, removal.attempt_id)
+  const payload = { reason, left: leftSaid(removal, attempt) }
+  await appendEvents(tx, [event(tx, 'removal.closed', payload, { project: removal.project, actor: actor.name, targets })])
+  return {
+    action: 'close-removal',
+    was: removal.state,
+    error: removal.error,
+    left: leftOf(removal, attempt).map(({ kind, nativeId, immutableId }) => ({ kind, nativeId, immutableId })),
+  }
+}
+
 /**
- * A person ends what was given up, or waits for one: recorded with name and reason, with what stands of it at that moment, and never as a proof. Whatever of it
- * turns up later is judged by sweeps: what is no whole group stands as `left-behind` until a person ends it (orphans R91).
+ * A person ends what was given up, is held, or waits for one: recorded with name and reason, with what stands of it at that moment, and never as a proof.
+ * Whatever of it turns up later is judged by sweeps: what is no whole group stands as `left-behind` until a person ends it (orphans R91).
  * @throws LeaseholdError forbidden, not_found, bad_request, removal_not_stopped, removal_changed
  */
 export const closeRemoval = async (
@@ -212,40 +259,19 @@ export const closeRemoval = async (
   requireApprover(actor)
   reasonOf(input.reason)
   const seen = await lookBefore(context, actor, id)
-  return say(context, actor, { id, ...input }, async (tx, { row: before, lease, targets, requireSame: same }, reason) => {
-    await requireIdle(tx, before)
-    same()
-    const removal = { ...before, ...seenOf(before, seen) }
-    await tx.db
-      .updateTable('removals')
-      .set((set) => ({
-        ...unlocked(null),
-        lock_fence: set('lock_fence', '+', 1),
-        state: 'closed',
-        closed_at: tx.now,
-        closed_by: actor.name,
-        closed_reason: reason,
-        retry_at: null,
-        held_by: null,
-        stopped: removal.stopped,
-      }))
-      .where('id', '=', removal.id)
-      .execute()
-    await endInstance(tx, removal)
-    if (lease && isLive(lease.state))
-      await tx.db
-        .updateTable('leases')
-        .set({ state: 'failed', failure_code: 'removal_closed', failure_error: reason, ended_at: tx.now, updated_at: tx.now, due_at: null })
-        .where('id', '=', lease.id)
-        .execute()
-    const attempt = await attemptById(tx, removal.attempt_id)
-    const payload = { reason, left: leftSaid(removal, attempt) }
-    await appendEvents(tx, [event(tx, 'removal.closed', payload, { project: removal.project, actor: actor.name, targets })])
-    return {
-      action: 'close-removal',
-      was: removal.state,
-      error: removal.error,
-      left: leftOf(removal, attempt).map(({ kind, nativeId, immutableId }) => ({ kind, nativeId, immutableId })),
-    }
+  return say(context, actor, { id, ...input }, async (tx, locked, reason) => {
+    await requireIdle(tx, locked.row)
+    locked.requireSame()
+    return close(tx, actor, locked, reason, seen)
   })
 }
+
+/**
+ * The same for one of a plan that is taken back, without a look: nothing of it was called, so everything of it stands.
+ * @throws LeaseholdError removal_not_stopped: it was called meanwhile, or is over
+ */
+export const withdrawRemoval = (context: EngineContext, actor: Actor, id: string, why: string): Promise<RemovalView> =>
+  say(context, actor, { id, reason: why }, async (tx, locked, reason) => {
+    if (!isUntouched(locked.row)) throw new LeaseholdError('removal_not_stopped', `removal ${id} was called already, or is over`)
+    return close(tx, actor, locked, reason, null)
+  })

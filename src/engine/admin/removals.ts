@@ -2,7 +2,8 @@
 import { isStuck, nextStep, type RemovalStanding } from '../../model/removal-next.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeftByFork } from '../../model/stop.ts'
-import { asksWhy, missingText } from '../../model/stopped.ts'
+import { isItself } from '../../model/member-key.ts'
+import { asksWhy, isMissing, missingText, type SeenMember } from '../../model/stopped.ts'
 import type { RemovalView } from '../../model/wire-removals.ts'
 import { isOverRemoval } from '../../model/removal.ts'
 import { listBackends } from '../../store/backends.ts'
@@ -17,7 +18,7 @@ import { removalsByIds, unfinishedRemovals, type RemovalRow } from '../../store/
 import { requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { requireKnown } from '../known.ts'
-import { fingerprintOf, identitiesOf, leftOf, leftTexts, plannedOf, progressOf, stoppedOf, unlistedOf } from '../removal-row.ts'
+import { failingOf, fingerprintOf, goneOf, identitiesOf, leftOf, leftTexts, plannedOf, stoppedOf, unlistedOf } from '../removal-row.ts'
 import { byHand } from '../removal-left.ts'
 import { iso, isoOrNull } from '../views.ts'
 
@@ -25,14 +26,16 @@ const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted
   id: row.id,
   state: row.state,
   cause: row.cause,
-  failures: row.failures,
+  ...failingOf(row),
   acceptedAt: row.accepted_at,
+  startedAt: row.started_at,
   retryAt: row.retry_at,
   heldBy: row.held_by,
   dueAt: row.due_at,
   waitsUntil: waitsUntil(row),
   missing: asksWhy(stoppedOf(row)),
   unlisted: unlistedOf(row).length > 0,
+  unreached: stoppedOf(row)?.unreached === undefined ? null : row.scope,
   contradicted,
   leftTo: leftByFork(own, row.opened_at) ?? (isLeftByFork(row.held_by ?? '') ? leftByFork(own, 0) : null),
   fingerprint: fingerprintOf(row),
@@ -40,16 +43,20 @@ const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted
 })
 
 const membersOf = (row: RemovalRow): RemovalView['members'] => {
-  const gone = new Set(progressOf(row))
-  const missing = new Set(stoppedOf(row)?.missing.map((one) => one.immutableId))
+  const gone = goneOf(row)
+  const missing = stoppedOf(row)?.missing ?? []
   const unbound = plannedOf(row)
   const members = row.identity !== null ? identitiesOf(row) : unbound.length > 0 ? unbound : (stoppedOf(row)?.seen?.there ?? [])
-  return members.map(({ location, kind, nativeId, immutableId }) => ({
-    location,
-    kind,
-    nativeID: nativeId,
-    immutableID: immutableId,
-    state: gone.has(immutableId) || row.state === 'gone' ? 'gone' : missing.has(immutableId) ? 'missing' : 'left',
+  const stateOf = (member: SeenMember): RemovalView['members'][number]['state'] => {
+    if (row.state === 'gone' || gone.some((one) => isItself(one, member))) return 'gone'
+    return missing.some((one) => isMissing(one, member)) ? 'missing' : 'left'
+  }
+  return members.map((member) => ({
+    location: member.location,
+    kind: member.kind,
+    nativeID: member.nativeId,
+    immutableID: member.immutableId,
+    state: stateOf(member),
   }))
 }
 

@@ -12,8 +12,8 @@ import type { CompactedRow } from '../../store/compacted.ts'
 import type { FreezeRow, HoldRow } from '../../store/holds.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { RemovalRow } from '../../store/removals.ts'
-import { isFound, isOpenRemoval } from '../../model/removal.ts'
-import { stoppedOf } from '../removal-row.ts'
+import { canWithdraw, isFound, isOpenRemoval } from '../../model/removal.ts'
+import { identitiesOf, leftTexts, progressOf, stoppedOf } from '../removal-row.ts'
 import type { Owner } from './owner.ts'
 import { absentText, endOfLife } from './owner-tree.ts'
 import { stamp, type Conclusion } from './told.ts'
@@ -59,6 +59,13 @@ export const concludeLeft = (leftTo: string): Conclusion => ({
   change: `nothing here: the coordinator of installation ${leftTo} takes it back, and only its word is a ground to end it by hand`,
 })
 
+/** Of a group of which a part is gone: what is left. */
+const standsText = (removal: RemovalRow): string => {
+  const gone = progressOf(removal).length
+  if (gone === 0) return ''
+  return ` half way: ${gone} of ${identitiesOf(removal).length} are proved gone, and not ${leftTexts(removal, undefined).join(', ')}`
+}
+
 /** What an open removal waits for, and until when. */
 export const concludeRemoval = (removal: RemovalRow, stops: readonly HeldBack[], mode: SweepMode): Conclusion => {
   const base = { verdict: 'inFlight', reason: 'inFlight.removal-open' }
@@ -84,14 +91,16 @@ export const concludeRemoval = (removal: RemovalRow, stops: readonly HeldBack[],
   // A label that its last read showed is known to nobody else.
   const label = removal.held_by !== null && stops.length === 0 && forbidden.length === 0 ? [{ what: removal.held_by, until: null }] : []
   const heldBack = [...stops, ...label, ...forbidden, ...(removal.failures > 0 && removal.error !== null ? [lastFailure(removal)] : [])]
-  if (stops.length > 0 || label.length > 0 || forbidden.length > 0)
+  if (stops.length > 0 || label.length > 0 || forbidden.length > 0) {
+    const withdraw = canWithdraw({ cause: removal.cause, state: removal.state, startedAt: removal.started_at, heldBy: removal.held_by })
     return {
       ...base,
       verdict: 'held',
-      text: 'Its removal is ordered, and stopped.',
+      text: `Its removal is ordered, and stopped${standsText(removal)}.`,
       heldBack,
-      change: 'the end of what stops it; it is then tried at once',
+      change: `the end of what stops it; it is then tried at once${withdraw ? `; or leasehold removal close ${removal.id}` : ''}`,
     }
+  }
   if (removal.due_at === null)
     return {
       ...base,

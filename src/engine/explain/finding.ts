@@ -1,5 +1,7 @@
 /** A finding explained: by the verdict of the sweep that judged it, else by what it says itself; beside it what our rows say of its owner. */
 import type { ExplanationNode, HeldBack } from '../../model/explain.ts'
+import { isOpenRemoval } from '../../model/removal.ts'
+import type { SweepMode } from '../../model/sweep-settings.ts'
 import { counted } from '../../lib/counted.ts'
 import { findingCodes, type FindingCode } from '../../model/codes.ts'
 import type { FindingRow } from '../../store/findings.ts'
@@ -61,6 +63,10 @@ const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
     verdict: 'held',
     change: 'a person who finds out why it is gone: leasehold removal acknowledge-absence lets the removal go on',
   },
+  'removal-stuck': {
+    verdict: 'held',
+    change: 'a try that goes through, or its end by hand, which is found by itself: "leasehold removal show" names what is left',
+  },
   'removal-needs-person': { verdict: 'held', change: 'a person who looks at the resource and at the error' },
 }
 
@@ -98,7 +104,12 @@ const absenceNode = (row: FindingRow): ExplanationNode | null =>
         node('listing', row.last_complete_at, `${row.complete_sightings} complete inventories in a row did not, the last one`),
       ])
 
-const concludeResolved = (row: FindingRow, owner: Owner | undefined): Conclusion => {
+/** Of what sweeps take back. What else is resolved, is over whatever becomes of the resource. */
+const ofRemovals: readonly string[] = ['orphan', 'protected', 'left-behind'] satisfies FindingCode[]
+
+const concludeResolved = (row: FindingRow, owner: Owner | undefined, stops: readonly HeldBack[], mode: SweepMode): Conclusion => {
+  const open = owner?.removals.findLast((one) => one.attempt_id === row.attempt_id && isOpenRemoval(one.state))
+  if (open && ofRemovals.includes(row.code)) return concludeRemoval(open, stops, mode)
   const gone = owner?.removals.some((one) => one.state === 'gone' && one.attempt_id === row.attempt_id) === true
   return gone
     ? {
@@ -136,13 +147,14 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   const owner = row.ref === null ? undefined : await loadOwner(session, row.ref, now)
   const mine = owner?.project === row.project ? owner : undefined
   const rest = mine ? ownerNodes({ ...mine, findings: mine.findings.filter((one) => one.id !== row.id) }) : []
+  const stops = mine ? obstacles(mine.holds, mine.freezes) : []
+  const provider = row.target_type === 'resource' ? providerOfTarget(row.target_id) : ''
   if (row.state === 'resolved') {
-    const end = concludeResolved(row, mine)
+    const end = concludeResolved(row, mine, stops, context.sweepSettings(provider).mode.value)
     const tree = conclusionNode(end, row.resolved_at ?? row.last_seen_at, [sightings(row), ...rest])
     return told(row, { ...end, tree })
   }
   const attempts = mine?.attempts ?? []
-  const provider = row.target_type === 'resource' ? providerOfTarget(row.target_id) : ''
   const around = [
     sightings(row),
     ...(await inventoryNodes(session, row)),
@@ -150,7 +162,6 @@ export const explainFinding = async (session: Session, context: EngineContext, r
     ...rest,
   ]
   const [standing] = await standingOf(session, context, await subjectsOf(session, [row]), now)
-  const stops = mine ? obstacles(mine.holds, mine.freezes) : []
   if (!standing) return fromRow(row, around, stops)
   const explained = explainStanding(standing, subjectText(row), now)
   const { removal, verdict } = standing

@@ -210,7 +210,7 @@ const ofResource = async (session: Session, actor: Actor, key: string): Promise<
     key,
     members.map((one) => one.row),
   )
-  const row = newestFinding(about) ?? members[0]?.row
+  const row = newestFinding(about) ?? newestFinding(members.map((one) => one.row).toReversed())
   return row ? { kind: 'finding', row } : nothing
 }
 

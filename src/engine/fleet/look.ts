@@ -1,6 +1,7 @@
 /** A fresh look at a fleet's box, with the judgement that a removal makes before its call: is it, by identity, tags and keyed tag, what was made? */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
+import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
 import { preflight } from '../../model/removal.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
@@ -17,7 +18,7 @@ export type Look =
   | { kind: 'unknown'; error: string }
 
 export const lookAt = async (
-  { keyring, installation }: Pick<EngineContext, 'keyring' | 'installation'>,
+  { keyring, installation, store }: Pick<EngineContext, 'keyring' | 'installation' | 'store'>,
   { config }: Pick<ProvisionWork, 'config'>,
   attempt: AttemptRow,
   provider: Provider,
@@ -29,8 +30,11 @@ export const lookAt = async (
       provider.read(resource, config, { signal: inner }),
     )
     switch (seen.kind) {
-      case 'absent':
+      case 'absent': {
+        const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, provider.visibilitySeconds)
+        if ((await store.now()) < from) return { kind: 'unknown', error: tooYoung(from) }
         return { kind: 'ended', why: 'it is not there any more' }
+      }
       case 'unknown':
         return seen
       case 'replaced':

@@ -26,15 +26,18 @@ export const isFleetUpkeep = (instance: Pick<InstanceRow, 'fleet' | 'state'>): b
   instance.fleet !== null && (instance.state === 'idle' || instance.state === 'busy')
 
 const died = async (context: EngineContext, held: Held, work: ProvisionWork): Promise<void> => {
-  await context.store.write(async (tx) => {
+  const ended = await context.store.write(async (tx) => {
     const fresh = await reload(tx, held, work)
     const attempt =
       fresh?.instance.state === 'idle' && fresh.instance.attempt_id ? await attemptById(tx, fresh.instance.attempt_id) : undefined
-    if (!fresh || !attempt) return
+    if (!fresh || !attempt) return false
     await tx.db.updateTable('instances').set(unlocked(null)).where('id', '=', fresh.instance.id).execute()
     // It may have ended and still be there: only its absence, proved, is its end.
     await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt, cause: 'fleet-died' }])
+    return true
   })
+  // Given out or given up while it was looked at: no lock is left on it.
+  if (!ended) return settle(context, held, work, { dueIn: 0 })
   context.signals.wake('remove')
 }
 

@@ -245,6 +245,8 @@ const placeFor = async (context: EngineContext, actor: Actor, request: Normalise
 }
 
 const create = async (context: EngineContext, actor: Actor, input: CreateInput, fixed: boolean): Promise<Created> => {
+  if (context.work === 'applications')
+    throw new LeaseholdError('backend_unavailable', 'this process looks after applications alone: ask a coordinator for leases')
   requireFull(actor)
   if (input.leaseID !== undefined && !isLeaseId(input.leaseID)) bad(`leaseID: "${input.leaseID}" is none: lh_ and 12 lower-case hex digits`)
   if (input.createAttemptID !== undefined && !isRequestKey(input.createAttemptID))

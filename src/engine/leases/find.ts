@@ -13,7 +13,7 @@ import { mayManageLease, maySeeLease, requireFull, type Actor } from '../actor.t
 import { providerOf, type EngineContext } from '../context.ts'
 import { requireKnown, requireLabel } from '../known.ts'
 import { leaseToken } from '../lease-token.ts'
-import { conditionsOf, marked } from '../report-marks.ts'
+import { companionsOf, conditionsOf, marked } from '../report-marks.ts'
 import { leaseViews } from '../views.ts'
 
 export const leaseNotFound = (key: string): LeaseholdError =>
@@ -85,7 +85,7 @@ export const listLeases = async (context: EngineContext, actor: Actor, input: Li
     states: input.state && input.state.length > 0 ? (input.state as LeaseState[]) : null,
     provider: input.provider ?? null,
     owner: null,
-    report: conditionsOf(input, now),
+    report: conditionsOf(context.providers, input, now),
     limit: input.limit,
   }
   return context.store.read(async (session) => {
@@ -101,7 +101,11 @@ export const listLeases = async (context: EngineContext, actor: Actor, input: Li
           )
     return (await leaseViews(session, rows)).map((view) => {
       const kind = kinds.get(view.instanceID)
-      return marked(view, shownBy(input, { owner: view.owner, kinds: kind === undefined ? null : [kind], labels: [view.labels] }))
+      const perhapsKinds = companionsOf(context.providers, view.provider)
+      return marked(
+        view,
+        shownBy(input, { owner: view.owner, kinds: kind === undefined ? null : [kind], perhapsKinds, labels: [view.labels] }),
+      )
     })
   })
 }

@@ -1,5 +1,6 @@
 /** The heartbeat: grouped into one durable statement per batch, no provider call on the way (leases R19-R28). */
 import { coalesce } from '../../lib/coalesce.ts'
+import { inHaste } from '../../lib/turns.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import type { LeaseView } from '../../model/wire.ts'
@@ -32,15 +33,23 @@ const mostKnown = 150_000
 export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: string, input: HeartbeatInput) => Promise<LeaseView>) => {
   const { store, signals } = context
   const known = new Map<string, Known>()
+  /**
+   * Only what a beat changes is written over, in place: a row that lives from one beat to the next is a row that the collector moves to its old space, a hundred
+   * megabytes of them in half a minute. Two batches may end out of order: what is older costs the next beat a read.
+   */
+  const keep = (before: Known, answer: LeaseRow): void => {
+    const { lease } = before
+    lease.last_touched_at = answer.last_touched_at
+    lease.updated_at = answer.updated_at
+    lease.expires_at = answer.expires_at
+    lease.idle_seconds = answer.idle_seconds
+    lease.due_at = answer.due_at
+  }
   const remember = (lease: LeaseRow, made: Made): void => {
     const before = known.get(lease.id)
-    if (before) {
-      // Two batches may end out of order; an older row would only cost the next beat a read.
-      before.lease = lease
-      return
-    }
+    if (before) return keep(before, lease)
     if (known.size >= mostKnown) known.delete(known.keys().next().value as string)
-    known.set(lease.id, { lease, made })
+    known.set(lease.id, { lease: { ...lease }, made })
   }
 
   const run = async (beats: Beat[]): Promise<BeatAnswer[]> => {
@@ -53,14 +62,17 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
     const answers = rest.length === 0 ? [] : await store.write((tx) => applyBeats(tx, rest))
     const read = new Map(rest.map((beat, i) => [beat, answers[i] as BeatAnswer]))
     return beats.map((beat) => {
-      const answer = done.get(beat) ?? (read.get(beat) as BeatAnswer)
+      const written = done.get(beat)
+      const answer = written ?? (read.get(beat) as BeatAnswer)
       const before = known.get(beat.id)
-      if (before && !(answer instanceof LeaseholdError)) before.lease = answer
-      else if (answer instanceof LeaseholdError) known.delete(beat.id)
+      if (answer instanceof LeaseholdError) known.delete(beat.id)
+      else if (before && written) keep(before, answer)
+      // As it was read: anything may have changed.
+      else if (before) before.lease = { ...answer }
       return answer
     })
   }
-  const beat = coalesce(run, { largest: 128, concurrent: store.dialect === 'postgresql' ? 2 : 1, gatherMs: 2 })
+  const beat = coalesce(run, { largest: 128, concurrent: 2, gatherMs: 2 })
   const readMade = coalesce(
     (instanceIds: string[]) =>
       store.read(async (session): Promise<Made[]> => {
@@ -81,7 +93,7 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
   return async (actor, key, input) => {
     await context.awake()
     const id = isLeaseId(key) ? key : (await store.read(async (session) => resolveLease(session, actor, key, await store.now()))).id
-    const answer = await beat({ ...input, actor, id })
+    const answer = await inHaste(() => beat({ ...input, actor, id }))
     if (answer instanceof LeaseholdError) throw answer
     // An earlier end may come before the next tick of the clock.
     if (input.idleTimeoutSeconds != null) signals.wake('expire')

@@ -134,7 +134,10 @@ const release = async (
       if (open) await tryNow(tx, open)
       else await takeBack(tx, lease, cause, actor.name)
       await resolveAbout(tx, 'lease', [lease.id], 'retained-overdue')
-      return appendEvents(tx, [event(tx, 'lease.released', { retained: false }, about)])
+      // A lease ends once: whoever counts ends in the feed must not meet this one again.
+      return appendEvents(tx, [
+        decision.endsNow ? event(tx, 'lease.released', { retained: false }, about) : event(tx, 'lease.unretained', {}, about),
+      ])
   }
 }
 

@@ -13,6 +13,8 @@ import { requireOneAccount, resolveKey, type Named } from '../explain/resolve.ts
 export interface Asked {
   subject: string
   project: string | null
+  /** Of which all that was ever ordered is asked for, as far as anybody knows; none where it is one removal by its own id. */
+  refs: readonly string[]
   /** Every removal of the refs, the ones asked for and their siblings. */
   all: RemovalRow[]
   /** Newest first. */
@@ -67,7 +69,7 @@ const ofRef = async (session: Session, ref: string, subject: string, keep: (row:
   const ledger = await ledgerByRef(session, ref)
   if (!ledger) return undefined
   const all = await removalsOfOwners(session, [ledger])
-  return { subject, project: ledger.project, all, asked: newestFirst(all.filter(keep)) }
+  return { subject, project: ledger.project, refs: [ref], all, asked: newestFirst(all.filter(keep)) }
 }
 
 /** Attempts of this ref that recorded exactly this resource. */
@@ -88,17 +90,16 @@ const ofResource = async (session: Session, ref: string, key: string): Promise<A
   return ofRef(session, ref, `resource ${key}`, (row) => isOf(row, resource, attempts))
 }
 
+const ofRemoval = async (session: Session, ref: string, subject: string, id: string): Promise<Asked | undefined> => {
+  const asked = await ofRef(session, ref, subject, (row) => row.id === id)
+  return asked && { ...asked, refs: [] }
+}
+
 const ofNamed = (session: Session, named: Named): Promise<Asked | undefined> | undefined => {
   if (named.kind === 'owner') {
+    if (named.removalId !== undefined) return ofRemoval(session, named.ref, named.subject, named.removalId)
     if (named.type === 'resource') return ofResource(session, named.ref, named.subject.replace(/^resource /, ''))
-    return ofRef(
-      session,
-      named.ref,
-      named.subject,
-      (row) =>
-        (named.removalId === undefined || row.id === named.removalId) &&
-        (named.attemptId === undefined || row.attempt_id === named.attemptId),
-    )
+    return ofRef(session, named.ref, named.subject, (row) => named.attemptId === undefined || row.attempt_id === named.attemptId)
   }
   if (named.kind === 'finding' && named.row.ref !== null && named.row.target_type === 'resource')
     return ofResource(session, named.row.ref, named.row.target_id)
@@ -118,7 +119,7 @@ const ofName = async (session: Session, actor: Actor, name: string): Promise<Ask
   const [first] = mine
   if (!first) return undefined
   const all = await removalsOfOwners(session, mine)
-  return { subject: `everything named ${name}`, project: first.project, all, asked: newestFirst(all) }
+  return { subject: `everything named ${name}`, project: first.project, refs: mine.map((row) => row.ref), all, asked: newestFirst(all) }
 }
 
 /**
@@ -136,7 +137,9 @@ export const removalsAskedFor = async (session: Session, actor: Actor, key: stri
   requireOneAccount(key, bound, 'removal')
   const [first] = bound
   const mine = bound.filter((row) => row.project === first?.project)
-  return first && { subject: `resource ${key}`, project: first.project, all: mine, asked: newestFirst(mine) }
+  return (
+    first && { subject: `resource ${key}`, project: first.project, refs: mine.map((row) => row.ref), all: mine, asked: newestFirst(mine) }
+  )
 }
 
 /** `provider/location/native-id`, for the sentences of a receipt. */

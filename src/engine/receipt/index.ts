@@ -2,9 +2,10 @@
  * The receipt of a deletion: the evidence that it stood on, each call with its answer, the proof of absence, and where each record of it stands in the audit's
  * chain. Told from what is kept for ever: the removal, its audit records, the attempt. Reads only; calls no provider.
  */
+import { counted } from '../../lib/counted.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { ReceiptView } from '../../model/wire-audit.ts'
-import { recordsOfRemovals } from '../../store/audit.ts'
+import { recordsOfRemovals, tornOfRefs, type TornOfRef } from '../../store/audit.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import type { Session } from '../../store/store.ts'
 import { requireFull, seesProject, type Actor } from '../actor.ts'
@@ -58,15 +59,26 @@ const isWhole = (removals: ReceiptView['removals']): boolean =>
     return one.missing.length === 0 && records.every((record) => record.chain === 'verified' || record.chain === 'unsealed')
   })
 
-const summaryOf = (removals: ReceiptView['removals'], more: number): string => {
+const toldSummary = (removals: ReceiptView['removals'], more: number): string => {
   const [first] = removals
   if (!first) return 'nothing was deleted: no removal was ever ordered for it'
   if (removals.length === 1 && more === 0) return first.summary
   const deleted = removals.filter((one) => one.verdict === 'deleted').length
   const rest = more === 0 ? '' : `; ${more} older ones are told by their ids`
   const unknown = removals.filter((one) => one.verdict === 'unknown').length
-  const torn = unknown === 0 ? '' : `, and of ${unknown} audit records are missing`
-  return `${removals.length} removals, ${deleted} of which deleted something${torn}${rest}`
+  const unclear = unknown === 0 ? '' : `, and of ${unknown} audit records are missing`
+  return `${removals.length} removals, ${deleted} of which deleted something${unclear}${rest}`
+}
+
+/** @param torn what is on record of removals that have no row any more, by the ref that it is of */
+const summaryOf = (removals: ReceiptView['removals'], more: number, torn: readonly TornOfRef[]): string => {
+  const told = toldSummary(removals, more)
+  if (torn.length === 0) return told
+  const records = torn.reduce((sum, one) => sum + one.records, 0)
+  if (removals.length === 0)
+    return `what was done can not be told: ${counted(records, 'audit record')} of its removals stand, and their rows are gone`
+  const each = torn.map((one) => `${counted(one.records, 'audit record')} of ${one.ref}`).join(', ')
+  return `what was done can not all be told: ${each} stand, and the rows of their removals are gone; of those that are left: ${told}`
 }
 
 /**
@@ -84,13 +96,15 @@ export const readReceipt = async (context: Pick<EngineContext, 'store'>, actor: 
         `nothing that "${key}" names has a receipt that is visible to this token; a receipt is asked for by a removal, a lease, an instance, a ref or provider/location/native-id`,
       )
     const removals = await tell(session, asked)
+    const issued = (await rowsIn(session, 'ledger', 'ref', [...asked.refs])).map((row) => row.issued_at)
+    const torn = await tornOfRefs(session, asked.project, asked.refs, issued.length === 0 ? 0 : Math.min(...issued))
     return {
       key,
       subject: asked.subject,
       project: asked.project,
       at: iso(now),
-      whole: isWhole(removals),
-      summary: summaryOf(removals, asked.asked.length - removals.length),
+      whole: torn.length === 0 && isWhole(removals),
+      summary: summaryOf(removals, asked.asked.length - removals.length, torn),
       removals,
     }
   })

@@ -5,7 +5,8 @@
 import type { AuditRecord } from '../../store/audit.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { bodyOf } from '../admin/audit.ts'
-import { baselineOf, progressOf } from '../removal-row.ts'
+import { wholeKey, type Itself } from '../../model/member-key.ts'
+import { baselineOf, identitiesOf, namesIn, progressOf } from '../removal-row.ts'
 import { iso } from '../views.ts'
 import { inner, textIn } from './bodies.ts'
 import type { Chained } from './chained.ts'
@@ -24,22 +25,54 @@ const callGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[
   return gaps
 }
 
+/** What a proof is of. */
+const absentIn = (record: AuditRecord): string => {
+  const body = inner(bodyOf(record), 'absent')
+  return wholeKey(body as unknown as Itself)
+}
+
 /** A version that recorded no ground for a removal recorded no proof either. */
 const proofGaps = (removal: RemovalRow, records: readonly AuditRecord[], elsewhere: readonly AuditRecord[]): string[] => {
   if (removal.evidence === null) return []
   const proofs = records.filter((record) => record.kind === 'proof')
-  const proved = new Set(proofs.map((record) => textIn(inner(bodyOf(record), 'absent'), 'immutableId')))
+  const proved = new Set(proofs.map(absentIn))
   // What had gone by an earlier removal of the same attempt is proved by that one's records.
   const before = new Set(baselineOf(removal)?.before)
-  const earlier = new Set(elsewhere.map((record) => textIn(inner(bodyOf(record), 'absent'), 'immutableId')))
-  const gaps = progressOf(removal)
-    .filter((id) => !proved.has(id) && !(before.has(id) && earlier.has(id)))
-    .map((id) => `the proof that ${id} is absent is missing`)
+  const earlier = new Set(elsewhere.map(absentIn))
+  const nameOf = namesIn(removal)
+  const members = new Map(identitiesOf(removal).map((one) => [nameOf(one), one]))
+  const gaps = progressOf(removal).flatMap((name) => {
+    const member = members.get(name)
+    const key = member === undefined ? name : wholeKey(member)
+    if (proved.has(key) || (before.has(name) && earlier.has(key))) return []
+    return [`the proof that ${member?.immutableId ?? name} is absent is missing`]
+  })
   if (removal.state === 'gone' && gaps.length + proofs.length + elsewhere.length === 0)
     gaps.push(
       `its absence was proved at ${removal.gone_at === null ? 'some time' : iso(removal.gone_at)}, and the record of that is missing`,
     )
   return gaps
+}
+
+/** What it proved absent once it was bound and had begun to call: what had gone before that is no member of it. */
+const isOfMember = (removal: RemovalRow, record: AuditRecord): boolean => {
+  const since = baselineOf(removal)?.boundAt ?? removal.started_at
+  return record.kind === 'intent' || (record.kind === 'proof' && since !== null && record.at > since)
+}
+
+/** What it binds is bound before its first call, and never leaves its row: what a record is of, and the row does not name, was cut out of that. */
+const rowGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[] => {
+  const named = new Set(identitiesOf(removal).map(wholeKey))
+  if (removal.version !== 2 || removal.evidence === null) return []
+  const about = records.filter((record) => isOfMember(removal, record))
+  const cut = new Map(
+    about.flatMap((record) => {
+      const one = inner(bodyOf(record), record.kind === 'intent' ? 'identity' : 'absent')
+      const key = wholeKey(one as unknown as Itself)
+      return one['immutableId'] === undefined || named.has(key) ? [] : [[key, `${textIn(one, 'kind')} ${textIn(one, 'nativeId')}`]]
+    }),
+  )
+  return [...cut.values()].map((what) => `the removal's own row does not name ${what}, which its records are of`)
 }
 
 /** @param elsewhere proofs of other removals of the same attempt */
@@ -50,6 +83,7 @@ export const missingRecords = (
   chained: Chained,
 ): string[] => [
   ...callGaps(removal, records),
+  ...rowGaps(removal, records),
   ...proofGaps(removal, records, elsewhere),
   ...records
     .filter((record) => chained.get(record.id)?.chain === 'cut')

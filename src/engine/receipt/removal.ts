@@ -3,7 +3,7 @@ import { counted } from '../../lib/counted.ts'
 import { redact } from '../../lib/redact.ts'
 import { proofTexts } from '../../model/ownership.ts'
 import type { FoundEvidence, PlanApproval, RemovalEvidence } from '../../model/removal-evidence.ts'
-import { verdictReasons } from '../../model/verdict-reasons.ts'
+import { verdictReasons, type ReasonOf } from '../../model/verdict-reasons.ts'
 import type {
   ReceiptCallView,
   ReceiptFoundView,
@@ -17,8 +17,10 @@ import type { AttemptRow } from '../../store/attempts.ts'
 import type { AuditRecord } from '../../store/audit.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import type { SweepRow } from '../../store/sweeps.ts'
+import type { ResourceIdentity } from '../../providers/contract.ts'
+import type { RemovalCause } from '../ended.ts'
 import { bodyOf } from '../admin/audit.ts'
-import { baselineOf, progressOf } from '../removal-row.ts'
+import { baselineOf, boundMembers, goneOf, namesIn } from '../removal-row.ts'
 import { iso, isoOrNull } from '../views.ts'
 import { keyOf, membersOf } from './asked.ts'
 import { missingRecords } from './missing.ts'
@@ -38,17 +40,23 @@ export interface Told {
   sweep: SweepRow | undefined
 }
 
-const causes: Record<string, string> = {
+const causes: Record<Exclude<RemovalCause, ReasonOf<'orphan'>>, string> = {
   released: 'its holder gave the lease up',
   expired: "the lease's clock ran out",
   cancelled: 'its create was cancelled',
   'create-interrupted': 'its create was interrupted, and nobody could learn of it any more',
   leftover: 'an earlier attempt had left it behind',
   admin: 'an administrator ended the lease',
+  'wipe-failed': 'it came back from its holder, and was not proved clean',
+  'fleet-died': 'its box ended while it waited in its fleet',
+  'fleet-surplus': 'its fleet had more boxes than it was to have',
+  'fleet-deleted': 'its fleet was deleted',
+  'fleet-old': 'it had waited in its fleet for as long as it may',
 }
 const reasonText = (reason: string): string =>
   Object.hasOwn(verdictReasons, reason) ? verdictReasons[reason as keyof typeof verdictReasons].text : ''
-const causeText = (cause: string): string => causes[cause] ?? reasonText(cause)
+/** Why it was ordered, in words; empty: this version does not know the cause. */
+const causeText = (cause: string): string => (Object.hasOwn(causes, cause) ? causes[cause as keyof typeof causes] : reasonText(cause))
 
 const recordOf = (chained: Chained, record: AuditRecord): ReceiptRecordView => chained.get(record.id) as ReceiptRecordView
 
@@ -139,9 +147,8 @@ const foundView = (found: FoundEvidence, { sweep }: Told): ReceiptFoundView => (
 const resourcesOf = ({ removal, attempt }: Told): ReceiptResourceView[] => {
   // What an earlier removal of the same attempt took away is in that one's receipt.
   const before = new Set(baselineOf(removal)?.before)
-  const members = membersOf(removal).filter((one) => !before.has(one.immutableId))
-  if (members.length > 0)
-    return members.map((one) => ({ location: one.location, kind: one.kind, nativeID: one.nativeId, immutableID: one.immutableId }))
+  const members = membersOf(removal).filter((one) => !before.has(namesIn(removal)(one)))
+  if (members.length > 0) return members.map(viewOf)
   if (!attempt || attempt.native_id === null) return []
   return [
     {
@@ -162,20 +169,31 @@ const verdictOf = (removal: RemovalRow, calls: readonly ReceiptCallView[], missi
   return calls.some(takenOn) ? 'deleted' : 'gone'
 }
 
+const viewOf = ({ location, kind, nativeId, immutableId }: Omit<ResourceIdentity, 'scope' | 'facts'>): ReceiptResourceView => ({
+  location,
+  kind,
+  nativeID: nativeId,
+  immutableID: immutableId,
+})
+
+const isSame = (a: ReceiptResourceView, b: ReceiptResourceView): boolean =>
+  a.location === b.location && a.kind === b.kind && a.immutableID === b.immutableID
+
 /** What our calls took away: asked for and taken on, or bound as going with such a one. */
 const takenByUs = (
   removal: RemovalRow,
   resources: readonly ReceiptResourceView[],
   calls: readonly ReceiptCallView[],
 ): ReceiptResourceView[] => {
-  const asked = new Set(calls.filter(takenOn).map((call) => call.resource?.immutableID))
-  const members = baselineOf(removal)?.members ?? []
-  const idOf = new Map(resources.map((one) => [one.nativeID, one.immutableID]))
-  const ours = new Set(asked)
+  const members = boundMembers(removal)
+  const asked = calls.filter(takenOn).map((call) => call.resource)
+  const ours = new Set(resources.filter((one) => asked.some((other) => isSame(one, other))))
   // Also what went with one that went along itself: a set that is added to while it is walked hands out the new ones too.
-  for (const id of ours)
-    for (const along of members.find((one) => one.immutableId === id)?.takesAlong ?? []) ours.add(idOf.get(along) ?? along)
-  return resources.filter((one) => ours.has(one.immutableID))
+  for (const one of ours) {
+    const along = members.find((member) => isSame(one, viewOf(member)))?.takesAlong ?? []
+    for (const other of resources) if (along.includes(other.nativeID)) ours.add(other)
+  }
+  return resources.filter((one) => ours.has(one))
 }
 
 /** What the headline is about: never what others did, nor what is proved gone where the rest is not. */
@@ -191,8 +209,8 @@ const subjectsOf = (
     return ours.length === 0 ? all : { about: ours, byOthers: resources.filter((one) => !ours.includes(one)) }
   }
   if (verdict !== 'called') return all
-  const proved = new Set(progressOf(removal))
-  const left = resources.filter((one) => !proved.has(one.immutableID))
+  const proved = goneOf(removal).map(viewOf)
+  const left = resources.filter((one) => !proved.some((gone) => isSame(one, gone)))
   return left.length === 0 ? all : { about: left, byOthers: [] }
 }
 

@@ -34,6 +34,7 @@ const shown = (entry: OrphanEntry, finding: string | null): PlannedRemoval => {
     kind: entry.kind,
     rule: entry.rule,
     fingerprint: entry.fingerprint,
+    ...(entry.states === undefined ? {} : { states: entry.states }),
     name: redact(group.members[0]?.name ?? entry.target),
     ref: group.ref ?? '',
     findingID: finding,

@@ -3,7 +3,7 @@
  * lists in an order that has nothing to do with our refs, and a look-up for each resource would cost many times the walk.
  */
 import { randomBytes } from 'node:crypto'
-import { setImmediate as yieldToOthers } from 'node:timers/promises'
+import { giveWay } from '../../lib/turns.ts'
 import { createBoundTable, type BoundTable } from '../../model/bound-table.ts'
 import { boundAStatement, boundWordsOf, changedInstances } from '../../store/bound.ts'
 import type { EngineContext } from '../context.ts'
@@ -42,7 +42,7 @@ export const viewBound = async (context: EngineContext, work: SweepWork, started
     if (!last || rows.length < boundAStatement) break
     after = last.ref
     if (walked % refsAStretch === 0) cuts.push(after)
-    await yieldToOthers()
+    await giveWay()
   }
   let asked = startedAt
   return {

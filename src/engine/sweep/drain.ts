@@ -11,8 +11,9 @@ import type { Inspected } from './run.ts'
 /** Is there nothing of ours left, and is that proved? Then a deleted backend has drained (orphans R34, U7). */
 export const isDrained = (work: SweepWork, inspected: Inspected): boolean =>
   work.backend.deleted_at !== null &&
-  inspected.oursInScope === 0 &&
+  inspected.mayBeOurs === 0 &&
   inspected.expected === 0 &&
+  [...inspected.stillTold.values()].every((one) => one === null) &&
   inspected.inventory.cells.every((cell) => completeCell(inspected.inventory, cell.location, cell.kind) !== null)
 
 /**

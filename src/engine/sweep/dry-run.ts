@@ -40,7 +40,10 @@ export const dryRun = async (context: EngineContext, work: SweepWork, signal: Ab
     )
     const orphans = inspection.judged
       .filter((one) => one.verdict.kind === 'orphan')
-      .map((one) => advanceOrphan(work, inspection.inventory, one, before.get(one.target)))
+      .map((one) => {
+        const row = before.get(one.target)
+        return advanceOrphan(work, inspection.inventory, one, row, (row && inspection.stillTold.get(row.id)) ?? null)
+      })
     const eligible = eligibleOrphans(work, inspection.inventory, orphans, now)
     const { scope, inventory, oursInScope } = inspection
     const approved = await loadApproved(session, work)

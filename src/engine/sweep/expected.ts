@@ -1,5 +1,5 @@
 /** What the ledger says exists on a backend, compared with what a listing has shown: the ground for the guard on counts and for "missing". */
-import { setImmediate as yieldToOthers } from 'node:timers/promises'
+import { giveWay } from '../../lib/turns.ts'
 import type { BoundResource } from '../../model/missing.ts'
 import type { InstanceState } from '../../model/wire.ts'
 import { countBound } from '../../store/bound.ts'
@@ -99,7 +99,7 @@ const countExpected = async (
     const after = listing.bound.cuts[i - 1] ?? ''
     const counts = await context.store.read((session) => countBound(session, { project, backend, after, upTo, until }))
     for (const { location, count } of counts) if (complete.includes(location)) expected += count
-    await yieldToOthers()
+    await giveWay()
   }
   return expected
 }
@@ -122,7 +122,7 @@ export const compareWithLedger = async (context: EngineContext, work: SweepWork,
         if (row.immutable_id !== null && unseen.length < mostUnseen) unseen.push(unseenOf(row, row.immutable_id))
       }
     refs = []
-    await yieldToOthers()
+    await giveWay()
   }
   for (const ref of listing.bound.table.unseen()) {
     if (ref !== null) refs.push(ref)

@@ -5,7 +5,8 @@ import { fingerprintText, advance, type Quarantine } from '../../model/quarantin
 import { completeCell, countsFor, type Inventory } from '../../model/inventory.ts'
 import { reportDueAt } from '../../model/sweep.ts'
 import { reasonOf } from '../../model/verdict-reasons.ts'
-import type { Verdict } from '../../model/verdict-case.ts'
+import type { Fact } from '../../model/evidence.ts'
+import { fact, type Verdict } from '../../model/verdict-case.ts'
 import { resourceKey } from '../../model/removal.ts'
 import type { AttemptId, Ref, ScopeId } from '../../model/ids.ts'
 import type { Contradiction } from '../../providers/contract.ts'
@@ -17,6 +18,7 @@ import { event, reportFinding, resolveAbout, type Target } from '../record.ts'
 import type { Judged } from './judge-all.ts'
 import type { SweepWork } from './load.ts'
 import { membersOf, shownMember, unshown } from './shown.ts'
+import type { StillThere, StillTold } from './still-there.ts'
 
 const codeOf = (verdict: Verdict): FindingCode | null => {
   if (!reasonOf(verdict.reason).finding) return null
@@ -39,12 +41,14 @@ const codeOf = (verdict: Verdict): FindingCode | null => {
   }
 }
 
-/** A person ends by hand what another one left: who did, why, and what it is, are said at once. */
+/** What a person is to end, or to let go on, says at once who left it so, and why. */
 const messageOf = (verdict: Verdict): string => {
   const { text } = reasonOf(verdict.reason)
-  if (verdict.reason !== 'protected.removal-closed') return text
+  const held = verdict.reason === 'protected.removal-held'
+  if (verdict.reason !== 'protected.removal-closed' && !held) return text
   return `${text} ${verdict.facts
     .slice(1)
+    .filter((one) => !held || one.source === 'removal')
     .map((one) => one.fact)
     .join('; ')}`
 }
@@ -76,34 +80,52 @@ export interface SweepNote {
 export const fingerprintOf = (work: SweepWork, judged: Judged, code: FindingCode): string =>
   sha256(fingerprintText(work.backend.provider, judged.group) + (code === 'orphan' ? '' : judged.verdict.reason))
 
-/** How an inventory moves the quarantine of an orphan. A dry run asks the same, and writes nothing. */
-export const advanceOrphan = (work: SweepWork, inventory: Inventory, judged: Judged, before: FindingRow | undefined): Noted => {
+/**
+ * How an inventory moves the quarantine of an orphan. A dry run asks the same, and writes nothing.
+ * @param still what of it this listing does not show although it is there: one that hides a member neither counts nor resets
+ */
+export const advanceOrphan = (
+  work: SweepWork,
+  inventory: Inventory,
+  judged: Judged,
+  before: FindingRow | undefined,
+  still: StillThere | null,
+): Noted => {
   const moved = advance(quarantineOf(before), {
     kind: 'orphan',
     fingerprint: fingerprintOf(work, judged, 'orphan'),
     at: inventory.startedAt,
-    complete: countsFor(inventory, judged.group.location, work.provider.ownerKind),
+    complete: countsFor(inventory, judged.group.location, work.provider.ownerKind) && still?.hidden !== true,
   })
   return { judged, quarantine: moved.kind === 'ended' ? null : moved.quarantine, changed: moved.kind === 'changed' }
 }
 
 /** Could this inventory have shown what was told of? Each kind of it must be complete there; of what the provider itself told, every kind. */
-const couldShow = ({ work, inventory }: SweepNote, row: FindingRow): boolean => {
+export const couldShow = ({ work, inventory }: Pick<SweepNote, 'work' | 'inventory'>, row: FindingRow): boolean => {
   const members = membersOf(row)
   const location = members[0]?.location ?? ''
   const kinds = members.every((one) => one.kind !== undefined) ? members.map((one) => one.kind ?? '') : work.provider.kinds
   return countsFor(inventory, location, work.provider.ownerKind) && kinds.every((kind) => completeCell(inventory, location, kind) !== null)
 }
 
-const noteOne = async (tx: Tx, note: SweepNote, judged: Judged, code: FindingCode, before: FindingRow | undefined): Promise<Noted> => {
+const noteOne = async (
+  tx: Tx,
+  note: SweepNote,
+  judged: Judged,
+  code: FindingCode,
+  before: FindingRow | undefined,
+  still: StillThere | null,
+): Promise<Noted> => {
   const { work, inventory } = note
   const { verdict, group, evidence } = judged
-  const noted = code === 'orphan' ? advanceOrphan(work, inventory, judged, before) : { judged, quarantine: null, changed: false }
+  const noted = code === 'orphan' ? advanceOrphan(work, inventory, judged, before, still) : { judged, quarantine: null, changed: false }
   const { quarantine } = noted
   const listed = group.members.map(shownMember)
   // What this inventory could not show again stays told, as it was.
   const blind = before !== undefined && !couldShow(note, before)
-  const members = blind ? [...listed, ...unshown(inventory, before, listed)] : listed
+  const hidden = still?.hidden === true
+  const members = [...listed, ...(blind ? unshown(inventory, before, listed) : []), ...(still?.members ?? [])]
+  const facts = still === null ? verdict.facts : [...verdict.facts, fact('listing', tx.now, still.why)]
   await reportFinding(tx, {
     code,
     project: work.backend.project,
@@ -112,13 +134,14 @@ const noteOne = async (tx: Tx, note: SweepNote, judged: Judged, code: FindingCod
     alsoTargets: ownerTarget(judged),
     message: messageOf(verdict),
     evidence: {
-      verdict: { kind: verdict.kind, reason: verdict.reason, facts: verdict.facts, until: verdict.until },
+      verdict: { kind: verdict.kind, reason: verdict.reason, facts, until: verdict.until },
       judgedAt: tx.now,
       members,
       token: group.token,
     },
     // An incomplete inventory neither counts nor resets: the fingerprint that stands stays with its quarantine.
-    fingerprint: quarantine?.fingerprint ?? (blind ? before.fingerprint : fingerprintOf(work, judged, code)),
+    fingerprint:
+      quarantine?.fingerprint ?? (before !== undefined && (blind || hidden) ? before.fingerprint : fingerprintOf(work, judged, code)),
     sweep: {
       backend: work.backend.name,
       ref: (group.ref ?? null) as Ref | null,
@@ -204,29 +227,96 @@ const noteContradiction = async (
   })
 }
 
+/** The verdict as it was, and beside what it rested on why it still stands. */
+const withWhy = (row: FindingRow, why: string, now: number): Record<string, unknown> => {
+  const before = JSON.parse(row.evidence) as { verdict?: { facts: Fact[] }; unlisted?: string }
+  const facts = before.verdict?.facts.filter((one) => one.fact !== before.unlisted) ?? []
+  const verdict = before.verdict && { verdict: { ...before.verdict, facts: [...facts, fact('listing', now, why)] } }
+  return { ...before, ...verdict, unlisted: why }
+}
+
+/** It stands as it was told, with why it still does; its quarantine begins anew with the next listing that shows it (leases R59). */
+const noteStillThere = (tx: Tx, note: SweepNote, row: FindingRow, { why }: StillThere): Promise<void> =>
+  reportFinding(tx, {
+    code: row.code as FindingCode,
+    project: row.project,
+    scope: row.scope,
+    target: { type: row.target_type, id: row.target_id, name: row.target_name },
+    message: why,
+    evidence: withWhy(row, why, tx.now),
+    fingerprint: sha256(why),
+    sweep: {
+      backend: note.work.backend.name,
+      ref: row.ref,
+      attempt_id: row.attempt_id,
+      standing_since: null,
+      complete_sightings: 0,
+      last_complete_at: null,
+      sweep_id: note.sweepId,
+    },
+  })
+
+/**
+ * What is listed of it without a member that hides is judged as less than it is: it stands as it was told, and with its quarantine as that was.
+ */
+const noteHidden = (tx: Tx, note: SweepNote, row: FindingRow, { why }: StillThere): Promise<void> =>
+  reportFinding(tx, {
+    code: row.code as FindingCode,
+    project: row.project,
+    scope: row.scope,
+    target: { type: row.target_type, id: row.target_id, name: row.target_name },
+    message: row.message,
+    evidence: withWhy(row, why, tx.now),
+    fingerprint: row.fingerprint,
+    sweep: {
+      backend: note.work.backend.name,
+      ref: row.ref,
+      attempt_id: row.attempt_id,
+      standing_since: row.standing_since,
+      complete_sightings: row.complete_sightings,
+      last_complete_at: row.last_complete_at,
+      sweep_id: note.sweepId,
+    },
+  })
+
 /** Writes the findings of one sweep; the caller has checked the fence. Nothing is resolved on the word of an incomplete inventory (I5). */
 export const noteFindings = async (
   tx: Tx,
   note: SweepNote,
   judged: readonly Judged[],
   contradictions: readonly Contradiction[],
+  stillTold: StillTold,
 ): Promise<Noted[]> => {
   const { work } = note
   const before = await openOf(tx, work, note.scope)
   const known = new Map(before.map((row) => [`${row.code} ${row.target_id}`, row]))
   const noted: Noted[] = []
   const standing = new Set<string>()
+  const toldAnew = new Set<string>()
   // What can't be judged just now is neither over nor something else: what was told of it stands.
   const undecided = new Set(
     judged.filter(({ verdict }) => ['inFlight', 'settling', 'unseen'].includes(verdict.kind)).map((one) => one.target),
   )
+  const hiding = Map.groupBy(
+    before.filter((row) => stillTold.get(row.id)?.hidden === true),
+    (row) => row.target_id,
+  )
   for (const one of judged) {
     const code = codeOf(one.verdict)
-    if (code === null) continue
+    const hides = undecided.has(one.target) ? [] : (hiding.get(one.target) ?? []).filter((row) => row.code !== code)
+    for (const row of hides) {
+      const still = stillTold.get(row.id)
+      if (still) await noteHidden(tx, note, row, still)
+      standing.add(`${row.code} ${row.target_id}`)
+    }
+    if (code === null || hides.length > 0) continue
     const key = `${code} ${one.target}`
     standing.add(key)
     const row = known.get(key)
-    noted.push(await noteOne(tx, note, one, code, row))
+    // Told as something else until now: what of that is not listed goes on being told here.
+    const told = row ?? before.find((other) => other.target_id === one.target)
+    noted.push(await noteOne(tx, note, one, code, row, (told && stillTold.get(told.id)) ?? null))
+    toldAnew.add(one.target)
   }
   for (const one of contradictions) {
     const target = resourceKey(work.backend.provider, one.location, one.nativeId)
@@ -235,9 +325,15 @@ export const noteFindings = async (
     standing.add(key)
     await noteContradiction(tx, note, target, one)
   }
-  const over = before.filter(
+  const unlisted = before.filter(
     (row) => !standing.has(`${row.code} ${row.target_id}`) && !undecided.has(row.target_id) && couldShow(note, row),
   )
+  for (const row of unlisted) {
+    const still = toldAnew.has(row.target_id) ? null : stillTold.get(row.id)
+    if (still) await noteStillThere(tx, note, row, still)
+  }
+  // What was told of since it was asked for is asked for by the next sweep.
+  const over = unlisted.filter((row) => toldAnew.has(row.target_id) || stillTold.get(row.id) === null)
   for (const [code, rows] of Map.groupBy(over, (row) => row.code))
     await resolveAbout(
       tx,

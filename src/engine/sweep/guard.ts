@@ -1,6 +1,6 @@
 /** The guard on counts: what a listing should show, by the ledger, by earlier listings and by exact reads, and who lets an implausible one pass. */
 import { cellKey, countsText, letPassBy, type Expectation, type LetPass } from '../../model/inventory.ts'
-import { tagShape } from '../../model/tag-shape.ts'
+import { tagShape, type TagsNow } from '../../model/tag-shape.ts'
 import { cellsOf } from '../../store/cells.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import type { CleanupRow } from '../../store/cleanups.ts'
@@ -13,11 +13,12 @@ import type { Inspected } from './run.ts'
 
 const letPassOf = (cleanup: CleanupRow): LetPass | null => (cleanup.let_pass === null ? null : (JSON.parse(cleanup.let_pass) as LetPass))
 
-export const unreadableIn = (listing: Listing, location: string, kind: string): readonly string[] =>
-  listing.unreadable.get(cellKey(location, kind)) ?? []
-
-export const readableIn = (listing: Listing, location: string, kind: string): number =>
-  (listing.resources.get(cellKey(location, kind)) ?? 0) - unreadableIn(listing, location, kind).length
+export const tagsIn = (listing: Listing, location: string, kind: string): Required<TagsNow> => {
+  const key = cellKey(location, kind)
+  const unreadable = listing.unreadable.get(key) ?? []
+  const bare = listing.bare.get(key) ?? []
+  return { readable: (listing.resources.get(key) ?? 0) - unreadable.length - bare.length, unreadable, bare }
+}
 
 /** Cells that the provider called complete, beside what the last plausible listing of each could read (case I2). */
 const tagsOf = async (session: Session, work: SweepWork, scope: string, listing: Listing) => {
@@ -27,12 +28,11 @@ const tagsOf = async (session: Session, work: SweepWork, scope: string, listing:
   const complete = listing.coverage.filter((cell) => cell.state.kind === 'complete')
   for (const { location, kind } of new Map(complete.map((cell) => [cellKey(cell.location, cell.kind), cell])).values()) {
     const row = before.get(cellKey(location, kind))
-    const now = { readable: readableIn(listing, location, kind), unreadable: unreadableIn(listing, location, kind) }
     const then =
       row === undefined || row.readable === null
         ? null
         : { readable: row.readable, unreadable: new Set(JSON.parse(row.unreadable) as string[]) }
-    const shape = tagShape(now, then)
+    const shape = tagShape(tagsIn(listing, location, kind), then)
     sum.hadTags += shape.hadTags
     sum.unreadable += shape.unreadable
   }

@@ -14,6 +14,7 @@ import { lockScope, rememberScope } from '../../store/scopes.ts'
 import { finishSweep, insertSweep } from '../../store/sweeps.ts'
 import type { Tx } from '../../store/store.ts'
 import type { ScopeId } from '../../model/ids.ts'
+import { endStranded, noteAccount } from '../account.ts'
 import type { EngineContext } from '../context.ts'
 import type { Held, PipelineSpec } from '../pipeline.ts'
 import { reportFinding, resolveAbout, systemActor } from '../record.ts'
@@ -92,6 +93,7 @@ export const factsOf = (
     awaitingLimit: plan?.decision.kind === 'begin' ? plan.decision.later.length : 0,
     changed: noted.filter((one) => one.changed).length,
     newlyDenied: decided.newlyDenied,
+    hidden: [...inspected.stillTold.values()].filter((one) => one?.hidden === true).length,
     notSeen: inspected.vanished.filter((one) => !one.proved && one.absence !== null).length,
   }
 }
@@ -148,12 +150,13 @@ const noteInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, swee
     { sweepId, work, inventory: inspected.inventory, scope: inspected.scope },
     inspected.judged,
     inspected.listing.contradictions,
+    inspected.stillTold,
   )
   await noteVanished(tx, work, inspected.vanished)
   await noteGuard(tx, work, inspected)
   await noteRewound(tx, inspected)
   const newlyDenied = await noteDenied(tx, work, inspected)
-  await resolveAbout(tx, 'backend', [`${work.backend.project}/${work.backend.name}`], 'scope-stranded')
+  await endStranded(tx, work.cleanup, inspected.scope)
   const eligible = eligibleOrphans(work, inspected.inventory, noted, tx.now)
   const plans = work.settings.mode.value === 'delete' && !(await isStopped(tx, inspected.scope))
   const plan = plans ? await planOrphans(tx, work, inspected, eligible, sweepId) : null
@@ -176,16 +179,6 @@ const noteInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, swee
   }
 }
 
-const noteStranded = (tx: Tx, work: SweepWork, stranded: Extract<Inspection, { kind: 'stranded' }>): Promise<void> =>
-  reportFinding(tx, {
-    code: 'scope-stranded',
-    project: work.backend.project,
-    scope: work.backend.scope,
-    target: { type: 'backend', id: `${work.backend.project}/${work.backend.name}`, name: work.backend.name },
-    message: `the credentials of backend ${work.backend.name} now reach ${stranded.reached}; ${stranded.openRefs.length} refs are still open in ${work.backend.scope ?? 'the old account'}, and nothing is judged`,
-    evidence: { reached: stranded.reached, openRefs: stranded.openRefs },
-  })
-
 const apply = async (
   context: EngineContext,
   held: Held,
@@ -200,7 +193,7 @@ const apply = async (
     const sweepId = `sw_${uuidv7Hex(tx.now)}`
     const { facts, plan } =
       inspection.kind === 'inspected' ? await noteInspected(tx, work, inspection, sweepId) : { facts: factsWithout(inspection), plan: null }
-    if (inspection.kind === 'stranded') await noteStranded(tx, work, inspection)
+    if (inspection.kind === 'stranded') await noteAccount(tx, work.cleanup, inspection.reached)
     const ended = sweepOutcome(facts)
     const watermarks: Watermarks = inspection.kind === 'inspected' ? await noteCells(tx, work, inspection, ended) : new Map()
     const circuitUntil = await noteCircuit(tx, work, inspection)

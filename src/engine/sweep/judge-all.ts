@@ -1,5 +1,5 @@
 /** From a listing to verdicts: groups are formed, their evidence is read in one statement for some hundreds, and each is judged by itself. */
-import { setImmediate as yieldToOthers } from 'node:timers/promises'
+import { giveWay } from '../../lib/turns.ts'
 import type { RefEvidence, SweepPolicy } from '../../model/evidence.ts'
 import { eachGroup, leader, type Group } from '../../model/group.ts'
 import { isRef } from '../../model/ids.ts'
@@ -44,7 +44,7 @@ export const judgeAll = async (context: EngineContext, listing: Listing, invento
   const groups: Group[] = []
   for (const group of eachGroup(listing.kept, policy.ownerKind)) {
     if (group !== null) groups.push(group)
-    if (group === null || groups.length % groupsAStatement === 0) await yieldToOthers()
+    if (group === null || groups.length % groupsAStatement === 0) await giveWay()
   }
   const judged: Judged[] = []
   for (let at = 0; at < groups.length; at += groupsAStatement) {
@@ -65,7 +65,7 @@ export const judgeAll = async (context: EngineContext, listing: Listing, invento
         rewind: rewindOf(verdict.reason, group, own),
       })
     }
-    await yieldToOthers()
+    await giveWay()
   }
   return judged
 }

@@ -2,11 +2,12 @@
  * The listing of one scope, page by page. What an active instance is bound to is let go of at once, so that a scope of a million resources costs the memory
  * of its exceptions; the evidence of the rest is read after its page, in one statement. No stretch works long without yielding.
  */
-import { setImmediate as yieldToOthers } from 'node:timers/promises'
+import { giveWay } from '../../lib/turns.ts'
 import { showsBound, type SeenResource, type SweepPolicy } from '../../model/evidence.ts'
 import { cellKey, type CoverageReport } from '../../model/inventory.ts'
 import { isRef } from '../../model/ids.ts'
 import { isPlainlyTracked } from '../../model/plainly-tracked.ts'
+import { isBare } from '../../model/tag-shape.ts'
 import type { Contradiction, ListedResource } from '../../providers/contract.ts'
 import { boundEvidenceOf, evidenceOf } from '../../store/evidence.ts'
 import type { EngineContext } from '../context.ts'
@@ -30,6 +31,8 @@ export interface Listing {
   bound: BoundView
   /** Immutable ids of what has tags that could not be read, by `cellKey`. */
   unreadable: Map<string, string[]>
+  /** Immutable ids of what shows not one label, by `cellKey`. */
+  bare: Map<string, string[]>
   contradictions: Contradiction[]
 }
 
@@ -50,16 +53,19 @@ const lookUp = async (context: EngineContext, listing: Listing, policy: SweepPol
   }
 }
 
+const note = (ids: Map<string, string[]>, key: string, { resource }: SeenResource): void => {
+  const known = ids.get(key)
+  if (known) known.push(resource.immutableId)
+  else ids.set(key, [resource.immutableId])
+}
+
 const sift = async (context: EngineContext, listing: Listing, policy: SweepPolicy, part: readonly ListedResource[]): Promise<void> => {
   const rest: ListedResource[] = []
   for (const seen of part) {
     const key = cellKey(seen.resource.location, seen.resource.kind)
     listing.resources.set(key, (listing.resources.get(key) ?? 0) + 1)
-    if (seen.labels === null) {
-      const ids = listing.unreadable.get(key)
-      if (ids) ids.push(seen.resource.immutableId)
-      else listing.unreadable.set(key, [seen.resource.immutableId])
-    }
+    if (seen.labels === null) note(listing.unreadable, key, seen)
+    else if (isBare(seen.labels)) note(listing.bare, key, seen)
     if (!listing.bound.table.letsGo(seen, policy)) rest.push(seen)
     else if (seen.resource.kind === policy.ownerKind) listing.tracked++
   }
@@ -99,6 +105,7 @@ export const listScope = async (
     bound: await viewBound(context, work, startedAt, signal),
     tracked: 0,
     unreadable: new Map(),
+    bare: new Map(),
     contradictions: [],
   }
   for await (const item of work.provider.list(locations, work.config, { signal })) {
@@ -114,7 +121,7 @@ export const listScope = async (
         await listing.bound.refresh()
         for (let at = 0; at < item.resources.length; at += refsAStatement) {
           await sift(context, listing, policy, item.resources.slice(at, at + refsAStatement))
-          await yieldToOthers()
+          await giveWay()
         }
         break
     }

@@ -84,6 +84,7 @@ export const policyOf = async (context: EngineContext, work: SweepWork, scope: s
     scope,
     ownerKind: work.provider.ownerKind,
     kinds: work.provider.kinds,
+    ...(work.provider.writesLabels ? { writesLabels: true } : {}),
     ...(work.provider.topology ? { topology: work.provider.topology(work.config) } : {}),
     marginMs: work.marginMs,
     attemptMs: work.provider.createDeadlineSeconds * 1000,

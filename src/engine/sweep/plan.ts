@@ -1,7 +1,9 @@
 /** From eligible orphans to removals: under limits, and only what was proved (I6, I8). */
+import { sql } from 'kysely'
+import { redact } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { isEligible } from '../../model/quarantine.ts'
-import { compare } from '../../model/group.ts'
+import { compare, type Group } from '../../model/group.ts'
 import { countsFor, type Inventory } from '../../model/inventory.ts'
 import { canariesOf, type Canary, type LimitPolicy, type PlanDecision, type PlanEntry } from '../../model/limits.ts'
 import { planWith, type ApprovedPlan, type Granted } from '../../model/plans.ts'
@@ -13,7 +15,7 @@ import { unfinishedRemovalsOf } from '../../store/removals.ts'
 import type { AttemptId, InstanceId, Ref } from '../../model/ids.ts'
 import type { RemovalEvidence } from '../../model/removal-evidence.ts'
 import { membersIn, objectIn } from '../../model/removal-record.ts'
-import { isFound, isOpenRemoval } from '../../model/removal.ts'
+import { isFound } from '../../model/removal.ts'
 import { shapeOfGroup } from '../../model/verdict-protection.ts'
 import type { Ended } from '../ended.ts'
 import { openRemovals } from '../open-removals.ts'
@@ -23,15 +25,21 @@ import type { SweepWork } from './load.ts'
 import { findingsOf, stoodOn, type Ground } from './stood-on.ts'
 
 const dayMs = 86_400_000
-/**
- * A day's removals are 100 at most, so this reaches back for days. A kind of removal that is so long ago that none of it is among them begins as a canary
- * again, which is the careful side.
- */
+/** A kind of removal that is so long ago that none of it is among these begins as a canary again, which is the careful side. */
 const historyLimit = 500
 
 export interface OrphanEntry extends PlanEntry {
   noted: Noted
 }
+
+/** For people and for comparing: no part of the fingerprint, so that a stop or a start begins no quarantine anew. */
+const statesOf = ({ members }: Group): string =>
+  redact(
+    members
+      .map(({ resource: { kind, nativeId }, providerState }) => `${kind} ${nativeId}: ${providerState}`)
+      .toSorted(compare)
+      .join(', '),
+  )
 
 /** Only where this inventory counts: what a tripped guard or a failed page makes doubtful is not taken back on the word of earlier ones (leases R55). */
 export const eligibleOrphans = (work: SweepWork, inventory: Inventory, noted: readonly Noted[], now: number): OrphanEntry[] =>
@@ -49,6 +57,7 @@ export const eligibleOrphans = (work: SweepWork, inventory: Inventory, noted: re
         kind,
         rule: judged.verdict.reason,
         fingerprint: quarantine.fingerprint,
+        states: statesOf(judged.group),
         noted: one,
       },
     ]
@@ -64,6 +73,9 @@ export const countsIn =
 const leaderKind = (kinds: readonly string[], ownerKind: string): string =>
   kinds.includes(ownerKind) ? ownerKind : (kinds.toSorted(compare)[0] ?? '')
 
+/** As `isOpenRemoval` says it. */
+const isOpen = sql<boolean>`state not in ('gone', 'gave-up', 'closed')`
+
 /** What sweeps have removed in this scope lately: for the day's limit, and for how far each kind of removal is trusted. */
 const history = async (
   session: Session,
@@ -71,12 +83,13 @@ const history = async (
   ownerKind: string,
   now: number,
 ): Promise<{ begunInLastDay: number; canaries: ReadonlyMap<string, Canary>; failing: number; inProgress: number }> => {
-  const rows = await session.db
+  const ofSweeps = session.db
     .selectFrom('removals')
-    .select(['id', 'provider', 'cause', 'identity', 'planned', 'state', 'failures', 'first_failed_at', 'held_by'])
-    .select((select) => select.fn.coalesce('continued_at', 'begun_at', 'opened_at').as('begunAt'))
     .where('scope', '=', scope as never)
     .where('cause', 'like', 'orphan.%')
+  const rows = await ofSweeps
+    .select(['id', 'provider', 'cause', 'identity', 'planned', 'state', 'failures', 'first_failed_at', 'held_by'])
+    .select((select) => select.fn.coalesce('continued_at', 'begun_at', 'opened_at').as('begunAt'))
     .orderBy('begunAt', 'desc')
     .orderBy('id', 'desc')
     .limit(historyLimit)
@@ -95,12 +108,19 @@ const history = async (
       failed: row.failures > 0 || row.first_failed_at !== null,
     })),
   )
-  const open = rows.filter((row) => isOpenRemoval(row.state))
+  // Of all, however many: a limit of a day may be larger than what is read of it (I8).
+  const counts = await ofSweeps
+    .select([
+      sql<number>`coalesce(sum(case when coalesce(continued_at, begun_at, opened_at) > ${now - dayMs} then 1 else 0 end), 0)`.as('begun'),
+      sql<number>`coalesce(sum(case when ${isOpen} and failures > 0 then 1 else 0 end), 0)`.as('failing'),
+      sql<number>`coalesce(sum(case when ${isOpen} and failures = 0 then 1 else 0 end), 0)`.as('inProgress'),
+    ])
+    .executeTakeFirstOrThrow()
   return {
-    begunInLastDay: rows.filter((row) => row.begunAt > now - dayMs).length,
+    begunInLastDay: Number(counts.begun),
     canaries,
-    failing: open.filter((row) => row.failures > 0).length,
-    inProgress: open.filter((row) => row.failures === 0).length,
+    failing: Number(counts.failing),
+    inProgress: Number(counts.inProgress),
   }
 }
 

@@ -3,6 +3,7 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import type { SweepPolicy } from '../../model/evidence.ts'
 import type { Expectation, Inventory } from '../../model/inventory.ts'
+import { isProvedOurs } from '../../model/verdict-case.ts'
 import type { VerdictReason } from '../../model/verdict-reasons.ts'
 import { usedLocations } from '../../store/attempts.ts'
 import { passWaits } from '../budget/waits.ts'
@@ -14,6 +15,7 @@ import { judgeAll, seal, type Judged } from './judge-all.ts'
 import { listScope, type Listing } from './listing.ts'
 import { policyOf, type SweepWork } from './load.ts'
 import { rememberProtection } from './remembered.ts'
+import { judgeStillThere, type StillTold } from './still-there.ts'
 import { judgeVanished, type Vanished } from './vanished.ts'
 
 export interface Inspected {
@@ -25,9 +27,13 @@ export interface Inspected {
   inventory: Inventory
   judged: Judged[]
   vanished: Vanished[]
+  /** What was told of before and is not listed as ours. */
+  stillTold: StillTold
   verdicts: Partial<Record<VerdictReason, number>>
-  /** Groups of ours that exist in the scope, the tracked ones included. */
+  /** Groups that are proved ours, the tracked ones included: what a copy of our tags adds raises no limit (I8). */
   oursInScope: number
+  /** With those of which nobody knows. */
+  mayBeOurs: number
   expected: number
   seen: number
   /** What the guard on counts was asked. */
@@ -37,28 +43,10 @@ export type Inspection =
   | Inspected
   | { kind: 'raised'; startedAt: number; error: string }
   /** The account behind the backend is another one than that of its boxes: no verdict at all (orphans U16, R100). */
-  | { kind: 'stranded'; startedAt: number; reached: string; openRefs: { ref: string; scope: string; name: string }[] }
+  | { kind: 'stranded'; startedAt: number; reached: string }
 
 /** The longest that one whole listing may take. */
 const listingDeadlineMs = 30 * 60_000
-
-const openRefsElsewhere = (
-  context: EngineContext,
-  work: SweepWork,
-  scope: string,
-): Promise<{ ref: string; scope: string; name: string }[]> =>
-  context.store.read(({ db }) =>
-    db
-      .selectFrom('instances')
-      .innerJoin('attempts', 'attempts.id', 'instances.attempt_id')
-      .select(['instances.ref', 'attempts.scope', 'instances.name'])
-      .where('instances.project', '=', work.backend.project)
-      .where('instances.backend', '=', work.backend.name)
-      .where('instances.state', '<>', 'terminated')
-      .where('attempts.scope', '<>', scope as never)
-      .limit(1000)
-      .execute(),
-  )
 
 /** The configured locations, and every one ever used (orphans U8): narrowing the configuration hides nothing. */
 const locationsOf = async (context: EngineContext, work: SweepWork): Promise<string[]> => {
@@ -93,7 +81,8 @@ const judgeListing = async (
   const inventory = seal(work, listing, counts)
   const judged = await rememberProtection(context, work, scope, inventory, await judgeAll(context, listing, inventory, policy))
   const vanished = await judgeVanished(context, work, expected, inventory, reads, signal)
-  return { inventory, judged, vanished, counts, expected }
+  const stillTold = await judgeStillThere(context, work, scope, inventory, judged, signal)
+  return { inventory, judged, vanished, stillTold, counts, expected }
 }
 
 /** Reads and judges; writes nothing. */
@@ -102,8 +91,7 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
   const reached = await reachedScope(work, signal)
   if ('error' in reached) return { kind: 'raised', startedAt, error: reached.error }
   const { scope } = reached
-  if (work.backend.scope !== null && work.backend.scope !== scope)
-    return { kind: 'stranded', startedAt, reached: scope, openRefs: await openRefsElsewhere(context, work, scope) }
+  if (work.backend.scope !== null && work.backend.scope !== scope) return { kind: 'stranded', startedAt, reached: scope }
   const policy = await policyOf(context, work, scope, startedAt)
   let listing: Listing
   try {
@@ -114,17 +102,18 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     return { kind: 'raised', startedAt, error: errorText(error) }
   }
   // What can't be judged is a failed sweep like one that can't be listed: with a certificate, put off, and told of.
-  let rest: Pick<Inspected, 'inventory' | 'judged' | 'vanished' | 'counts'> & { expected: Expected }
+  let rest: Pick<Inspected, 'inventory' | 'judged' | 'vanished' | 'stillTold' | 'counts'> & { expected: Expected }
   try {
     rest = await judgeListing(context, work, scope, listing, policy, signal)
   } catch (error) {
     passWaits(error)
     return { kind: 'raised', startedAt: listing.startedAt, error: errorText(error) }
   }
-  const { inventory, judged, vanished, counts, expected } = rest
+  const { inventory, judged, vanished, stillTold, counts, expected } = rest
   const verdicts: Inspected['verdicts'] = {}
   for (const { verdict } of judged) verdicts[verdict.reason] = (verdicts[verdict.reason] ?? 0) + 1
-  const ours = judged.filter(({ verdict }) => verdict.kind !== 'foreign' && verdict.kind !== 'held').length
+  const may = judged.filter(({ verdict }) => verdict.kind !== 'foreign' && verdict.kind !== 'held').length
+  const ours = judged.filter(({ verdict }) => isProvedOurs(verdict)).length
   return {
     kind: 'inspected',
     scope,
@@ -133,8 +122,10 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     inventory,
     judged,
     vanished,
+    stillTold,
     verdicts,
     oursInScope: listing.tracked + ours,
+    mayBeOurs: listing.tracked + may,
     expected: expected.expected,
     seen: expected.seen,
     counts,

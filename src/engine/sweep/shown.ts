@@ -2,6 +2,7 @@
 import { redact } from '../../lib/redact.ts'
 import type { SeenResource } from '../../model/evidence.ts'
 import { completeCell, type Inventory } from '../../model/inventory.ts'
+import { maskedValue } from '../../model/report-filter.ts'
 import type { FindingRow } from '../../store/findings.ts'
 
 /** What an older version did not keep is missing. */
@@ -9,6 +10,8 @@ export interface ShownMember {
   kind: string
   nativeId: string
   location: string
+  immutableId?: string
+  facts?: Record<string, string>
   name?: string
   state?: string
   createdAt?: number | null
@@ -31,7 +34,9 @@ export const unshown = (inventory: Inventory, row: Pick<FindingRow, 'evidence'>,
   )
 
 const shownLabels = (labels: Readonly<Record<string, string>>): Record<string, string> =>
-  Object.fromEntries(Object.entries(labels).map(([key, value]) => [key, redact(`${key}=${value}`) === `${key}=${value}` ? value : '***']))
+  Object.fromEntries(
+    Object.entries(labels).map(([key, value]) => [key, redact(`${key}=${value}`) === `${key}=${value}` ? value : maskedValue]),
+  )
 
 export const shownMember = (seen: SeenResource): ShownMember & SeenResource['resource'] => ({
   ...seen.resource,

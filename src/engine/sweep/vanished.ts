@@ -111,7 +111,9 @@ const end = async (tx: Tx, work: SweepWork, { unseen, left }: Vanished, now: num
       .set({ ...failed, release_deletes: lease.release_deletes === 0 ? 1 : lease.release_deletes, updated_at: now, due_at: null })
       .where('id', '=', lease.id)
       .execute()
-    await appendEvents(tx, [event(tx, 'lease.failed', { code: 'resource_missing', error: message }, { project: lease.project, targets })])
+    // What was released before has had its end: of its box the finding tells.
+    if (isLive(lease.state))
+      await appendEvents(tx, [event(tx, 'lease.failed', { code: 'resource_missing', error: message }, { project: lease.project, targets })])
   }
   await resolveAbout(tx, 'instance', [instance.id], 'not-seen')
   const key = resourceKey(work.backend.provider, unseen.location, unseen.nativeId)

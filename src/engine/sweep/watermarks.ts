@@ -4,7 +4,7 @@ import { nextCleanAt, type Ended } from '../../model/sweep.ts'
 import { mostRemembered } from '../../model/tag-shape.ts'
 import { cellsOf, saveCells, type CellRow, type CellsOf } from '../../store/cells.ts'
 import type { Tx } from '../../store/store.ts'
-import { readableIn, unreadableIn } from './guard.ts'
+import { tagsIn } from './guard.ts'
 import type { SweepWork } from './load.ts'
 import type { Inspected } from './run.ts'
 
@@ -25,7 +25,7 @@ export const noteCells = async (tx: Tx, work: SweepWork, inspected: Inspected, e
   const rows = inventory.cells.map((cell): Kept => {
     const row = before.get(cellKey(cell.location, cell.kind))
     const complete = cell.state.kind === 'complete'
-    const counts = complete && plausible
+    const tags = complete && plausible ? tagsIn(listing, cell.location, cell.kind) : null
     const cleanAt = row?.clean_at ?? null
     return {
       location: cell.location,
@@ -34,10 +34,8 @@ export const noteCells = async (tx: Tx, work: SweepWork, inspected: Inspected, e
       why: whyOf(cell),
       listed_at: inventory.startedAt,
       clean_at: complete && ended.outcome === 'clean' ? nextCleanAt(cleanAt, inventory.startedAt, work.marginMs) : cleanAt,
-      readable: counts ? readableIn(listing, cell.location, cell.kind) : (row?.readable ?? null),
-      unreadable: counts
-        ? JSON.stringify(unreadableIn(listing, cell.location, cell.kind).slice(0, mostRemembered))
-        : (row?.unreadable ?? '[]'),
+      readable: tags?.readable ?? row?.readable ?? null,
+      unreadable: tags ? JSON.stringify([...tags.unreadable, ...tags.bare].slice(0, mostRemembered)) : (row?.unreadable ?? '[]'),
     }
   })
   await saveCells(tx, of, rows)

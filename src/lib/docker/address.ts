@@ -15,6 +15,10 @@ export type EngineAddress =
 
 export class AddressError extends Error {}
 
+/** Where an Engine is that nothing names: for boxes and for applications alike. An empty variable counts as unset. */
+export const defaultHost = (environment: Readonly<Record<string, string | undefined>>): string =>
+  environment['LEASEHOLD_DOCKER_HOST'] || 'unix:///var/run/docker.sock'
+
 const asUrl = (host: string): URL => {
   try {
     return new URL(host)

@@ -4,7 +4,7 @@
  */
 import { valueAt, type Document, type Path } from './document.ts'
 import type { Fault } from './fault.ts'
-import { applicationName } from './names.ts'
+import { applicationName, swarmName } from './names.ts'
 import { blame, duration, flag, listAt, mapping, oneOf, readerOf, text, texts, whole, type Reader } from './reader.ts'
 import { joinPath } from './repository-path.ts'
 import { readSource, type Source } from './source.ts'
@@ -36,6 +36,8 @@ export interface SyncPolicy {
 export interface Application {
   name: string
   source: Source
+  /** Where it goes, as the settings call that Swarm; `''`: the one that is meant where none is named. Keys are never made of it (prune R76). */
+  swarm: string
   allow: Allow
   syncPolicy: SyncPolicy
   driftDetection: 'manifest' | 'live'
@@ -85,11 +87,11 @@ const readApplication = (reader: Reader, index: number): Application | null => {
     blame(reader, [...path, 'name'], `"${name}" is no name for an application`, fix)
   }
   const source = readSource(reader, [...path, 'source'])
-  readDestination(reader, index)
+  const swarm = readDestination(reader, index)
   const allow = readAllow(reader, index)
   const syncPolicy = readPolicy(reader, index)
   const driftDetection = oneOf(reader, [...path, 'driftDetection'], ['manifest', 'live'], 'manifest')
-  return name === undefined || source === null ? null : { name, source, allow, syncPolicy, driftDetection }
+  return name === undefined || source === null ? null : { name, source, swarm, allow, syncPolicy, driftDetection }
 }
 
 /** Whether there is a mapping; missing and null are none, and no fault. */
@@ -98,13 +100,13 @@ const optional = (reader: Reader, path: Path, keys: readonly string[]): boolean 
   return value !== undefined && value !== null && mapping(reader, path, keys) !== null
 }
 
-/** One Swarm: another than the one that this installation talks to can't be named yet. */
-const readDestination = (reader: Reader, index: number): void => {
+/** Whether the settings know that name is not said here: a file is checked without them too. */
+const readDestination = (reader: Reader, index: number): string => {
   const path = ['applications', index, 'destination']
-  if (!optional(reader, path, ['swarm'])) return
-  const swarm = text(reader, [...path, 'swarm'])
-  if (swarm !== undefined && swarm !== '')
-    blame(reader, [...path, 'swarm'], `the Swarm "${swarm}" is not known`, 'Write "" or leave it out')
+  const swarm = (optional(reader, path, ['swarm']) ? text(reader, [...path, 'swarm']) : undefined) ?? ''
+  if (swarm !== '' && !swarmName.test(swarm))
+    blame(reader, [...path, 'swarm'], `"${swarm}" is no name of a Swarm`, 'Write a name that the settings give to one, or leave it out')
+  return swarm
 }
 
 const readAllow = (reader: Reader, index: number): Allow => {

@@ -76,6 +76,10 @@ export const objectsAtStart = (declared: readonly Claim[], live: readonly HeldCl
 export const withObjects = (objects: ClaimObjects, made: ReadonlyMap<string, string>): ClaimObjects =>
   Object.fromEntries(Object.entries(objects).map(([id, object]) => [id, made.get(id) ?? object]))
 
+/** The claims stand, without the objects that they were of. */
+export const forgetting = (objects: ClaimObjects, gone: ReadonlySet<string> = new Set()): ClaimObjects =>
+  Object.fromEntries(Object.entries(objects).map(([id, object]) => [id, gone.has(id) ? '' : object]))
+
 /** Without the claims whose objects are verified gone (prune 7.1: shrink last). */
 export const withoutClaims = (objects: ClaimObjects, gone: ReadonlySet<string>): ClaimObjects =>
   Object.fromEntries(Object.entries(objects).filter(([id]) => !gone.has(id)))

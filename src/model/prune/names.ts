@@ -2,6 +2,8 @@
 
 /** prune R3. */
 export const applicationName = /^[a-z0-9][a-z0-9._-]*$/
+/** Of a Swarm, in the settings and in an app set: letters or digits first, and nothing that an address has. */
+export const swarmName = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/
 /** A stack's name becomes a label and the beginning of every name: what Swarm takes at the beginning of each of them. */
 export const releaseName = /^[A-Za-z0-9](?:[A-Za-z0-9_.-]*[A-Za-z0-9])?$/
 

@@ -36,6 +36,8 @@ export interface RevisionBody {
   /** SHA-256 of the manifest, in hex. */
   manifestHash: string
   manifest: string
+  /** Of git, that it was rendered from; missing: an older version wrote it, or it came from no repository. */
+  commit?: string
   claims: readonly Claim[]
   carried: readonly HeldClaim[]
 }
@@ -144,6 +146,7 @@ const parsers: { [T in keyof Bodies]: (fields: Fields) => boolean } = {
     isCount(f['createdAt']) &&
     isHash(f['manifestHash']) &&
     typeof f['manifest'] === 'string' &&
+    (f['commit'] === undefined || isText(f['commit'])) &&
     Array.isArray(f['claims']) &&
     f['claims'].every(isClaim) &&
     Array.isArray(f['carried']) &&

@@ -1,5 +1,5 @@
 import { isAbsolute, normalize } from 'node:path/posix'
-import { AddressError, type EngineAddress, parseAddress } from '../../lib/docker/address.ts'
+import { AddressError, defaultHost, type EngineAddress, parseAddress } from '../../lib/docker/address.ts'
 import { ConfigError } from '../contract.ts'
 
 export interface DockerConfig {
@@ -26,7 +26,6 @@ export interface DockerConfig {
 }
 
 const defaults = { image: 'debian:stable-slim', folder: '/work', network: 'own', root: 'writable', graceSeconds: 5 } as const
-const defaultHost = 'unix:///var/run/docker.sock'
 /** Less than half the deadline of a call. */
 const maximumGraceSeconds = 10
 const keys = [
@@ -93,7 +92,7 @@ export const parseDockerConfig = (config: unknown): DockerConfig => {
   const surplus = Object.keys(given).find((key) => !keys.some((known) => known === key))
   if (surplus !== undefined) throw new ConfigError(`unknown key '${surplus}'; a docker backend knows ${keys.join(', ')}`)
   const parsed: DockerConfig = {
-    host: textOr(given, 'host', process.env['LEASEHOLD_DOCKER_HOST'] || defaultHost),
+    host: textOr(given, 'host', defaultHost(process.env)),
     tlsCa: textOr(given, 'tlsCa', null),
     tlsCert: textOr(given, 'tlsCert', null),
     tlsKey: textOr(given, 'tlsKey', null),

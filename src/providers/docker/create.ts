@@ -4,6 +4,7 @@
  *
  * A call that changes something is never cut short by the caller's end: it is waited for, and nothing more is begun.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { isStatus } from '../../lib/docker/errors.ts'
 import { exportLines, unsettable } from '../../lib/shell-variables.ts'
 import type { ScopeId } from '../../model/ids.ts'
@@ -122,7 +123,12 @@ const makeContainer = async (making: Making, network: string): Promise<string> =
     return id
   } catch (error) {
     if (!isStatus(error, 409)) throw error
-    const there = await api.container(name, step())
+    // An Engine takes the name before there is a container of that name to be seen.
+    let there = await api.container(name, step())
+    for (let tries = 0; there === null && tries < 50; tries++) {
+      await sleep(100)
+      there = await api.container(name, step())
+    }
     return there !== null && isOwnContainer(there, making, network) ? there.Id : nameTaken(`container ${name}`)
   }
 }

@@ -74,6 +74,7 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
     locations: [engineLocation],
     kinds: [ownerKind],
     writesMac: true,
+    writesLabels: true,
     topology: () => oneMember(ownerKind),
 
     async scope(given, { signal }) {

@@ -70,6 +70,7 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
     locations: [localLocation],
     kinds: [ownerKind],
     writesMac: true,
+    writesLabels: true,
     // A box goes whole in one call, which may be repeated: a crash in it needs nobody (leases R80).
     topology: () => oneMember(ownerKind),
 

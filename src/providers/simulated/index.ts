@@ -61,6 +61,7 @@ export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: 
     locationsOf: (given) => configOf(given).locations,
     callDeadlineSeconds,
     writesMac: true,
+    writesLabels: true,
     get visibilitySeconds() {
       return slowest.visibilitySeconds
     },

@@ -141,8 +141,11 @@ export const findMachines = async (
     }
   }
   const existing = found.map((one) => foundOf(one.resource, scope)).filter((one) => one.existence !== 'gone')
-  const unreadable = existing.find((one) => one.labels === null && one.fixedAttemptToken !== null)
-  if (unreadable) return { kind: 'incomplete', why: `the tags of machine ${unreadable.resource.nativeId} can not be read` }
+  const unreadable = existing
+    .filter((one) => one.labels === null && one.fixedAttemptToken !== null)
+    .map(({ resource }) => `${resource.kind} ${resource.nativeId} in ${resource.location}`)
   const resources = existing.filter((one) => one.labels !== null)
+  if (unreadable.length > 0)
+    return { kind: 'incomplete', why: `the tags of ${unreadable.join(', ')} can not be read`, unreadable, found: resources }
   return { kind: 'complete', found: resources, contradictions: [] }
 }

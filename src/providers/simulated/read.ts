@@ -65,7 +65,7 @@ export const removeResource = async (
   resource: ResourceIdentity,
   config: SimulatedConfig,
   signal: AbortSignal,
-  { version }: Precondition = {},
+  { version, along = [] }: Precondition = {},
 ): Promise<RemoveOutcome> => {
   const target = named(resource, scope)
   if (typeof target === 'string') return { kind: 'blocked', by: target }
@@ -80,6 +80,11 @@ export const removeResource = async (
         const why = now === null ? null : differs(resource, now)
         if (why !== null) return { kind: 'blocked', by: why }
         if (lie === 'ignore') return { kind: 'accepted', requestId: client.cloud.requestId() }
+        for (const one of along) {
+          const current = client.cloud.get(one.nativeId)?.version
+          if (current !== undefined && String(current) !== one.version)
+            return { kind: 'changed', why: `${one.nativeId}, which goes along, has version ${current} by now` }
+        }
         // Only a machine takes its time.
         const durationMs = target.kind === 'machine' ? config.deleteSeconds * 1000 : 0
         const ending = client.cloud.end(target.id, { delayMs, durationMs, ...(version === undefined ? {} : { version }) })

@@ -2,6 +2,7 @@
  * The objects of a Swarm, as a manager shows them. Every call is one call of the Engine; outcomes are values. Not in here: what any of them is for.
  * Written for API 1.41; what its answers look like was measured there.
  */
+import { redact } from '../../lib/redact.ts'
 import type { CallContext } from '../contract.ts'
 import { type EngineCalls, failureOf } from './calls.ts'
 import { type ChangingObjects, type Labels, type Objects, type SwarmObject, objectsOf } from './objects.ts'
@@ -34,20 +35,39 @@ export interface SwarmNode extends SwarmObject<NodeSpec> {
   state: string
   hostname: string
 }
+/** A task is a container that a node runs, or is about to run, for a service. */
 export interface SwarmTask {
   id: string
   serviceId: string
   nodeId: string
+  /** Of a replicated service: which of its replicas; 0: it has none. */
+  slot: number
   state: string
   desiredState: string
+  /** What its node says of it: the error, or else how far it is. */
+  message: string
+  /** Of a job: which run of it. */
+  jobIteration: number | null
   labels: Labels
+  /** The task template of its service, as that was when the task was made. */
+  spec: Record<string, unknown>
+}
+
+/** How the last update of a service went: `updating`, `paused`, `completed`, `rollback_started`, `rollback_paused`, `rollback_completed`. */
+export interface UpdateStatus {
+  State: string
+  Message: string
+}
+export interface SwarmService extends SwarmObject<NamedSpec> {
+  /** Null: it was never updated, or its last update needed none. */
+  update: UpdateStatus | null
 }
 
 export interface Swarm {
   info: (context: CallContext) => Promise<InfoOutcome>
   configs: ChangingObjects<FileSpec>
   secrets: ChangingObjects<FileSpec>
-  services: ChangingObjects<NamedSpec>
+  services: ChangingObjects<NamedSpec, SwarmService>
   networks: Objects<NamedSpec>
   /** Those of the node that is asked, and of no other. */
   volumes: Objects<NamedSpec>
@@ -104,15 +124,27 @@ const nodeOf = (value: unknown): SwarmNode => {
   return { ...withSpec<NodeSpec>(value), name: hostname, hostname, state: text(rawOf(raw['Status'])['State']) }
 }
 
+const serviceOf = (value: unknown): SwarmService => {
+  const { State: state, Message: message } = rawOf(rawOf(value)['UpdateStatus'])
+  const update = typeof state === 'string' && state !== '' ? { State: state, Message: text(message) } : null
+  return { ...withSpec<NamedSpec>(value), update }
+}
+
 const taskOf = (value: unknown): SwarmTask => {
   const raw = rawOf(value)
+  const status = rawOf(raw['Status'])
+  const iteration = rawOf(raw['JobIteration'])['Index']
   return {
     id: text(raw['ID']),
     serviceId: text(raw['ServiceID']),
     nodeId: text(raw['NodeID']),
-    state: text(rawOf(raw['Status'])['State']),
+    slot: typeof raw['Slot'] === 'number' ? raw['Slot'] : 0,
+    state: text(status['State']),
     desiredState: text(raw['DesiredState']),
+    message: redact(text(status['Err']) || text(status['Message'])),
+    jobIteration: typeof iteration === 'number' ? iteration : null,
     labels: labelsOf(raw['Labels']),
+    spec: rawOf(raw['Spec']),
   }
 }
 
@@ -150,7 +182,7 @@ export const createSwarm = (engine: EngineCalls): Swarm => {
     },
     configs: files('/configs'),
     secrets: files('/secrets'),
-    services: objectsOf(engine, { path: '/services', createPath: '/create', read: withSpec<NamedSpec> }),
+    services: objectsOf(engine, { path: '/services', createPath: '/create', read: serviceOf }),
     networks: objectsOf(engine, { path: '/networks', createPath: '/create', read: plain }),
     volumes: objectsOf(engine, {
       path: '/volumes',

@@ -25,25 +25,25 @@ export interface Wanted {
   name?: string
 }
 
-export interface Objects<Spec, NewSpec = Spec> {
-  list(wanted: Wanted, context: CallContext): Promise<ListOutcome<SwarmObject<Spec>>>
+export interface Objects<Spec, Shown = SwarmObject<Spec>> {
+  list(wanted: Wanted, context: CallContext): Promise<ListOutcome<Shown>>
   /** By id, or by a name that is exact. */
-  inspect(id: string, context: CallContext): Promise<InspectOutcome<SwarmObject<Spec>>>
-  create(spec: NewSpec, context: CallContext): Promise<CreateOutcome>
+  inspect(id: string, context: CallContext): Promise<InspectOutcome<Shown>>
+  create(spec: Spec, context: CallContext): Promise<CreateOutcome>
   remove(id: string, context: CallContext): Promise<RemoveOutcome>
 }
 
 /** Kinds that can be changed: only as the version that was read (docker facts 3.5). */
-export interface ChangingObjects<Spec> extends Objects<Spec> {
+export interface ChangingObjects<Spec, Shown = SwarmObject<Spec>> extends Objects<Spec, Shown> {
   update(id: string, version: number, spec: Spec, context: CallContext): Promise<UpdateOutcome>
 }
 
-export interface KindOptions<Spec> {
+export interface KindOptions<Shown> {
   /** `/configs` */
   path: string
   /** What is created is sent there, below the path. */
   createPath: string
-  read: (raw: unknown) => SwarmObject<Spec>
+  read: (raw: unknown) => Shown
   /** What the listing's answer holds. */
   listed?: (body: unknown) => unknown
 }
@@ -60,7 +60,10 @@ export const filtersOf = ({ label, name }: Wanted): string | undefined => {
   })
 }
 
-export const objectsOf = <Spec>(engine: EngineCalls, options: KindOptions<Spec>): ChangingObjects<Spec> => {
+export const objectsOf = <Spec, Shown = SwarmObject<Spec>>(
+  engine: EngineCalls,
+  options: KindOptions<Shown>,
+): ChangingObjects<Spec, Shown> => {
   const { path, read } = options
   return {
     async list(wanted, { signal }) {

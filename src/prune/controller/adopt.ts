@@ -18,6 +18,8 @@ export interface Adoption {
   from: string
   /** A person's word that it runs nowhere: two controllers would deploy one release in turn. */
   originalIsStopped: true
+  /** Why; kept in the audit. */
+  reason: string
 }
 
 export interface Adopted {
@@ -38,7 +40,12 @@ const whyNot = (one: ReleaseRecords): string | null => {
  * object is touched.
  * @throws LeaseholdError bad_request, not_found, forbidden
  */
-export const adoptFromController = async (store: Store, context: RecordsContext, actor: Actor, { from }: Adoption): Promise<Adopted> => {
+export const adoptFromController = async (
+  store: Store,
+  context: RecordsContext,
+  actor: Actor,
+  { from, reason }: Adoption,
+): Promise<Adopted> => {
   mayChangeControllers(actor)
   if (from === context.controllerId) throw new LeaseholdError('bad_request', `"${from}" is this controller's own id`)
   if (!context.stands())
@@ -64,6 +71,7 @@ export const adoptFromController = async (store: Store, context: RecordsContext,
       to: context.controllerId,
       clusterId: context.clusterId,
       releases: theirs.map((one) => one.release),
+      reason,
     }
     await auditOperator(tx, actor, { project: null, scope: null }, body)
   })
@@ -84,7 +92,8 @@ const moveRelease = async (context: RecordsContext, one: ReleaseRecords, from: s
   if (one.head === null || source === null || newest === null || application === null)
     return { kind: 'refused', why: `${one.release} is of no application of ${from}` }
   const owner = ownerId(context.controllerId, application)
-  const intent = { owner, manifest: source.body.manifest, claims: source.body.claims.filter(({ id }) => Object.hasOwn(source.objects, id)) }
+  const { manifest, commit } = source.body
+  const intent = { owner, manifest, commit, claims: source.body.claims.filter(({ id }) => Object.hasOwn(source.objects, id)) }
   const begun: Write<typeof newest> = saysSame(newest, intent) ? { kind: 'done', value: newest } : await beginRevision(context, one, intent)
   if (begun.kind !== 'done') return begun
   const committed: Write<typeof newest> = begun.value.state === 'committed' ? begun : await commitRevision(context, begun.value, new Map())

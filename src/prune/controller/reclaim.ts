@@ -25,7 +25,11 @@ export interface ControllerWord {
  * an id by mistake.
  * @throws LeaseholdError not_found, bad_request, already_exists, removal_changed
  */
-export const reclaimController = async (word: ControllerWord, actor: Actor, instance: string): Promise<{ epoch: number }> => {
+export const reclaimController = async (
+  word: ControllerWord,
+  actor: Actor,
+  { instance, reason }: { instance: string; reason: string },
+): Promise<{ epoch: number }> => {
   mayChangeControllers(actor)
   const { store, swarm, clusterId, identity, signal } = word
   const { controllerId, signer, instanceUid } = identity
@@ -51,7 +55,7 @@ export const reclaimController = async (word: ControllerWord, actor: Actor, inst
         instance_uid: instance,
         pinned_by: actor.name,
       })
-    const body = { action: 'controller-reclaim', controllerId, clusterId, instance, epoch }
+    const body = { action: 'controller-reclaim', controllerId, clusterId, instance, epoch, reason }
     await auditOperator(tx, actor, { project: null, scope: null }, body)
   })
   const labels = registrationLabels({

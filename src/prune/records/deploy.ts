@@ -11,7 +11,7 @@ import { type ReleaseName, type ReleaseUid, releaseUidLength } from '../../model
 import { type NamedObject, nameProblems } from '../../model/prune/twins.ts'
 import { trimHistory } from './history.ts'
 import { type ReleaseRecords, type RevisionRecord, type SwarmRecords, readRecords } from './read.ts'
-import { type Intent, beginRevision, commitRevision, createHead, saysSame, settleHead } from './release.ts'
+import { type Intent, beginRevision, commitRevision, createHead, forgetObjects, saysSame, settleHead } from './release.ts'
 import { type RecordsContext, type Write, type WriteFailure, refused, removeRecord } from './write.ts'
 
 export interface Applying {
@@ -26,11 +26,17 @@ export interface DeployInput {
   release: string
   /** What is to be: the same text is the same content. */
   manifest: string
+  /** Of git, that it was rendered from. */
+  commit?: string
+  /** All records of the Swarm as they were read a moment ago; missing: they are read. */
+  records?: SwarmRecords
   /** Of every object, by the uid of the release. */
   claims(uid: ReleaseUid): readonly Claim[]
   /** What is on the Swarm, of whomever: names that differ in case only are refused (prune R80). */
   present: readonly NamedObject[]
   historyMax: number
+  /** Claims whose objects were on record and are proved gone: what is made in their stead is then not taken for a stranger's. */
+  gone?: ReadonlySet<string>
   /** Makes or changes the objects; must do no harm when it is repeated. */
   apply(at: Applying): Promise<Applied>
   /** Applies again what is recorded already, without a revision of its own: what drifted is put right. */
@@ -60,8 +66,8 @@ const controllerBehind = ({ stamp, head }: ReleaseRecords): string | null =>
   controllerOf(parseStamp(stamp ?? head?.state.stamp)?.owner ?? '')
 
 /** A head that a crash left before its first intent, beside another of that name: nothing was made for it, so it may go. */
-const isEmpty = (context: RecordsContext, one: ReleaseRecords): boolean =>
-  one.head !== null && one.highest === 0 && one.folded === null && one.head.key.publicKey === context.signer.publicKey
+export const isEmpty = ({ signer }: Pick<RecordsContext, 'signer'>, one: ReleaseRecords): boolean =>
+  one.head !== null && one.highest === 0 && one.folded === null && one.head.key.publicKey === signer.publicKey
 
 const sameName = (records: SwarmRecords, release: string): ReleaseRecords[] =>
   records.releases.filter((one) => one.release.toLowerCase() === release.toLowerCase())
@@ -127,7 +133,7 @@ const replaced = (records: ReleaseRecords, revision: RevisionRecord): ReleaseRec
 })
 
 export const deployRecorded = async (context: RecordsContext, input: DeployInput): Promise<Deployed> => {
-  const loaded = await loadRecords(context)
+  const loaded = input.records === undefined ? await loadRecords(context) : ({ kind: 'read', records: input.records } as const)
   if (loaded.kind !== 'read') return loaded
   const release = input.release as ReleaseName
   const owner = ownerId(context.controllerId, input.application)
@@ -144,7 +150,8 @@ export const deployRecorded = async (context: RecordsContext, input: DeployInput
   if (found.kind === 'refused') return { kind: 'refused', why: [found.why] }
   if (found.kind !== 'done') return found
   let records = found.value
-  const intent: Intent = { owner, manifest: input.manifest, claims: input.claims(records.uid) }
+  const { gone = new Set<string>() } = input
+  const intent: Intent = { owner, manifest: input.manifest, commit: input.commit, claims: input.claims(records.uid), gone }
   const begun = await revisionFor(context, records, intent)
   if (begun.kind === 'refused') return { kind: 'refused', why: [begun.why] }
   if (begun.kind !== 'done') return begun
@@ -152,6 +159,10 @@ export const deployRecorded = async (context: RecordsContext, input: DeployInput
   const { uid } = records
   records = replaced(records, revision)
   if (!begun.value.recorded || input.again === true) {
+    // Before anything is made in its stead (I1).
+    const forgotten = await forgetObjects(context, revision, gone)
+    if (forgotten.kind !== 'done') return forgotten
+    revision = forgotten.value
     const applied = await input
       .apply({ uid, revision: revision.number })
       .catch((error: unknown): Applied => ({ kind: 'failed', error: errorText(error) }))

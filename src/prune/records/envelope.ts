@@ -47,8 +47,32 @@ export interface Opened<T extends keyof Bodies> {
   hash: string
 }
 
+/**
+ * What was taken apart once, by its bytes: all records are read at every look and before every deploy, and hardly any of them changes. Of what is in here nothing is
+ * ever written to.
+ */
+const opened = new Map<string, Opened<keyof Bodies>>()
+/** What is signed of a body, by that body. */
+const texts = new WeakMap<object, string>()
+const mostOpenedBytes = 16_000_000
+let openedBytes = 0
+
 /** The shape alone, without a word on who signed it. @throws PoisonError */
 export const open = <T extends keyof Bodies>(type: T, base64: string | undefined): Opened<T> => {
+  const key = `${type} ${base64 ?? ''}`
+  const known = opened.get(key)
+  if (known !== undefined) return known as Opened<T>
+  const fresh = openBytes(type, base64)
+  openedBytes += key.length
+  if (openedBytes > mostOpenedBytes) {
+    opened.clear()
+    openedBytes = key.length
+  }
+  opened.set(key, fresh)
+  return fresh
+}
+
+const openBytes = <T extends keyof Bodies>(type: T, base64: string | undefined): Opened<T> => {
   const bytes = Buffer.from(base64 ?? '', 'base64')
   const plain = unpack(type, bytes)
   let value: unknown
@@ -74,9 +98,11 @@ export const open = <T extends keyof Bodies>(type: T, base64: string | undefined
 export const verifyOpened = <T extends keyof Bodies>(type: T, { body, keyId, signature }: Opened<T>, keys: Keys): KnownKey => {
   const key = keys.get(keyId)
   if (key === undefined) throw new PoisonError('unknown-key', 'it is signed with a key that no controller has registered')
-  let text: string
+  // A body is of one record alone, and with it of one type and key.
+  let text = texts.get(body)
   try {
-    text = envelopeText(type, body, keyId)
+    text ??= envelopeText(type, body, keyId)
+    texts.set(body, text)
   } catch {
     throw new PoisonError('bad-shape', 'it holds what is never signed')
   }

@@ -1,5 +1,16 @@
 /** The controller's key: Ed25519, made once, signs every record. A private key is in the database and here, and goes nowhere else (prune R12). */
-import { createHash, createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, sign, verify } from 'node:crypto'
+import {
+  createHash,
+  createHmac,
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  hkdfSync,
+  type KeyObject,
+  sign,
+  verify,
+} from 'node:crypto'
+import type { Digest } from '../../model/prune/digest.ts'
 
 export interface StoredKey {
   /** SPKI, DER, base64. */
@@ -26,15 +37,22 @@ export interface Signer {
   publicKey: string
   /** Base64. */
   sign(text: string): string
+  /** By a key of its own, which whoever reads a Swarm does not have: tells whether a content changed, and nothing else of it. */
+  digest: Digest
 }
 
 /** @throws where the key is none */
 export const signerOf = (key: StoredKey): Signer => {
-  const privateKey = createPrivateKey({ key: Buffer.from(key.privateKey, 'base64'), format: 'der', type: 'pkcs8' })
+  const der = Buffer.from(key.privateKey, 'base64')
+  const privateKey = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' })
+  const keyId = keyIdOf(key.publicKey)
+  // Never the signing key itself for a second purpose.
+  const digestKey = Buffer.from(hkdfSync('sha256', der, '', 'leasehold content digest', 32))
   return {
-    keyId: keyIdOf(key.publicKey),
+    keyId,
     publicKey: key.publicKey,
     sign: (text) => sign(null, Buffer.from(text), privateKey).toString('base64'),
+    digest: (what, data) => `${keyId}.${createHmac('sha256', digestKey).update(`${what}\0`).update(data).digest('hex')}`,
   }
 }
 
@@ -71,9 +89,23 @@ const keyObject = (publicKey: string): KeyObject | null => {
   return made
 }
 
+/**
+ * What was found to be signed once. A Swarm's records are read whole at every look, and hardly any of them changes: to verify three hundred releases anew takes a
+ * second, to hash them a few milliseconds.
+ */
+const proved = new Set<string>()
+const mostProved = 50_000
+
 /** False also for what is no key or no signature: nothing that a Swarm holds makes it throw. */
 export const isSigned = (text: string, signature: string, publicKey: string): boolean => {
   const key = keyObject(publicKey)
   if (key === null || !/^[A-Za-z0-9+/]{86}==$/.test(signature)) return false
-  return verify(null, Buffer.from(text), key, Buffer.from(signature, 'base64'))
+  const what = createHash('sha256').update(`${publicKey} ${signature} ${text}`).digest('base64')
+  if (proved.has(what)) return true
+  const signed = verify(null, Buffer.from(text), key, Buffer.from(signature, 'base64'))
+  if (signed) {
+    if (proved.size >= mostProved) proved.clear()
+    proved.add(what)
+  }
+  return signed
 }

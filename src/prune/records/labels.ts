@@ -87,17 +87,21 @@ export const revisionLabels = (body: RevisionBody, data: string, state: Revision
   [label.objects]: bounded(JSON.stringify(state.objects)),
 })
 
-/** @throws PoisonError */
-export const readRevisionLabels = (body: RevisionBody, data: string, labels: Labels, keys: Keys): RevisionLabels => {
+/**
+ * @returns with `stamped`: whether the stamp is there. One that is missing is no forgery, and makes the revision nobody's (prune R2, R6, R11)
+ * @throws PoisonError
+ */
+export const readRevisionLabels = (body: RevisionBody, data: string, labels: Labels, keys: Keys): RevisionLabels & { stamped: boolean } => {
   const state = labels[label.state]
   const objects = parseObjects(json(labels[label.objects]), body)
   if ((state !== 'intent' && state !== 'committed') || objects === null) throw bad('its labels are not those of a revision')
   // prune R2: the same stamp in the label and in what is signed.
-  if (labels[label.owner] !== stampOf(body.owner, body.release)) throw bad('its stamp is not the one that it was signed with')
+  const stamped = Object.hasOwn(labels, label.owner)
+  if (stamped && labels[label.owner] !== stampOf(body.owner, body.release)) throw bad('its stamp is not the one that it was signed with')
   if (labels[label.revision] !== String(body.number)) throw bad('its number is not the one that it was signed with')
   const read: RevisionLabels = { state, objects }
   signedBy(labels, revisionLabelsText(body, data, read), keys)
-  return read
+  return { ...read, stamped }
 }
 
 export const foldedLabels = (body: ClaimsBody, folded: readonly HeldClaim[], signer: Signer): Labels => {

@@ -34,6 +34,8 @@ export interface RevisionRecord extends Placed, RevisionLabels {
   number: number
   hash: string
   key: KnownKey
+  /** Whether its label carries the stamp that it was signed with; another stamp makes it poison. */
+  stamped: boolean
 }
 export interface FoldedRecord extends Placed {
   body: ClaimsBody
@@ -41,7 +43,7 @@ export interface FoldedRecord extends Placed {
   key: KnownKey
 }
 
-export type DoubtCode = 'unreadable-record' | 'missing-head' | 'missing-revision' | 'same-name' | 'handover' | 'foreign-key'
+export type DoubtCode = 'unreadable-record' | 'missing-head' | 'missing-revision' | 'same-name' | 'handover' | 'foreign-key' | 'unstamped'
 /** Why nothing of a release may be deleted on the word of its records. */
 export interface Doubt {
   code: DoubtCode
@@ -57,7 +59,7 @@ export interface ReleaseRecords {
   folded: FoldedRecord | null
   /** The highest number that any record of it has, readable or not. */
   highest: number
-  /** Of the newest revision: what says whose the release is today (prune R8). */
+  /** Of the newest revision: what says whose the release is today (prune R8). Missing: that carries none, or there is none. */
   stamp: string | undefined
   /** Empty: its records are whole, and of keys that our own database knows. */
   doubts: Doubt[]
@@ -190,7 +192,7 @@ const releasesOf = (found: Found, poison: readonly Poison[]): ReleaseRecords[] =
     const folded = found.folded.get(uid) ?? null
     const newest = newestOf(revisions)
     const release = (head ?? newest ?? folded)?.body.release as ReleaseName
-    const stamp = newest === null ? undefined : stampOf(newest.body.owner, newest.body.release)
+    const stamp = newest?.stamped !== true ? undefined : stampOf(newest.body.owner, newest.body.release)
     const read = { uid, release, head, revisions, folded, highest: found.highest.get(uid) ?? 0, stamp }
     return { ...read, doubts: doubtsOf(read, poison) }
   })
@@ -215,6 +217,8 @@ const doubtsOf = (read: Omit<ReleaseRecords, 'doubts'>, poison: readonly Poison[
     if (stamp !== undefined && stamp !== head.state.stamp)
       blame('handover', `the head of ${read.release} says ${head.state.stamp}, its newest revision ${stamp}`)
   }
+  for (const { number } of revisions.filter((one) => !one.stamped))
+    blame('unstamped', `the revision ${number} of ${read.release} carries no stamp`)
   const foreign = [head, folded, ...revisions].find((one) => one?.key.standing === 'registered')
   if (foreign) blame('foreign-key', `the controller ${foreign.key.controllerId} signed records of ${read.release}, and its key is not ours`)
   return doubts

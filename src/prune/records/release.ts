@@ -2,7 +2,7 @@
  * The records of one release as they change: its head, its revisions from intent to committed, and its claims, which shrink last. Each function is one
  * step and reads nothing by itself but what it wrote.
  */
-import { type Claim, carriedBy, objectsAtStart, withObjects, withoutClaims } from '../../model/prune/claims.ts'
+import { type Claim, carriedBy, forgetting, objectsAtStart, withObjects, withoutClaims } from '../../model/prune/claims.ts'
 import { currentOf } from '../../model/prune/history.ts'
 import { stampOf } from '../../model/prune/owner.ts'
 import { type ReleaseName, type ReleaseUid, recordName } from '../../model/prune/record-names.ts'
@@ -59,7 +59,11 @@ export const moveHead = async (
 export interface Intent {
   owner: string
   manifest: string
+  /** That it was rendered from; another commit with the same manifest is the same content. */
+  commit?: string | undefined
   claims: readonly Claim[]
+  /** Claims whose objects are proved gone: their ids are not taken over. */
+  gone?: ReadonlySet<string>
 }
 
 /** Whether a revision says exactly that already: the same content for the same owner. */
@@ -93,16 +97,17 @@ export const beginRevision = async (context: RecordsContext, records: ReleaseRec
       createdAt,
       manifestHash: sha256(intent.manifest),
       manifest: intent.manifest,
+      ...(intent.commit === undefined ? {} : { commit: intent.commit }),
       claims: intent.claims.map(({ id, kind, name }) => ({ id, kind, name })),
       carried: carriedBy(intent.claims, live),
     }
-    const state: RevisionLabels = { state: 'intent', objects: objectsAtStart(intent.claims, live) }
+    const state: RevisionLabels = { state: 'intent', objects: forgetting(objectsAtStart(intent.claims, live), intent.gone) }
     try {
       const { base64, hash } = encode('revision', body, context.signer)
       const labels = revisionLabels(body, hash, state, context.signer)
       const made = await createRecord(context, { name: recordName.revision(records.uid, number), labels, base64 })
       if (made.kind === 'done')
-        return { kind: 'done', value: { ...placedAt(made.value), ...state, body, number, hash, key: ownKey(context) } }
+        return { kind: 'done', value: { ...placedAt(made.value), ...state, body, number, hash, key: ownKey(context), stamped: true } }
       failure = made
     } catch (error) {
       if (error instanceof RecordTooLargeError)
@@ -122,7 +127,7 @@ const relabelRevision = async (
   try {
     const labels = revisionLabels(revision.body, revision.hash, state, context.signer)
     const written = await relabelRecord(context, revision, labels)
-    return written.kind === 'done' ? { kind: 'done', value: { ...revision, ...placedAt(written.value), ...state } } : written
+    return written.kind === 'done' ? { kind: 'done', value: { ...revision, ...placedAt(written.value), ...state, stamped: true } } : written
   } catch (error) {
     if (error instanceof RecordTooLargeError) return refused(error.message)
     throw error
@@ -137,6 +142,18 @@ export const commitRevision = (
 ): Promise<Write<RevisionRecord>> =>
   relabelRevision(context, revision, { state: 'committed', objects: withObjects(revision.objects, made) })
 
+/** A claim stands, and which object it is of is not known any more: that one is gone, and another is about to be made. @param gone claim ids */
+export const forgetObjects = async (
+  context: RecordsContext,
+  revision: RevisionRecord,
+  gone: ReadonlySet<string>,
+): Promise<Write<RevisionRecord>> => {
+  const known = Object.entries(revision.objects).some(([id, object]) => gone.has(id) && object !== '')
+  return known
+    ? relabelRevision(context, revision, { state: revision.state, objects: forgetting(revision.objects, gone) })
+    : { kind: 'done', value: revision }
+}
+
 /** After, and only after, their objects were verified gone (prune 7.1). @param gone claim ids */
 export const shrinkRevision = (
   context: RecordsContext,
@@ -144,6 +161,10 @@ export const shrinkRevision = (
   gone: ReadonlySet<string>,
 ): Promise<Write<RevisionRecord>> =>
   relabelRevision(context, revision, { state: revision.state, objects: withoutClaims(revision.objects, gone) })
+
+/** With the stamp that it was signed with, and all else as it was read: only by a person's word (prune R11). */
+export const restampRevision = (context: RecordsContext, revision: RevisionRecord): Promise<Write<RevisionRecord>> =>
+  relabelRevision(context, revision, { state: revision.state, objects: revision.objects })
 
 /** The head says what its newest committed revision says; after a crash between the two it is moved on. */
 export const settleHead = async (

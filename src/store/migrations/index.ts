@@ -17,6 +17,7 @@ import { retention } from './0012-retention.ts'
 import { fleets } from './0013-fleets.ts'
 import { speed } from './0014-speed.ts'
 import { controllers } from './0015-controllers.ts'
+import { applications } from './0016-applications.ts'
 
 export interface Migration {
   number: number
@@ -43,4 +44,5 @@ export const migrations: readonly Migration[] = [
   fleets,
   speed,
   controllers,
+  applications,
 ]

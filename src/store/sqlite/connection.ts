@@ -1,13 +1,47 @@
 /** One `node:sqlite` handle with a statement cache. */
-import { DatabaseSync, type StatementSync } from 'node:sqlite'
+import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite'
 import type { CompiledQuery, QueryResult } from 'kysely'
 import { storable } from '../values.ts'
 
 const cacheSize = 300
+
+type Row = Record<string, unknown>
 const readsRows = /^\s*(?:select|with|pragma|values|explain)\b|\breturning\b/i
+
+/**
+ * Rows as objects of one shape. As `node:sqlite` makes them they are hash tables: three times the size, and many times slower to make and to copy, which is
+ * most of the work where a hundred thousand leases are kept in memory.
+ */
+class RowShape {
+  #names: readonly string[] = []
+  #empty: Row = {}
+
+  read(statement: StatementSync, values: readonly SQLInputValue[]): Row[] {
+    // Node 22 can't be told to give arrays.
+    if (typeof statement.setReturnArrays !== 'function') return statement.all(...values)
+    statement.setReturnArrays(true)
+    const rows = statement.all(...values) as unknown as unknown[][]
+    const width = rows[0]?.length
+    if (width === undefined) return []
+    // A statement is compiled again after a migration, by which `*` may have become more.
+    if (width !== this.#names.length) this.#learn(statement)
+    return rows.map((row) => {
+      const object = { ...this.#empty }
+      for (let i = 0; i < width; i++) object[this.#names[i] as string] = row[i]
+      return object
+    })
+  }
+
+  #learn(statement: StatementSync): void {
+    this.#names = statement.columns().map((column) => column.name)
+    // Parsed, not put together: an object that grew name by name is a hash table again.
+    this.#empty = JSON.parse(JSON.stringify(Object.fromEntries(this.#names.map((name) => [name, null])))) as Row
+  }
+}
 
 export class SqliteConnection {
   readonly handle: DatabaseSync
+  readonly #shapes = new WeakMap<StatementSync, RowShape>()
   readonly #statements = new Map<string, StatementSync>()
 
   constructor(path: string, options: { readOnly?: boolean } = {}) {
@@ -30,9 +64,20 @@ export class SqliteConnection {
   execute(query: CompiledQuery): QueryResult<never> {
     const values = query.parameters.map(storable)
     const statement = this.prepare(query.sql)
-    if (readsRows.test(query.sql)) return { rows: statement.all(...values) as never[] }
+    if (readsRows.test(query.sql)) return { rows: this.#shapeOf(statement).read(statement, values) as never[] }
     const { changes } = statement.run(...values)
     return { rows: [], numAffectedRows: BigInt(changes) }
+  }
+
+  each(text: string, rows: readonly (readonly unknown[])[]): number[] {
+    const statement = this.prepare(text)
+    return rows.map((row) => Number(statement.run(...row.map(storable)).changes))
+  }
+
+  #shapeOf(statement: StatementSync): RowShape {
+    const known = this.#shapes.get(statement) ?? new RowShape()
+    this.#shapes.set(statement, known)
+    return known
   }
 
   close(): void {

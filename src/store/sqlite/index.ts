@@ -7,6 +7,7 @@ import type { Migration } from '../migrations/index.ts'
 import type { Db, Session, Store, Tx } from '../store.ts'
 import { SqliteClock } from './clock.ts'
 import { SqliteConnection } from './connection.ts'
+import { LogFlush, syncData, type Sync } from './flush.ts'
 
 interface Waiting {
   body: (tx: Tx) => Promise<unknown>
@@ -25,17 +26,24 @@ class SqliteStore implements Store {
   #queue: Waiting[] = []
   #scheduled = false
   #running: Promise<void> = Promise.resolve()
+  /** Of every group, also of one whose flush ends after that of a later one: no file is closed under a flush. */
+  #told: Promise<unknown> = Promise.resolve()
+  #flush: LogFlush | null = null
+  /** Once the disk has failed to flush what was written, nobody can know what of it is there, not even after a flush that succeeds. */
+  #broken: Error | null = null
   #closed = false
+  readonly #path: string
 
   constructor(path: string, writer: SqliteConnection) {
     this.description = `SQLite file ${path}`
+    this.#path = path
     this.#writer = writer
     this.#reader = new SqliteConnection(path, { readOnly: true })
     this.#writerDb = kyselyOn('sqlite', async (query) => this.#writer.execute(query))
     this.#readerDb = kyselyOn('sqlite', async (query) => this.#reader.execute(query))
   }
 
-  async migrate(migrations?: readonly Migration[]): Promise<void> {
+  async migrate(sync: Sync, migrations?: readonly Migration[]): Promise<void> {
     // Several processes may open a new file at once: the write lock is taken before the version is read.
     this.#writer.handle.exec('begin immediate')
     try {
@@ -45,6 +53,15 @@ class SqliteStore implements Store {
       if (this.#writer.handle.isTransaction) this.#writer.handle.exec('rollback')
       throw error
     }
+    // A database in memory has nothing to flush.
+    if (!isFile(this.#path)) return
+    this.#flush = new LogFlush(this.#path, sync)
+    await this.#flush.done()
+    this.#writer.handle.exec('pragma synchronous = normal')
+  }
+
+  get flushesItself(): boolean {
+    return this.#flush !== null
   }
 
   async now(): Promise<number> {
@@ -57,6 +74,7 @@ class SqliteStore implements Store {
 
   write<T>(body: (tx: Tx) => Promise<T>): Promise<T> {
     if (this.#closed) return Promise.reject(new Error('the store is closed'))
+    if (this.#broken) return Promise.reject(this.#broken)
     const waiting = new Promise<T>((resolve, reject) => this.#queue.push({ body, resolve, reject }))
     this.#schedule()
     return waiting
@@ -78,7 +96,12 @@ class SqliteStore implements Store {
     try {
       this.#writer.handle.exec('begin immediate')
       try {
-        const tx: Tx = { db: this.#writerDb, dialect: 'sqlite', now: this.#clock.advance(this.#writer) }
+        const tx: Tx = {
+          db: this.#writerDb,
+          dialect: 'sqlite',
+          now: this.#clock.advance(this.#writer),
+          each: (text, rows) => this.#writer.each(text, rows),
+        }
         for (const waiting of group) settle.push(await this.#runOne(waiting, tx, group.length > 1))
         this.#writer.handle.exec('commit')
       } catch (error) {
@@ -91,6 +114,18 @@ class SqliteStore implements Store {
     }
     this.#scheduled = false
     if (this.#queue.length > 0) this.#schedule()
+    if (settle.length > 0) this.#told = Promise.all([this.#told, this.#settle(group, settle)])
+  }
+
+  /** What was committed is told of once it is on the disk; meanwhile the next group is at work, and whoever reads sees it already. */
+  async #settle(group: readonly Waiting[], settle: readonly (() => void)[]): Promise<void> {
+    try {
+      await this.#flush?.done()
+    } catch (error) {
+      this.#broken ??= new Error(`the disk did not take what was written to ${this.description}; restart once it does`, { cause: error })
+      for (const waiting of group) waiting.reject(this.#broken)
+      return
+    }
     for (const done of settle) done()
   }
 
@@ -116,12 +151,17 @@ class SqliteStore implements Store {
       await new Promise((resolve) => setImmediate(resolve))
       await this.#running
     }
+    await this.#told
     if (this.#closed) return
     this.#closed = true
+    this.#flush?.close()
     this.#reader.close()
     this.#writer.close()
   }
 }
+
+/** A URI names a database that is no file, as suites keep theirs in memory. */
+const isFile = (path: string): boolean => !path.startsWith('file:')
 
 const walDeadlineMs = 10_000
 
@@ -155,17 +195,17 @@ const openWriter = async (path: string): Promise<SqliteConnection> => {
 /**
  * Opens (and creates, 0600) the file and brings its schema forward.
  * @param path of the database file, or a `file:` URI
+ * @param sync how its log is flushed
  * @throws DatabaseTooNewError when a newer Leasehold has changed it in a way this one can't live with
  */
-export const openSqliteStore = async (path: string, migrations?: readonly Migration[]): Promise<Store> => {
-  // A URI names a database that is no file, as suites keep theirs in memory.
-  if (!path.startsWith('file:')) {
+export const openSqliteStore = async (path: string, migrations?: readonly Migration[], sync: Sync = syncData): Promise<Store> => {
+  if (isFile(path)) {
     if (!existsSync(path)) closeSync(openSync(path, 'a', 0o600))
     chmodSync(path, 0o600)
   }
   const store = new SqliteStore(path, await openWriter(path))
   try {
-    await store.migrate(migrations)
+    await store.migrate(sync, migrations)
   } catch (error) {
     await store.close()
     throw error

@@ -85,6 +85,29 @@ eachStore('lease-audit', (open) => {
     }
   })
 
+  test('behind another account nothing is missing: it is not looked at, and the row says whose account is reached (leases R50, case leases 19)', async () => {
+    const { provider, context } = await running()
+    const live = await active()
+    const unanswered = gate()
+    provider.onCreate = async () => {
+      await unanswered.promise
+      return undefined
+    }
+    const { lease: asked } = await createLease(context, root, {})
+    await until(() => provider.count('create') === 2, 'the second is asked for')
+    let reached = 'scripted:two'
+    provider.scope = async () => ({ kind: 'known', scope: reached as never, description: 'an account' })
+    const reads = provider.count('read') + provider.count('find')
+    const told = { cloudStatus: 'error', message: expect.stringMatching(/^this coordinator reaches scripted:two, not scripted:/) as string }
+    const rows = new Map((await audit({ state: ['active', 'provisioning'] })).map((row) => [row.leaseID, row.cloudStatus]))
+    expect([rows.get(live.id), rows.get(asked.id)]).toEqual(['error', 'error'])
+    expect((await audit({ state: ['active'] }))[0]).toMatchObject(told)
+    expect(provider.count('read') + provider.count('find')).toBe(reads)
+    reached = provider.boxes.get(live.cloudID ?? '')?.resource.scope ?? ''
+    expect((await audit({ state: ['active'] }))[0]).toMatchObject({ cloudStatus: 'found' })
+    unanswered.open()
+  })
+
   test('a lease without a recorded identity is looked for by its ref: found, missing, or error where the look was not complete', async () => {
     const { context, provider } = await running()
     // No removal ends the state that is looked at here.

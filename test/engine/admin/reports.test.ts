@@ -3,6 +3,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { addBackend, auditLeases, listFindings, listInstances, listPlans, listSweeps, readAudit } from '../../../src/engine/admin/index.ts'
 import type { Actor } from '../../../src/engine/actor.ts'
 import { createLease, listLeases, releaseLease } from '../../../src/engine/leases/index.ts'
+import { reportFinding } from '../../../src/engine/record.ts'
 import { insertProject } from '../../../src/store/projects.ts'
 import { ann, leaseOn, leaseWhen, root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -105,25 +106,34 @@ eachStore('the filters of reports', (open) => {
       for (const label of ['team=d', `team=d' or '1'='1`, 'teem=db', 'team=d_'])
         await expect(of({ label }), label).rejects.toMatchObject(refused)
       expect(await of({ kind: 'box' })).toEqual([second.id, first.id])
-      expect(await of({ kind: 'disk' })).toEqual([])
+      // A disk may have come along with each, and no record of its making says so.
+      expect(await of({ kind: 'disk' })).toEqual([second.id, first.id])
       expect(await of({ olderThanSeconds: 3600 })).toEqual([first.id])
       expect(await of({ olderThanSeconds: 3601 })).toEqual([])
       expect(await of({ owner: 'ann', label: 'team=db' })).toEqual([])
       expect(await of({ owner: 'bob', label: 'team=db', kind: 'box', olderThanSeconds: 0 })).toEqual([second.id])
       expect(await of({ owner: 'ann', limit: 1 })).toEqual([first.id])
     }
-    expect((await listLeases(context, root, { owner: 'ann', kind: 'box', limit })).map((one) => one.unknown)).toEqual([undefined])
+    for (const [kind, unknown] of [
+      ['box', undefined],
+      ['disk', ['kind']],
+    ] as const)
+      expect((await listLeases(context, root, { owner: 'ann', kind, limit })).map((one) => one.unknown)).toEqual([unknown])
   })
 
   it('what nobody can say is shown, and marked as unknown', async () => {
     const w = await world()
     const context = w.engine.context
     const bound = await leaseOn(w.engine, long)
+    await w.advance(1)
     w.provider.onCreate = () => new Promise(() => undefined)
     const { lease } = await createLease(context, ann, long)
     // Of what is being made nothing is recorded yet.
     const leases = await listLeases(context, root, { kind: 'disk', limit })
-    expect(leases.map((one) => [one.id, one.unknown])).toEqual([[lease.id, ['kind']]])
+    expect(leases.map((one) => [one.id, one.unknown])).toEqual([
+      [lease.id, ['kind']],
+      [bound.id, ['kind']],
+    ])
     const instances = await listInstances(context, root, { kind: 'box', limit })
     expect(instances.map((one) => [one.leaseID, one.unknown])).toEqual([
       [lease.id, ['kind']],
@@ -181,6 +191,31 @@ eachStore('the filters of reports', (open) => {
       expect(await of({ label: 'team=ops' })).toEqual([ofAnn])
       expect(await of({ label: 'team=web' })).toEqual([])
       expect(JSON.stringify(await listFindings(context, root, { limit }))).not.toContain('hunter2')
+      // What is masked may be what is asked for.
+      const masked = await listFindings(context, root, { code: ['orphan'], limit, label: 'password=hunter2' })
+      expect(masked.map((one) => [one.target.id, one.unknown])).toEqual([[ofAnn, ['label']]])
+    })
+
+    it('of no project are shown to a project in whose account they hold, and to no other (decisions 6)', async () => {
+      const w = await world()
+      const { context } = w.engine
+      await leaseOn(w.engine, long)
+      const { scope } = await w.store.read(({ db }) => db.selectFrom('backends').select('scope').executeTakeFirstOrThrow())
+      await w.store.write(async (tx) => {
+        await insertProject(tx, 'other')
+        for (const [code, of] of [
+          ['rewound', scope],
+          ['rewound', 'elsewhere:two'],
+          ['elsewhere', null],
+        ] as const) {
+          const target = { type: 'scope', id: of ?? 'all', name: of ?? 'all' }
+          await reportFinding(tx, { code, project: null, scope: of, target, message: 'stopped', evidence: {} })
+        }
+      })
+      const of = async (project: string) =>
+        (await listFindings(context, root, { project, state: 'open', limit })).map((one) => `${one.code} ${one.target.id}`).toSorted()
+      expect(await of('default')).toEqual(['elsewhere all', `rewound ${scope}`])
+      expect(await of('other')).toEqual(['elsewhere all'])
     })
 
     it('whose owner, kind or labels nobody knows are shown and marked', async () => {

@@ -18,6 +18,7 @@ describe('the app set file', () => {
       {
         name: 'edge',
         source: { repoURL: 'https://example.org/ops.git', revision: 'main', releaseFile: 'deploy/releases.yaml' },
+        swarm: '',
         allow: { hostPaths: [], secrets: [], configs: [], volumes: [], networks: [] },
         syncPolicy: {
           automated: false,
@@ -79,6 +80,13 @@ describe('the app set file', () => {
 
   it.each(['Edge', 'a/b', 'a:b', 'a b', '-a', '', 'x'.repeat(64)])('refuses the name "%s" (prune R3)', (name) => {
     expect(appSetFaults(application().replace('name: edge', `name: "${name}"`))).toHaveLength(1)
+  })
+
+  it('takes the name of a Swarm, whether or not the settings know it, and nothing that looks like an address (prune R76)', () => {
+    const to = (swarm: string): string => application(`  destination: {swarm: ${swarm}}\n`)
+    expect(set(to('west-2')).applications[0]?.swarm).toBe('west-2')
+    for (const named of ['""', 'null', '']) expect(set(to(named)).applications[0]?.swarm).toBe('')
+    for (const name of ['tcp://x', '-x', 'a b', 'a/b', `"${'x'.repeat(64)}"`]) expect(appSetFaults(to(name)), name).toHaveLength(1)
   })
 
   it('refuses a release file outside of its repository', () => {

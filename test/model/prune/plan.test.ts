@@ -68,6 +68,12 @@ describe('the plan of a release', () => {
     expect(new Set(plan.entries.map((one) => one.action))).toEqual(new Set(['unchanged']))
   })
 
+  it('tells none of a service apart from nothing said of it', async () => {
+    const none = await wants(compose.replace('image: "web:1"', 'image: "web:1", deploy: {replicas: 0}'))
+    expect(changed(planRelease(none, made(await wants()), 'u1'), 'app_web')).toEqual([{ field: 'Mode.Replicas', from: '1', to: '0' }])
+    expect(changed(planRelease(none, made(none), 'u1'), 'app_web')).toEqual([])
+  })
+
   it('names each field that differs, and no value that looks like a secret', async () => {
     const next = compose.replace('web:1', 'web:2').replace('hunter22', 'hunter33').replace('info', 'debug').replace('"80:80"', '"81:80"')
     const plan = planRelease(await wants(next), made(await wants()), 'u1')

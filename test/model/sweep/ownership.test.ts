@@ -201,6 +201,13 @@ describe('protection (leases R56, R68; decisions 4)', () => {
     expect(reason({ listed: [machine(), { ...disk, labels: { keep: 'no' } }] })).toBe(orphan)
   })
 
+  it('an expiry on one member that nobody can read, or that is still to come, protects the group; one that is past does not (case H6)', () => {
+    const disk = (value: string) => internal('disk', { createdAt: T - hour, labels: { delete_after: value } })
+    expect(reason({ listed: [machine(), disk('7 days')] })).toBe('protected.expiry')
+    expect(reason({ listed: [machine(), disk('2h')] })).toBe('protected.expiry')
+    expect(reason({ listed: [machine(), disk('59m')] })).toBe(orphan)
+  })
+
   it('unreadable labels of one member protect the group, and are looked at again (case I2, H6)', () => {
     expect(reason({ listed: [machine(), internal('disk', { createdAt: T - hour, labels: null })] })).toBe('protected.labels-unreadable')
     expect(reason({ listed: [machine({ labels: null })] })).toBe('protected.labels-unreadable')

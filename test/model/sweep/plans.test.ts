@@ -29,6 +29,14 @@ describe('an approved plan (I8, case C6)', () => {
     expect(granted[0]).toMatchObject({ begin: [entry(0)], dropped: [entry(1), entry(2), entry(3)], pending: [] })
   })
 
+  it('drops what was shown running and is stopped now, under another hash; what an older version wrote down without states is compared by the rest (case C7)', () => {
+    const [shown, stopped] = [entry(0, { states: 'machine i-1: running' }), entry(0, { states: 'machine i-1: stopped' })]
+    expect(decide([stopped], [plan([shown])]).granted[0]).toMatchObject({ begin: [], dropped: [shown] })
+    expect(planId([shown], hash)).not.toBe(planId([stopped], hash))
+    expect(decide([shown], [plan([shown])]).granted[0]).toMatchObject({ begin: [shown], dropped: [] })
+    expect(decide([stopped], [plan([entry(0)])]).granted[0]).toMatchObject({ begin: [stopped], dropped: [] })
+  })
+
   it('waits for what no inventory that counts has shown, and then drops or begins it', () => {
     const first = decide([entry(0)], [plan(entries(2))], false)
     expect(first.granted[0]).toMatchObject({ begin: [entry(0)], dropped: [], pending: [entry(1)] })

@@ -5,7 +5,7 @@ import { plausible } from './build.ts'
 
 const ids = (count: number, prefix = 'i'): string[] => Array.from({ length: count }, (_, n) => `${prefix}-${n}`)
 const then = (readable: number, unreadable: string[] = []): TagsThen => ({ readable, unreadable: new Set(unreadable) })
-const now = (readable: number, unreadable: string[] = []): TagsNow => ({ readable, unreadable })
+const now = (readable: number, unreadable: string[] = [], bare: string[] = []): TagsNow => ({ readable, unreadable, bare })
 const guard = (seen: TagsNow, before: TagsThen | null) => judgeCounts({ ...plausible, ...tagShape(seen, before) }).kind
 
 describe('tags that could be read before (case I2)', () => {
@@ -25,6 +25,10 @@ describe('tags that could be read before (case I2)', () => {
     ['a cell that shrank is compared with what it shows', now(0, ids(3)), then(1000), 'tripped'],
     ['and one that shrank and is read is plausible', now(3), then(1000), 'passed'],
     ['nothing there, and nothing there before', now(0), then(0), 'passed'],
+    ['950 of 1,000 show not one label any more', now(50, [], ids(950)), then(1000), 'tripped'],
+    ['what can not be read and what shows none are one loss', now(790, ids(105), ids(105, 'b')), then(1000), 'tripped'],
+    ['what never showed a label has lost none', now(100, [], ids(60)), then(100, ids(60)), 'passed'],
+    ['and in the first listing of a cell says nothing', now(2, [], ids(8)), null, 'passed'],
   ])('%s', (_, seen, before, expected) => {
     expect(guard(seen, before)).toBe(expected)
   })

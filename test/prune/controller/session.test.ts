@@ -153,10 +153,14 @@ eachStore('a controller on a Swarm', (open) => {
     const store = await open()
     const heir = await testController(fake.engine, store)
     expect(await heir.session.tick()).toMatchObject({ code: 'another-controller', rival: { instance: instanceUid } })
-    await expect(reclaimController(heir.word, ann, instanceUid)).rejects.toMatchObject({ code: 'forbidden' })
-    await expect(reclaimController(heir.word, root, 'somebody')).rejects.toMatchObject({ code: 'bad_request' })
+    await expect(reclaimController(heir.word, ann, { instance: instanceUid, reason: 'its key is lost' })).rejects.toMatchObject({
+      code: 'forbidden',
+    })
+    await expect(reclaimController(heir.word, root, { instance: 'somebody', reason: 'its key is lost' })).rejects.toMatchObject({
+      code: 'bad_request',
+    })
     expect(await heir.session.tick()).toMatchObject({ code: 'another-controller' })
-    expect(await reclaimController(heir.word, root, instanceUid)).toEqual({ epoch: 2 })
+    expect(await reclaimController(heir.word, root, { instance: instanceUid, reason: 'its key is lost' })).toEqual({ epoch: 2 })
     expect(await heir.session.tick()).toMatchObject({ mode: 'act', epoch: 3 })
     expect((await recordsOn(await heir.records())).releases).toMatchObject([{ release: 'web', doubts: [] }])
     expect(await deployTest(await heir.records(), { ...web, configs: ['b'] })).toMatchObject({ kind: 'deployed', revision: 2 })
@@ -165,7 +169,9 @@ eachStore('a controller on a Swarm', (open) => {
     expect(audit.map((one) => JSON.parse(one.body) as unknown)).toContainEqual(
       expect.objectContaining({ action: 'controller-reclaim', instance: instanceUid }),
     )
-    await expect(reclaimController(heir.word, root, instanceUid)).rejects.toMatchObject({ code: 'already_exists' })
+    await expect(reclaimController(heir.word, root, { instance: instanceUid, reason: 'its key is lost' })).rejects.toMatchObject({
+      code: 'already_exists',
+    })
   })
 
   it('takes over the releases of another id by a person’s word, with their history and without touching an object (prune R75)', async () => {
@@ -182,10 +188,14 @@ eachStore('a controller on a Swarm', (open) => {
     const before = objects()
     const records = await heir.records()
     expect(await deployTest(records, web)).toMatchObject({ kind: 'refused' })
-    await expect(adoptFromController(store, records, ann, { from: 'old', originalIsStopped: true })).rejects.toMatchObject({
+    await expect(
+      adoptFromController(store, records, ann, { from: 'old', originalIsStopped: true, reason: 'the id was changed' }),
+    ).rejects.toMatchObject({
       code: 'forbidden',
     })
-    expect(await adoptFromController(store, records, root, { from: 'old', originalIsStopped: true })).toEqual({ moved: ['web'], left: [] })
+    expect(await adoptFromController(store, records, root, { from: 'old', originalIsStopped: true, reason: 'the id was changed' })).toEqual(
+      { moved: ['web'], left: [] },
+    )
     expect(objects()).toEqual(before)
     const after = (await recordsOn(await heir.records())).releases
     expect(after).toMatchObject([
@@ -193,13 +203,15 @@ eachStore('a controller on a Swarm', (open) => {
     ])
     expect(await deployTest(await heir.records(), { ...web, configs: ['d'] })).toMatchObject({ kind: 'deployed', revision: 5 })
     expect(await deployTest(await old.records(), web)).toMatchObject({ kind: 'refused' })
-    expect(await adoptFromController(store, await heir.records(), root, { from: 'old', originalIsStopped: true })).toEqual({
+    expect(
+      await adoptFromController(store, await heir.records(), root, { from: 'old', originalIsStopped: true, reason: 'the id was changed' }),
+    ).toEqual({
       moved: [],
       left: [],
     })
-    await expect(adoptFromController(store, await heir.records(), root, { from: 'nobody', originalIsStopped: true })).rejects.toMatchObject(
-      { code: 'not_found' },
-    )
+    await expect(
+      adoptFromController(store, await heir.records(), root, { from: 'nobody', originalIsStopped: true, reason: 'the id was changed' }),
+    ).rejects.toMatchObject({ code: 'not_found' })
   })
 
   it('killed at any call of such a take-over goes on with it by the same word', async () => {
@@ -212,10 +224,14 @@ eachStore('a controller on a Swarm', (open) => {
       const heir = await testController(fake.engine, store, { controllerId: 'new' })
       await heir.session.tick()
       fake.plan('die-after', at)
-      await adoptFromController(store, await heir.records(), root, { from: 'old', originalIsStopped: true }).catch(() => null)
+      await adoptFromController(store, await heir.records(), root, {
+        from: 'old',
+        originalIsStopped: true,
+        reason: 'the id was changed',
+      }).catch(() => null)
       const { dead } = fake
       fake.revive()
-      await adoptFromController(store, await heir.records(), root, { from: 'old', originalIsStopped: true })
+      await adoptFromController(store, await heir.records(), root, { from: 'old', originalIsStopped: true, reason: 'the id was changed' })
       expect((await recordsOn(await heir.records())).releases, `at ${at}`).toMatchObject([{ stamp: 'cd/new/edge:release/web', doubts: [] }])
       if (!dead) break
     }

@@ -112,6 +112,27 @@ describe('a record that is not read', () => {
     expect((await recordsOn(context)).releases.map((one) => one.release)).toEqual(['api', 'web'])
   })
 
+  it('is none of a revision whose stamp is missing, which is nobody’s from then on; a blank one is (prune R2, R6, R11)', async () => {
+    const { context, web: target, configOf, relabel } = await world()
+    const name = `leasehold.rev.${target.uid}.1`
+    const { [recordLabels.owner]: stamp, ...rest } = configOf(name).labels
+    await relabel(name, rest)
+    const { poison, releases } = await recordsOn(context)
+    expect(poison).toEqual([])
+    expect(releases.find((one) => one.uid === target.uid)).toMatchObject({
+      stamp: undefined,
+      revisions: [{ number: 1, stamped: false }],
+      doubts: [{ code: 'unstamped' }],
+    })
+    await relabel(name, { ...rest, [recordLabels.owner]: '' })
+    expect((await recordsOn(context)).poison).toMatchObject([{ name, code: 'bad-labels' }])
+    await relabel(name, { ...rest, [recordLabels.owner]: stamp ?? '' })
+    expect((await recordsOn(context)).releases.find((one) => one.uid === target.uid)).toMatchObject({
+      doubts: [],
+      revisions: [{ stamped: true }],
+    })
+  })
+
   it('is one with the label of a stack, which a stack’s removal would take along (prune R35)', async () => {
     const { context, web: target, configOf, relabel } = await world()
     const name = `leasehold.rev.${target.uid}.1`

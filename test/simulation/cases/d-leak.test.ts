@@ -1,7 +1,8 @@
 /** Class D: a leak after a crash between create and record. */
 import { afterEach, expect, it } from 'vitest'
 import { addBackend, runDoctor } from '../../../src/engine/admin/index.ts'
-import { cancelCreate, createLease, releaseLease } from '../../../src/engine/leases/index.ts'
+import { cancelCreate, createLease, getLease, releaseLease } from '../../../src/engine/leases/index.ts'
+import { isHistory, leaseColumns } from '../../../src/cli/support/lease-text.ts'
 import { ann, root } from '../../support/engine.ts'
 import { gate } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -114,6 +115,38 @@ eachStore('leaks', (open) => {
     await one.advanceUntil(async () => (await instance()).state === 'terminated', 'it is closed', 10)
     expect(one.running()).toEqual([])
     expect((await one.leaseView(lease.id)).provisioningResourceMayExist).toBe(false)
+  })
+
+  it('a machine that its provider called gone, and that a sweep finds again, is told wherever its lease is shown (orphans U6)', async () => {
+    const one = await cases.open(await open(), { mode: 'report' })
+    const lease = await one.lease(long)
+    const other = await one.lease(long)
+    one.hooks.remove = (resource, real) =>
+      resource.nativeId === lease.cloudID ? Promise.resolve({ kind: 'accepted', requestId: 'x' } as const) : real()
+    one.hooks.read = (resource, real) =>
+      resource.nativeId === lease.cloudID ? Promise.resolve({ kind: 'absent', proof: 'a lie', contradictions: [] } as const) : real()
+    const view = (id: string) => getLease(one.engine.context, root, id)
+    for (const { id } of [lease, other]) await releaseLease(one.engine.context, root, id, {})
+    await one.advanceUntil(
+      async () => (await view(lease.id)).cleanup.state === 'gone' && (await view(other.id)).cleanup.state === 'gone',
+      'both are called gone',
+      31,
+    )
+    one.hooks.remove = undefined
+    one.hooks.read = undefined
+    await one.advance(600)
+    await one.sweep()
+    const found = `simulated/sim-a/${lease.cloudID}`
+    expect((await view(lease.id)).cleanup).toMatchObject({ state: 'gone', foundAgain: [found] })
+    expect(isHistory(await view(lease.id))).toBe(false)
+    expect(
+      leaseColumns(0)
+        .find((column) => column.title === 'CLEANUP')
+        ?.cell(await view(lease.id)),
+    ).toBe(`gone; listed with its ref: ${found}`)
+    // The twin: really gone.
+    expect((await view(other.id)).cleanup.foundAgain).toEqual([])
+    expect(isHistory(await view(other.id))).toBe(true)
   })
 
   it('cancelled in the middle of its create: the machine goes, and would end by itself if nobody came back (case D7)', async () => {

@@ -1,10 +1,15 @@
 /** Class E: "terminated" is never written without proof. */
 import { afterEach, expect, it } from 'vitest'
+import { listRemovals } from '../../../src/engine/admin/index.ts'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
-import { ann } from '../../support/engine.ts'
+import { ann, root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
 import { until } from '../../support/until.ts'
-import { graceSeconds, openCases } from './support.ts'
+import { removalWhen } from '../removals/support.ts'
+import { graceSeconds, openCases, type Case } from './support.ts'
+
+/** Findings that stand. */
+const told = async (one: Case): Promise<string[]> => (await one.open()).map((row) => `${row.code} ${row.target_id}`)
 
 eachStore('proof of an end', (open) => {
   const cases = openCases()
@@ -52,6 +57,62 @@ eachStore('proof of an end', (open) => {
     await one.advanceUntil(async () => (await one.leaseView(lease.id)).cleanup.state === 'gone', 'it is proved gone', 300)
   })
 
+  it('one that is accepted again and again and never happens is stuck from the third time on, with reason, age and next step, told after an hour, and asked for ever less often (case E1, leases R47)', async () => {
+    const one = await cases.open(await open())
+    const lease = await one.lease()
+    one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
+    one.fault('delete', 'ignore')
+    await releaseLease(one.engine.context, ann, lease.id, {})
+    const cleanup = async () => (await one.leaseView(lease.id)).cleanup
+    const removal = async () => (await listRemovals(one.engine.context, root, { limit: 1 }))[0]
+    const callsWithin = async (hours: number): Promise<number> => {
+      const before = one.count('remove')
+      for (let i = 0; i < hours * 12; i++) {
+        const now = await one.advance(300)
+        await removalWhen(one, 'it is looked at', (row) => row.lock_owner === null && (row.due_at ?? 0) > now)
+      }
+      return one.count('remove') - before
+    }
+    await one.advanceUntil(async () => (await cleanup()).attempts === 2, 'it failed twice', 60)
+    expect((await cleanup()).stuck).toBe(false)
+    await one.advanceUntil(async () => (await cleanup()).attempts === 3, 'it failed three times', 60)
+    expect(await told(one)).toEqual([])
+    await one.advanceUntil(async () => (await cleanup()).state === 'verifying', 'it is accepted once more', 60)
+    const shown = { attempts: 3, stuck: true, error: expect.stringContaining('still stands'), goneAt: null }
+    expect(await cleanup()).toMatchObject(shown)
+    expect(await removal()).toMatchObject({ stuck: true, failures: 3, reason: expect.stringContaining('still stands') })
+    expect((await removal())?.ageSeconds).toBeGreaterThan(1200)
+    expect((await removal())?.nextStep).toMatch(/asked for once more .* end it by hand/)
+    const early = await callsWithin(1)
+    expect(await told(one)).toEqual([`removal-stuck ${lease.instanceID}`])
+    await callsWithin(3)
+    const late = await callsWithin(2)
+    expect(late).toBeGreaterThan(0)
+    expect(late).toBeLessThan(early)
+    one.cloud.clearFaults()
+    await one.advanceUntil(async () => (await cleanup()).state === 'gone', 'it is proved gone', 300)
+    expect(await cleanup()).toMatchObject({ attempts: 0, stuck: false, error: null })
+    expect(await told(one)).toEqual([])
+  })
+
+  it('one that takes 40 minutes and goes is neither failed nor stuck, and nobody is told (case E4)', async () => {
+    const one = await cases.open(await open())
+    const lease = await one.lease()
+    one.hooks.remove = async (resource) => {
+      one.cloud.end(resource.nativeId, { durationMs: 40 * 60_000 })
+      return { kind: 'accepted', requestId: one.cloud.requestId() }
+    }
+    await releaseLease(one.engine.context, ann, lease.id, {})
+    await until(() => one.count('remove') === 1, 'it is accepted')
+    for (let i = 0; i < 7; i++) {
+      await one.advance(300)
+      expect((await one.leaseView(lease.id)).cleanup).toMatchObject({ state: 'verifying', stuck: false, attempts: 0, error: null })
+    }
+    await one.advanceUntil(async () => (await one.leaseView(lease.id)).cleanup.state === 'gone', 'it is proved gone', 300)
+    expect(one.count('remove')).toBe(1)
+    expect(await one.events('finding.opened')).toEqual([])
+  })
+
   it('one that is being deleted for an hour is told as stuck and asked for once more, is never called gone before it is, and ends with its proof (case E4, M1)', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
@@ -72,11 +133,17 @@ eachStore('proof of an end', (open) => {
     await one.advanceUntil(async () => (await cleanup()).state === 'failed', 'it is told', 60)
     expect((await cleanup()).error).toMatch(/for an hour/)
     expect(await one.events('removal.failed')).toHaveLength(1)
+    expect((await cleanup()).stuck).toBe(true)
+    expect(await told(one)).toEqual([`removal-stuck ${lease.instanceID}`])
+    expect(await listRemovals(one.engine.context, root, { stuck: true, limit: 5 })).toMatchObject([{ leaseID: lease.id, failures: 1 }])
     await one.advanceUntil(() => one.count('remove') === 2, 'it is asked for once more', 60)
+    await until(async () => (await cleanup()).state === 'verifying', 'and accepted')
+    expect((await cleanup()).stuck).toBe(true)
     expect(await one.events('removal.gone')).toEqual([])
     await one.advanceUntil(async () => (await cleanup()).state === 'gone', 'it is proved gone', 900)
     const proofs = await one.store.read(({ db }) => db.selectFrom('audit').select('body').where('kind', '=', 'proof').execute())
     expect(proofs.map((row) => row.body).join()).toContain(lease.cloudID)
+    expect(await told(one)).toEqual([])
   })
 
   it('a read that has no answer is no proof (case E1)', async () => {

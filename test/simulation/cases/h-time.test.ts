@@ -108,4 +108,36 @@ eachStore('time', (open) => {
       await one.gone(orphan.cloudID)
     },
   )
+
+  it.each(['7 days', 'garbage', ''])('an expiry of %j that nobody can parse protects, and is told (case H6)', async (text) => {
+    const one = await cases.open(await open())
+    const orphan = await one.orphan()
+    const expires = (value: string): void =>
+      one.cloud.setTags(orphan.cloudID, { ...one.cloud.get(orphan.cloudID)?.tags, expires_at: value })
+    expires(text)
+    for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
+    expect(await one.told()).toEqual([`protected ${orphan.cloudID}`])
+    expect([one.isRunning(orphan.cloudID), one.count('remove')]).toEqual([true, 0])
+    // The twin: readable, and past.
+    expires(String(Math.floor((await one.store.now()) / 1000)))
+    await one.sweep()
+    expect(await one.told()).toEqual([`orphan ${orphan.cloudID}`])
+    await one.sweep(graceSeconds + 60)
+    await one.gone(orphan.cloudID)
+  })
+
+  it('a spelling of "not this" that nobody wrote down before protects from a sweep (case H6)', async () => {
+    const one = await cases.open(await open())
+    const orphan = await one.orphan()
+    const label = (value: string): void =>
+      one.cloud.setTags(orphan.cloudID, { ...one.cloud.get(orphan.cloudID)?.tags, 'deletion-protection': value })
+    label('true')
+    for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
+    expect(await one.told()).toEqual([`protected ${orphan.cloudID}`])
+    // The twin.
+    label('false')
+    await one.sweep()
+    await one.sweep(graceSeconds + 60)
+    await one.gone(orphan.cloudID)
+  })
 })

@@ -117,6 +117,7 @@ eachStore('orphan cleanup', (open) => {
       leasehold_ref: lease.ref,
       leasehold_installation: one.engine.context.installation.installation_id,
       leasehold_attempt: token,
+      created_by: 'leasehold',
     }
     const leftover = await one.launch(lease, 'machine', { token, tags })
     await one.sweep()
@@ -212,6 +213,7 @@ eachStore('orphan cleanup', (open) => {
       leasehold_ref: lease.ref,
       leasehold_installation: installation,
       leasehold_attempt: token ?? '',
+      created_by: 'leasehold',
       leasehold_mac: macs[0] ?? '',
     }
     const disk = await one.launch(lease, 'disk', { token: token ?? '', tags })

@@ -26,7 +26,7 @@ import type { Store } from '../../../src/store/store.ts'
 import { ann, makeEngine, root } from '../../support/engine.ts'
 import { setClock } from '../../support/stores.ts'
 import { sweepsAs } from '../../support/sweep-settings.ts'
-import { until } from '../../support/until.ts'
+import { briefly, until } from '../../support/until.ts'
 import { instrument, type Call, type Hooks } from './instrumented.ts'
 
 export const t0 = Date.UTC(2026, 5, 1, 12)
@@ -172,7 +172,7 @@ export const openCases = (): Cases => {
           return false
         })
       }
-      await until(async () => !(await isBusy()), 'the pipelines are done', 1_500).catch(() => {})
+      await briefly(async () => !(await isBusy()), 1_500)
     }
     const configure = async (config: Record<string, unknown>): Promise<void> => {
       // As it is taken in by whoever adds a backend: the provider learns how slow it is.
@@ -211,7 +211,7 @@ export const openCases = (): Cases => {
             return false
           },
           what,
-          20_000,
+          60_000,
         )
       },
       async sweep(seconds = 60, input = {}) {
@@ -271,6 +271,9 @@ export const openCases = (): Cases => {
           leasehold_installation: one.engine.context.installation.installation_id,
           leasehold_attempt: attempt.token,
           ...(await keyedTag(store, attempt)),
+          // As a create writes them.
+          leasehold: 'true',
+          created_by: 'leasehold',
         }
         const token = more.token === undefined ? attempt.token : more.token
         const spec = { kind, location: attempt.location, name: more.name ?? `${lease.slug}-${kind}`, tags, token }

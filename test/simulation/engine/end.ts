@@ -1,13 +1,16 @@
 /** The end of a world: it settles, and then everything that is left must be accounted for. */
 import { providerName } from './cloud.ts'
 import { nextDueAt } from './database.ts'
+import { byHand } from './people.ts'
 import { worldScope, type Thing } from './things.ts'
 import type { World } from './world.ts'
 
-const mostLeaps = 720
+const mostLeaps = 3000
 const longestLeapMs = 600_000
 /** What changed so shortly before a listing may not show in it yet. */
 const longestMarginMs = 20_000
+/** Whoever lets counts pass and is told of them again and again knows what a sweep could say. */
+const mostLetPass = 3
 
 interface Open {
   instances: number
@@ -22,11 +25,19 @@ const openRows = `select
   (select count(*) from instances i where (state in ('pending', 'provisioning') or (state = 'terminating' and gave_up_at is null)) and not (${told('i')})) as instances,
   (select count(*) from removals r where state not in ('gone', 'gave-up', 'closed') and not (${told('r')})) as removals,
   (select count(*) from findings o where state = 'open' and code = 'orphan' and not (${told('o')})) as orphans`
-const sweepsEnded =
-  "select count(*) as all_, coalesce(sum(outcome = 'clean'), 0) as clean from sweeps where started_at > max(?, coalesce((select max(changed_at) from instances), 0)) + ?"
+/**
+ * By when its listing began: a process that stood still since writes its row late, and saw nothing of what came meanwhile. Clean is here what showed everything: a kind
+ * that may not be listed, and was told of, makes a sweep clean that shows none of it.
+ */
+const showsAll = "not exists (select 1 from json_each(certificate, '$.cells') where json_extract(value, '$.state') <> 'complete')"
+const sweepsEnded = `select count(*) as all_, coalesce(sum(outcome = 'clean' and ${showsAll}), 0) as clean from sweeps where json_extract(certificate, '$.startedAt') > max(?, coalesce((select max(changed_at) from instances), 0)) + ?`
+const implausible = "select 1 from findings where state = 'open' and code = 'counts-implausible'"
 
 /** Until nothing moves any more, and sweeps after the last change found nothing to do. @returns whether it came to rest */
-const settle = async ({ database, universe, cloud, settings, now }: World): Promise<boolean> => {
+const settle = async ({ database, universe, cloud, people, settings, now }: World): Promise<boolean> => {
+  let letPass = 0
+  // What failed while the cloud still lied says nothing of what a sweep can do now.
+  let since = now()
   for (let leaps = 0; leaps < mostLeaps; leaps++) {
     const open = database.rows<Open>(openRows)[0]!
     const surfaced = Math.max(
@@ -37,8 +48,14 @@ const settle = async ({ database, universe, cloud, settings, now }: World): Prom
     if (calm) {
       // Without a ref no backend is enrolled.
       if (settings.mode === 'off' || database.rows('select 1 from ledger').length === 0) return true
-      const sweeps = database.rows<{ all_: number; clean: number }>(sweepsEnded, surfaced, longestMarginMs)[0]!
-      if (sweeps.clean >= 1 || sweeps.all_ >= 3) return true
+      const sweeps = (after: number) => database.rows<{ all_: number; clean: number }>(sweepsEnded, after, longestMarginMs)[0]!
+      if (sweeps(surfaced).clean >= 1) return true
+      if (sweeps(Math.max(surfaced, since)).all_ >= 3) {
+        if (letPass === mostLetPass || database.rows(implausible).length === 0) return true
+        people.letPass()
+        letPass++
+        since = now()
+      }
     }
     const at = nextDueAt(database) ?? now() + longestLeapMs
     await universe.leap(Math.min(longestLeapMs, Math.max(1_000, at - now())))
@@ -103,6 +120,18 @@ const sealed = async ({ database, universe, watch, now }: World): Promise<void> 
     })
 }
 
+/** Each end of a lease is told once, as what it was. */
+const endsTold = ({ database, watch }: World): void => {
+  const ends = database.rows<{ id: string; state: string; told: string | null }>(
+    `select l.id, l.state, (select group_concat(e.code) from events e join event_targets t on t.event_id = e.id
+       where t.id = l.id and e.code in ('lease.released', 'lease.expired', 'lease.failed')) as told
+     from leases l where l.state in ('released', 'expired', 'failed') and coalesce(l.failure_error, '') <> '${byHand}'`,
+  )
+  for (const { id, state, told: codes } of ends)
+    if (codes !== `lease.${state}`)
+      watch.violations.push({ invariant: 'I9', what: `lease ${id} is ${state}, and its events say ${codes ?? 'nothing'}` })
+}
+
 export const judgeEnd = async (world: World): Promise<void> => {
   const { database, cloud, watch } = world
   const settled = await settle(world)
@@ -131,5 +160,6 @@ export const judgeEnd = async (world: World): Promise<void> => {
     else says('rest', 'no sweep was clean after the last change')
   }
   timesOf(world)
+  endsTold(world)
   await sealed(world)
 }

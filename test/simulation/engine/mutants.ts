@@ -27,7 +27,9 @@ const between =
       read: (body) => store.read((session: Session) => body({ ...session, db: wrap(session.db) })),
       write: (body) =>
         store.write(async (tx) => {
-          const value = await body({ ...tx, db: wrap(tx.db) })
+          // Rows one by one would pass it by.
+          const { each: _each, ...rest } = tx
+          const value = await body({ ...rest, db: wrap(tx.db) })
           await after?.(tx)
           return value
         }),

@@ -2,7 +2,7 @@
  * What people do about what sweeps find: they label it, write plans down and approve them; and rows are lost, so that there is something to find. Drawn from a
  * chance of its own, beside what everybody else does.
  */
-import { approvePlan, makePlans } from '../../../src/engine/admin/index.ts'
+import { approvePlan, letCountsPass, makePlans } from '../../../src/engine/admin/index.ts'
 import { root } from '../../support/engine.ts'
 import type { LyingCloud } from './cloud.ts'
 import type { Crew } from './crew.ts'
@@ -36,7 +36,12 @@ export interface People {
   /** Something in the newest plan is not any more what was written down; whoever approves that plan, how late it may be, is to get what stands as it was. */
   overtake(): (() => void) | null
   abandon(): void
+  /** Was told that counts are implausible, has looked, and lets exactly these pass. */
+  letPass(): void
 }
+
+/** What no coordinator wrote, none tells of. */
+export const byHand = 'written by hand'
 
 export const makePeople = ({ chance, cloud, crew, database, now, unswept, count }: Scene): People => {
   const ask = (request: Parameters<Crew['ask']>[0]): void => crew.ask(request, () => count('refused'))
@@ -51,7 +56,7 @@ export const makePeople = ({ chance, cloud, crew, database, now, unswept, count 
         instance,
       )
       database.run(
-        `update leases set state = 'failed', failure_code = 'resource_missing', ended_at = ?, due_at = null, lock_fence = lock_fence + 1 where id = ?`,
+        `update leases set state = 'failed', failure_code = 'resource_missing', failure_error = '${byHand}', ended_at = ?, due_at = null, lock_fence = lock_fence + 1 where id = ?`,
         at,
         lease,
       )
@@ -110,5 +115,11 @@ export const makePeople = ({ chance, cloud, crew, database, now, unswept, count 
       ]()
     },
     abandon,
+    letPass() {
+      ask(async ({ engine }) => {
+        await letCountsPass(engine.context, root, { backend: 'local', reason: 'looked: they are what is there' })
+        count('let pass')
+      })
+    },
   }
 }

@@ -13,7 +13,7 @@ import { nextDueAt, type Violation, type WorldDatabase } from './database.ts'
 import { judgeEnd } from './end.ts'
 import { chanceOf, type Chance } from './random.ts'
 import { openUniverse, type Universe } from './universe.ts'
-import { makePeople } from './people.ts'
+import { makePeople, type People } from './people.ts'
 import { makeUsers } from './users.ts'
 import { openWatch, type Watch } from './watch.ts'
 
@@ -39,6 +39,7 @@ export interface World {
   universe: Universe
   cloud: LyingCloud
   watch: Watch
+  people: People
   settings: { mode: SweepMode }
   startedAt: number
   now: () => number
@@ -51,10 +52,13 @@ const natureOf = (chance: Chance): Nature => ({
   lateMs: chance.of([60_000, 60_000, 60_000, 300_000]),
 })
 
-/** Without sweeps nobody finds what a provider left behind against its contract, or made for a caller who had died. */
+/**
+ * Without sweeps nobody finds what a provider left behind against its contract, or made for a caller who had died later than the attempt is looked for: it may stay
+ * unseen for the last sixth of that time.
+ */
 const unsweptNature = (nature: Nature): Nature => ({
   ...nature,
-  lateMs: 6_000 * nature.visibilitySeconds,
+  lateMs: 5_000 * nature.visibilitySeconds,
   disks: nature.disks === 'left behind' ? 'cascade' : nature.disks,
 })
 
@@ -175,7 +179,7 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     if (watch.violations.length === 0) {
       if (reviewed) await lookThrough()
       await calmDown()
-      await judgeEnd({ database, universe, cloud, watch, settings, startedAt: t0, now })
+      await judgeEnd({ database, universe, cloud, watch, people, settings, startedAt: t0, now })
     }
     const [rows] = database.rows<{ swept: number; removed: number; found: number }>(
       "select (select count(*) from sweeps) as swept, (select count(*) from audit where kind = 'intent') as removed, (select count(*) from removals where cause like 'orphan.%') as found",

@@ -12,8 +12,9 @@ export type Decide = (
   context: PlanContext,
 ) => ReturnType<typeof planWith>
 export const right: Decide = (eligible, approved, now, context) => planWith(eligible, approved, () => true, now, context)
-/** What stood in a plan of another day: the same places, with other things in them. */
-const stale = (eligible: readonly PlanEntry[]): PlanEntry[] => eligible.map((entry) => ({ ...entry, fingerprint: 'then' }))
+/** What stood in a plan of another day: the same places with other things in them, or other places. */
+const stale = (eligible: readonly PlanEntry[], samePlaces: boolean): PlanEntry[] =>
+  eligible.map((entry) => (samePlaces ? { ...entry, fingerprint: 'then' } : { ...entry, target: `${entry.target}-then` }))
 const day = 24 * hour
 const hash = (text: string): string => text
 const trusted = new Map<string, Canary>([['simulated/machine/r', { stage: 2, inFlight: 0 }]])
@@ -30,6 +31,7 @@ export const i8: Property<Decide> = (tape, decide) => {
       return { target: `t${String(next).padStart(4, '0')}`, provider: 'simulated', kind: 'machine', rule: 'r', fingerprint: 'f' }
     })
     const approved = tape.chance(5)
+    const samePlaces = next % 4 === 0
     const begunInLastDay = begun.filter((one) => one.at > at - day).reduce((sum, one) => sum + one.count, 0)
     const context: PlanContext = {
       oursInScope,
@@ -37,12 +39,13 @@ export const i8: Property<Decide> = (tape, decide) => {
       canaries: tape.chance(10) ? new Map() : trusted,
       hash,
     }
-    const plans = [{ id: planId(eligible, hash), approvedAt: at, pending: approved ? eligible : stale(eligible) }]
+    const plans = [{ id: planId(eligible, hash), approvedAt: at, pending: approved ? eligible : stale(eligible, samePlaces) }]
     const { granted, decision } = decide(eligible, plans, at, context)
     const grantedNow = granted.reduce((sum, one) => sum + one.begin.length, 0)
     if (grantedNow !== (approved ? eligible.length : 0))
       throw new Error(`${grantedNow} begun by an approval of ${approved ? 'them' : 'something else'}`)
     const plan = decision.kind === 'begin' ? decision : { entries: [] }
+    if (!approved && samePlaces && plan.entries.length > 0) throw new Error('what was looked through and changed began by another way')
     begun.push({ at, count: grantedNow + plan.entries.length, approved })
     if (approved || decision.kind !== 'begin') continue
     const allowed = allowedPerSweep(oursInScope, defaultLimits)

@@ -113,6 +113,8 @@ eachStore('a removal under attack', (open) => {
     await release(one, lease)
     for (let i = 0; i < 20; i++) await one.advance(60)
     await until(async () => (await removalOf(one)).lock_owner === null, 'it is free')
+    // Nothing of it may be left already, and not be proved so yet.
+    await one.advanceUntil(async () => one.running().length > 0 || (await removalOf(one)).state === 'gone', 'it is settled', 60)
     const { state } = await removalOf(one)
     const left = one.running().filter((id) => Object.values(ids).includes(id))
     // Either a person is asked about what is missing, or all of it is gone: never "gone" beside what runs.

@@ -26,6 +26,50 @@ eachStore('a removal of what changes right before its call', (open) => {
     expect(await one.told()).toEqual([`contradiction ${ids.disk}`])
   })
 
+  it('nor what somebody attached meanwhile to a member that goes along: the rest stays too, and a person is told (leases R91, case L5)', async () => {
+    const one = await cases.open(await open(), { config: { group: 'full', cascade: 'delete' } })
+    const { lease, ids } = await groupOn(one)
+    const spec = { kind: 'disk', location: 'sim-a', name: 'data', tags: { team: 'x' } } as const
+    const theirs = one.cloud.launch([spec]).resources[0]?.id ?? ''
+    one.hooks.remove = async (resource, real) => {
+      if (resource.kind === 'machine' && one.count('remove') === 1) one.cloud.attach({ member: theirs, target: ids.nic, onEnd: 'delete' })
+      return real()
+    }
+    await release(one, lease)
+    const row = await removalWhen(one, 'it has failed', (now) => now.failures === 1)
+    expect(row.error).toMatch(new RegExp(`nic ${ids.nic} is now deleted together with ${theirs}`))
+    expect(one.running().toSorted()).toEqual([...Object.values(ids), theirs].toSorted())
+    expect((await chain(one)).slice(-2)).toEqual([`intent ${ids.machine}`, 'outcome changed'])
+    expect(await one.told()).toEqual([`contradiction ${ids.nic}`])
+  })
+
+  it('nor what somebody made in its place under its name, with all its tags: it is refused, the removal stays open, and a person is told (case leases 8, B6)', async () => {
+    const one = await cases.open(await open())
+    const lease = await one.lease()
+    one.hooks.remove = async (_, real) => {
+      if (one.count('remove') === 1) one.cloud.database.run("update resources set token = 'of-somebody-else'")
+      return real()
+    }
+    await release(one, lease)
+    const refused = await removalWhen(one, 'it is refused', (row) => row.failures === 1)
+    expect(refused.error).toMatch(/made by another request/)
+    expect(await chain(one)).toEqual([`intent ${lease.cloudID}`, 'outcome blocked'])
+    await one.advanceUntil(async () => (await removalOf(one)).failures === 2, 'it is read again', 300)
+    expect(one.running()).toEqual([lease.cloudID])
+    expect(one.count('remove')).toBe(1)
+    expect(await one.told()).toEqual([`contradiction ${lease.cloudID}`])
+    expect((await removalOf(one)).state).toBe('removing')
+  })
+
+  it('takes along what is as it was read, in one call (leases R91)', async () => {
+    const one = await cases.open(await open(), { config: { group: 'full', cascade: 'delete' } })
+    const { lease } = await groupOn(one)
+    await release(one, lease)
+    await one.advanceUntil(async () => (await removalOf(one)).state === 'gone', 'it is gone', 30)
+    expect(one.running()).toEqual([])
+    expect(await chain(one)).not.toContain('outcome changed')
+  })
+
   it('of what is still ours goes on with a new intent and a new call, and counts as no failure; one that changes for ever fails (leases R91)', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()

@@ -239,6 +239,22 @@ eachStore('a removal of a group', (open) => {
     await gone(one)
   })
 
+  it('just after its making not one of it may be seen yet: nothing is bound or gone by that, and nothing has failed (I5)', async () => {
+    const one = await world({ visibilitySeconds: 60 })
+    const { lease, ids } = await groupOn(one)
+    one.hooks.read = async () => ({ kind: 'absent', proof: 'HTTP 404', contradictions: [] })
+    await release(one, lease)
+    const waits = await removalWhen(one, 'it waits', (row) => row.error !== null && row.lock_owner === null)
+    expect(waits).toMatchObject({ state: 'preparing', identity: null, failures: 0, stopped: null })
+    expect(waits.error).toMatch(/^not found, which proves nothing before/)
+    expect(one.running()).toEqual(expect.arrayContaining(Object.values(ids)))
+    // The twin: what shows before is taken back.
+    one.hooks.read = undefined
+    await one.advance(15)
+    await gone(one)
+    expect(one.running()).toEqual([])
+  })
+
   it('a data disk on a released machine, or a cascade out of the group, is refused (leases R66, case L5)', async () => {
     const one = await world()
     const { lease, ids } = await groupOn(one)

@@ -88,4 +88,33 @@ eachStore('what a removal leaves', (open) => {
       `Still to be terminated manually: ${commands(['ip', 'disk'])}`,
     )
   })
+
+  it('and of which a person ended what they were told to is recalled when the next try stops at that, and the earlier word names what is left (orphans R97, leases R80)', async () => {
+    for (const wasTold of [true, false]) {
+      const one = await world()
+      one.settings.mode = 'report'
+      const { lease, ids } = await groupOn(one)
+      one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
+      one.hooks.remove = async () => ({ kind: 'denied', permission: 'all' })
+      await release(one, lease)
+      await one.store.write((tx) => tx.db.updateTable('removals').set({ cause: 'create-interrupted' }).execute())
+      if (wasTold) await one.advanceUntil(async () => (await removals(one))[0]?.state === 'gave-up', 'it is given up', 60)
+      else await removalWhen(one, 'it failed', (row) => row.failures > 0 && row.lock_owner === null)
+      vanish(one, ids.nic)
+      if (wasTold) await release(one, lease)
+      else await one.advance(60)
+      const row = await removalWhen(one, 'it stops', isStopped)
+      const findings = new Map((await one.open()).map((finding) => [finding.code, finding.message]))
+      const recalled = `to end nic ${ids.nic} by hand: if that was done, say so with leasehold removal acknowledge-absence ${row.id}`
+      expect(findings.get('unexplained-absence')).toContain(`nic ${ids.nic} of its group is gone`)
+      expect(findings.get('unexplained-absence')?.includes(recalled)).toBe(wasTold)
+      // The twin: nobody was told anything, and nothing is recalled.
+      expect(findings.has('removal-needs-person')).toBe(wasTold)
+      if (!wasTold) continue
+      const renewed = findings.get('removal-needs-person')
+      expect(renewed).not.toContain('Terminate it manually')
+      expect(renewed).toContain(`nic ${ids.nic} is gone`)
+      expect(renewed).toContain(`Left are ${named(ids, ['machine', 'ip', 'disk']).join(', ')}`)
+    }
+  })
 })

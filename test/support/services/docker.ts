@@ -113,7 +113,7 @@ const programs = [
 ]
 
 /** Programs of this machine, with the libraries that they name. */
-const makeImage = async (folder: string, host: string): Promise<void> => {
+export const makeImage = async (folder: string, host: string): Promise<void> => {
   mkdirSync(join(folder, 'bin'), { recursive: true })
   mkdirSync(join(folder, 'etc'))
   writeFileSync(join(folder, 'etc', 'passwd'), 'root:x:0:0:root:/:/bin/sh\nguest:x:1234:1234:guest:/:/bin/sh\n')

@@ -5,12 +5,15 @@
  */
 import type { TestProject } from 'vitest/node'
 import { type DockerService, offerDocker } from './docker-on-demand.ts'
-import { postgresPrograms, startPostgres } from './postgres.ts'
+import { postgresDatabase } from '../databases.ts'
+import { type Postgres, postgresPrograms, startPostgres } from './postgres.ts'
 
 export interface PostgresService {
   /** null: there is none, and `problem` says why. */
   url: string | null
   problem: string | null
+  /** What follows the name of a new database, so that it has today's schema already; null: it is made anew each time. */
+  ready: string | null
 }
 
 declare module 'vitest' {
@@ -32,18 +35,27 @@ export default async function setup(project: TestProject): Promise<() => Promise
   }
 }
 
+/** A copy of a database takes a third of the time that its schema takes. */
+const makeTemplate = async ({ url, version }: Postgres): Promise<string> => {
+  const template = await postgresDatabase(url)
+  await (await template.open()).close()
+  const name = new URL(template.target).pathname.slice(1)
+  // Without fsync the files are copied faster than their pages are logged; before 15 there was no choice.
+  return `template ${name}${Number.parseInt(version, 10) >= 15 ? ' strategy file_copy' : ''}`
+}
+
 const setupPostgres = async ({ provide }: TestProject): Promise<(() => Promise<void>) | undefined> => {
   const given = process.env[variable]
   if (given !== undefined && given !== '') {
-    provide('postgres', { url: given, problem: null })
+    provide('postgres', { url: given, problem: null, ready: null })
     return undefined
   }
   if (postgresPrograms() === null) {
-    provide('postgres', { url: null, problem: 'initdb and postgres are neither in PATH nor in /usr/lib/postgresql' })
+    provide('postgres', { url: null, problem: 'initdb and postgres are neither in PATH nor in /usr/lib/postgresql', ready: null })
     return undefined
   }
   const server = await startPostgres()
-  provide('postgres', { url: server.url, problem: null })
+  provide('postgres', { url: server.url, problem: null, ready: await makeTemplate(server) })
   process.env[variable] = server.url
   return async () => {
     delete process.env[variable]

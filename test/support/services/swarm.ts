@@ -5,6 +5,7 @@ import { request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { imageName, makeImage } from './docker.ts'
 
 const run = promisify(execFile)
 const lab = join(import.meta.dirname, '../lab')
@@ -16,6 +17,8 @@ export interface Swarm {
   get: (path: string) => Promise<unknown>
   /** The id of what was made. */
   create: (path: string, body: unknown) => Promise<string>
+  /** Makes an image with a shell on every node: there is no registry. @returns what it is called */
+  loadImage: () => Promise<string>
   stop: () => Promise<void>
 }
 
@@ -50,7 +53,23 @@ export const startSwarm = async (nodes = 1): Promise<Swarm> => {
     child.child.stdin?.end(input ?? '')
     return (await child).stdout
   }
-  return { socket, docker, get: (path) => callJson(socket, 'GET', path), create: (path, body) => create(socket, path, body), stop }
+  const loadImage = async (): Promise<string> => {
+    const folder = join(root, 'image')
+    await makeImage(folder, `unix://${socket}`)
+    for (let node = 2; node <= nodes; node++) {
+      const script = 'docker -H "$1" save "$3" | docker -H "$2" load -q'
+      await run('sh', ['-c', script, 'sh', `unix://${socket}`, `unix://${join(root, `n${node}/docker.sock`)}`, imageName])
+    }
+    return imageName
+  }
+  return {
+    socket,
+    loadImage,
+    docker,
+    get: (path) => callJson(socket, 'GET', path),
+    create: (path, body) => create(socket, path, body),
+    stop,
+  }
 }
 
 const create = async (socket: string, path: string, body: unknown): Promise<string> => {

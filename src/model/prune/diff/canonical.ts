@@ -98,5 +98,7 @@ const tidy = (value: Json, key = ''): Json | undefined => {
     })
     return entries.length === 0 ? undefined : Object.fromEntries(entries)
   }
+  // None of a service is what somebody wants.
+  if (value === 0 && key === 'Replicas') return value
   return value === null || value === false || value === 0 || value === '' ? undefined : value
 }

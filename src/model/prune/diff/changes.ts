@@ -9,6 +9,8 @@ export interface Change {
 }
 
 const hushed = /pass|secret|token|credential|private|api_?key|auth|_key$|^key$|dsn|salt/i
+/** Whether what has this name is shown to nobody. */
+export const isHushed = (name: string): boolean => hushed.test(name)
 const longest = 200
 
 /** Every leaf that differs, by the path to it, in order. */
@@ -31,7 +33,7 @@ const shown = (value: Json | undefined, path: readonly string[]): string | null 
   if (value === undefined) return null
   if (path.at(-1) === 'there') return 'there'
   const inEnvironment = path.includes('Env')
-  if ((inEnvironment || path.includes('Options')) && hushed.test(path.at(-1) ?? '')) return '***'
+  if ((inEnvironment || path.includes('Options') || path.includes('Labels')) && isHushed(path.at(-1) ?? '')) return '***'
   const text = redact(typeof value === 'string' ? (inEnvironment ? value.replace(/^=/, '') : value) : JSON.stringify(value))
   return text.length > longest ? `${text.slice(0, longest)}…` : text
 }

@@ -1,5 +1,9 @@
 /** What an Engine tells of the objects of a Swarm, as far as a plan needs it. Unknown fields are kept: they may be a difference. */
-import type { JsonMap } from '../document.ts'
+import { isMap, type JsonMap } from '../document.ts'
+
+/** What an Engine calls it; '': it does not say. */
+export const nameIn = (spec: JsonMap): string => (typeof spec['Name'] === 'string' ? spec['Name'] : '')
+export const labelsIn = (spec: JsonMap): JsonMap => (isMap(spec['Labels']) ? spec['Labels'] : {})
 
 /** A list that could not be read is not an empty one (I5). */
 export type Seen<T> = { ok: true; list: readonly T[] } | { ok: false; why: string }
@@ -8,11 +12,33 @@ export type Seen<T> = { ok: true; list: readonly T[] } | { ok: false; why: strin
 export interface SeenObject {
   ID: string
   Spec: JsonMap
+  /** What an update of it is bound to. */
+  Version?: { Index: number }
+  /** Of a service: how its last update went; missing where there was none. */
+  UpdateStatus?: { State: string; Message: string }
 }
 
 export interface SeenNetwork extends JsonMap {
   Id: string
   Name: string
+}
+
+/** One task of a service. */
+export interface SeenTask {
+  id: string
+  serviceId: string
+  nodeId: string
+  /** Of a replicated service: which of its replicas; 0: it has none. */
+  slot: number
+  /** `running`, `failed`, `pending`, … */
+  state: string
+  desiredState: string
+  /** What the node says of it; for people. */
+  message: string
+  /** Of a job: which run of it. */
+  jobIteration: number | null
+  /** What it was made of: the task template of its service, as that was then. */
+  spec: JsonMap
 }
 
 export interface Observed {

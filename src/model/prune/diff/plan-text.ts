@@ -7,8 +7,10 @@ const signs: Readonly<Record<PlanAction, string>> = {
   delete: '- delete',
   blocked: '! blocked',
   taken: '! taken',
+  'rolled-back': '! rolled back',
   unknown: '? unknown',
   unmanaged: '. unmanaged',
+  kept: '. kept',
   unchanged: '  unchanged',
 }
 const order = Object.keys(signs) as PlanAction[]

@@ -4,22 +4,36 @@
  */
 import type { SwarmKind } from '../names.ts'
 import { namespaceLabel, uidLabel } from '../swarm/stamp.ts'
-import type { FileObjectSpec, NetworkSpec, ReleaseObjects } from '../swarm/types.ts'
+import type { ReleaseObjects } from '../swarm/types.ts'
 import { byText } from '../compose/shapes.ts'
-import { isMap, type Json, type JsonMap } from '../document.ts'
-import { canonicalService } from './canonical.ts'
-import { changesBetween, type Change } from './changes.ts'
-import type { Observed, Seen, SeenNetwork, SeenObject } from './observed.ts'
+import type { JsonMap } from '../document.ts'
+import type { Change } from './changes.ts'
+import { type Compared, compareConfig, compareNetwork, compareSecret, rolledBackText, serviceChanges, wasRolledBack } from './compare.ts'
+import { labelsIn, nameIn, type Observed, type Seen, type SeenNetwork, type SeenObject } from './observed.ts'
 
-export type PlannedKind = Exclude<SwarmKind, 'volume'>
+export type PlannedKind = SwarmKind
+/** The kinds that a manager lists. A volume is a node's. */
+export type ListedKind = Exclude<SwarmKind, 'volume'>
 
 /**
  * - `blocked`: what is there can't become what is wanted: `why` says it. Nothing is written.
  * - `taken`: the name is there and is not of this release. It is never touched.
  * - `unmanaged`: it carries the release's name, and nothing proves that we made it. It is never touched.
- * - `unknown`: its kind could not be listed. Nothing is concluded.
+ * - `rolled-back`: the Swarm put the service back from exactly what is wanted. It is not pushed again (prune 2.4).
+ * - `kept`: a volume that no file declares any more: nothing that goes on takes it away (prune R65).
+ * - `unknown`: its kind could not be listed, or nobody can tell. Nothing is concluded.
  */
-export type PlanAction = 'create' | 'update' | 'unchanged' | 'delete' | 'blocked' | 'taken' | 'unmanaged' | 'unknown'
+export type PlanAction =
+  | 'create'
+  | 'update'
+  | 'unchanged'
+  | 'delete'
+  | 'blocked'
+  | 'taken'
+  | 'rolled-back'
+  | 'unmanaged'
+  | 'kept'
+  | 'unknown'
 
 export interface PlanEntry {
   kind: PlannedKind
@@ -27,6 +41,8 @@ export interface PlanEntry {
   action: PlanAction
   /** Of what is there; null: nothing is, or it is not known. */
   id: string | null
+  /** As it was read: what an update is bound to. Null: it has none, or is not there. */
+  version: number | null
   changes: Change[]
   why: string | null
 }
@@ -35,34 +51,53 @@ export interface ReleasePlan {
   release: string
   entries: PlanEntry[]
   /** External networks, configs and secrets that the Swarm does not have. */
-  missing: { kind: PlannedKind; name: string }[]
+  missing: { kind: ListedKind; name: string }[]
   /** Kinds that could not be listed. */
-  unknown: { kind: PlannedKind; why: string }[]
+  unknown: { kind: ListedKind; why: string }[]
+}
+
+/** What is known of a release beside what an Engine shows: from its records. */
+export interface OnRecord {
+  /** Of each volume that it claims: whether its making was finished, or only begun. Null: the records could not be read. */
+  volumes: ReadonlyMap<string, 'made' | 'begun'> | null
+  /** The Swarm's id of what was made under that name; null: not known. */
+  objectId: (kind: ListedKind, name: string) => string | null
+  /** The keyed digest of what a secret was declared with when it was last on record. */
+  secretDigest: (name: string) => string | undefined
+  /** Whether a service was pushed already with exactly what is wanted of it. */
+  wasPushed: (service: string, seen: SeenObject) => boolean
+  /** Of a network's id, where it is not among those observed. */
+  networkName: (id: string) => string
 }
 
 /** `uid` is the release's; null: it has none yet, so nothing there is ours. */
-export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: string | null): ReleasePlan => {
+export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: string | null, record?: OnRecord): ReleasePlan => {
   const names = new Map(observed.networks.ok ? observed.networks.list.map((one) => [one.Id, one.Name]) : [])
-  const nameOf = (id: string): string => names.get(id) ?? id
-  const about = { release: wanted.release, uid }
+  const nameOf = (id: string): string => names.get(id) ?? record?.networkName(id) ?? id
+  const about: About = { release: wanted.release, uid, objectId: record?.objectId ?? (() => null) }
   const networks = asObjects(observed.networks)
   const entries = [
-    ...entriesOf('network', wanted.networks, networks, about, compareNetwork),
-    ...entriesOf('config', wanted.configs, observed.configs, about, compareConfig),
-    ...entriesOf('secret', wanted.secrets, observed.secrets, about, compareSecret),
+    ...entriesOf('network', wanted.networks, networks, about, (want, { Spec }) => compareNetwork(want, Spec)),
+    ...entriesOf('config', wanted.configs, observed.configs, about, (want, { Spec }) => compareConfig(want, Spec)),
+    ...entriesOf('secret', wanted.secrets, observed.secrets, about, (want, { Spec }) =>
+      compareSecret(want, Spec, record?.secretDigest(want.Name)),
+    ),
     ...entriesOf('service', wanted.services, observed.services, about, (want, seen) => {
-      const [before, after] = [canonicalService(seen, nameOf), canonicalService(want as unknown as JsonMap, nameOf)]
-      return { changes: changesBetween(withImage(before, after), after), why: null }
+      const changes = serviceChanges(seen.Spec, want as unknown as JsonMap, nameOf)
+      const back = wasRolledBack(seen) && record?.wasPushed(want.Name, seen) === true
+      return back ? { changes, why: rolledBackText(seen), refusal: 'rolled-back' } : { changes, why: null }
     }),
+    ...(record === undefined ? [] : volumeEntries(wanted, record.volumes)),
   ]
   const lists = { network: networks, config: observed.configs, secret: observed.secrets, service: observed.services } as const
-  const unknown = (Object.keys(lists) as PlannedKind[]).flatMap((kind) => {
+  const unknown = (Object.keys(lists) as ListedKind[]).flatMap((kind) => {
     const list = lists[kind]
     return list.ok ? [] : [{ kind, why: list.why }]
   })
   const missing = (['network', 'config', 'secret'] as const).flatMap((kind) => {
     const list = lists[kind]
-    const there = new Set(list.ok ? list.list.map(({ Spec }) => Spec['Name']) : [])
+    // A network of one node alone is none that services can be in.
+    const there = new Set(list.ok ? list.list.filter(({ Spec }) => Spec['Scope'] !== 'local').map(({ Spec }) => Spec['Name']) : [])
     return list.ok
       ? wanted.external[`${kind}s`].filter((name) => !there.has(name) && !nodeNetworks.has(name)).map((name) => ({ kind, name }))
       : []
@@ -76,144 +111,98 @@ const nodeNetworks: ReadonlySet<string> = new Set(['host', 'bridge', 'none'])
 interface About {
   release: string
   uid: string | null
+  objectId: OnRecord['objectId']
 }
-interface Compared {
-  changes: Change[]
-  /** Not null: it can't be changed into what is wanted. */
-  why: string | null
+/** A node makes a volume when it first needs it, and a manager can list no other node's: what is on record is all that is known. */
+const volumeEntries = (wanted: ReleaseObjects, claimed: OnRecord['volumes']): PlanEntry[] => {
+  const entry = (name: string, action: PlanAction, why: string | null): PlanEntry => ({
+    kind: 'volume',
+    name,
+    action,
+    id: null,
+    version: null,
+    changes: [],
+    why,
+  })
+  const declared = wanted.volumes.map(({ Name: name }) => {
+    const known = claimed?.get(name)
+    if (claimed === null) return entry(name, 'unknown', 'the records of the release could not be read')
+    if (known === undefined) return entry(name, 'create', 'each node makes it when a task first needs it there')
+    return known === 'made'
+      ? entry(name, 'unchanged', null)
+      : entry(name, 'unknown', 'a deploy with it was begun and not finished: a node may have made it')
+  })
+  const names = new Set(wanted.volumes.map((one) => one.Name))
+  const dropped = [...(claimed ?? new Map<string, string>()).keys()]
+    .filter((name) => !names.has(name))
+    .map((name) => entry(name, 'kept', 'no file declares it any more, and what is in it stays'))
+  return [...declared, ...dropped].toSorted((a, b) => byText(a.name, b.name))
 }
 
 const asObjects = (seen: Seen<SeenNetwork>): Seen<SeenObject> =>
   seen.ok ? { ok: true, list: seen.list.map((one) => ({ ID: one.Id, Spec: one })) } : seen
 
-const labelsOf = (spec: JsonMap): JsonMap => (isMap(spec['Labels']) ? spec['Labels'] : {})
-const nameOfSpec = (spec: JsonMap): string => (typeof spec['Name'] === 'string' ? spec['Name'] : '')
-
 const entriesOf = <Want extends { Name: string }>(
-  kind: PlannedKind,
+  kind: ListedKind,
   wanted: readonly Want[],
   seen: Seen<SeenObject>,
-  { release, uid }: About,
-  compare: (want: Want, seen: JsonMap) => Compared,
+  { release, uid, objectId }: About,
+  compare: (want: Want, seen: SeenObject) => Compared,
 ): PlanEntry[] => {
-  const entry = (name: string, action: PlanAction, id: string | null, changes: Change[] = [], why: string | null = null): PlanEntry => ({
+  const entry = (
+    name: string,
+    action: PlanAction,
+    one: SeenObject | null,
+    changes: Change[] = [],
+    why: string | null = null,
+  ): PlanEntry => ({
     kind,
     name,
     action,
-    id,
+    id: one?.ID ?? null,
+    version: one?.Version?.Index ?? null,
     changes,
     why,
   })
   if (!seen.ok) return wanted.map((one) => entry(one.Name, 'unknown', null, [], seen.why))
   // As a Swarm compares names (prune R80).
-  const there = new Map(seen.list.map((one) => [nameOfSpec(one.Spec).toLowerCase(), one]))
-  const isOurs = (one: SeenObject): boolean => uid !== null && labelsOf(one.Spec)[uidLabel] === uid
+  const there = new Map(seen.list.map((one) => [nameIn(one.Spec).toLowerCase(), one]))
+  const carriesOurs = (one: SeenObject): boolean => uid !== null && labelsIn(one.Spec)[uidLabel] === uid
+  // Labels can be copied, and a Swarm uses no id twice.
+  const isOurs = (one: SeenObject): boolean => carriesOurs(one) && (objectId(kind, nameIn(one.Spec)) ?? one.ID) === one.ID
   const found = wanted.map((want) => {
     const one = there.get(want.Name.toLowerCase())
     if (!one) return entry(want.Name, 'create', null)
-    if (!isOurs(one)) return entry(want.Name, 'taken', one.ID, [], takenBy(one.Spec, release))
-    const { changes, why } = compare(want, one.Spec)
-    return entry(
-      want.Name,
-      changes.length === 0 ? 'unchanged' : why === null ? 'update' : 'blocked',
-      one.ID,
-      changes,
-      changes.length === 0 ? null : why,
-    )
+    if (!isOurs(one)) return entry(want.Name, 'taken', one, [], carriesOurs(one) ? notTheOne : takenBy(one.Spec, release))
+    const { changes, why, refusal = 'blocked', doubt = null } = compare(want, one)
+    if (changes.length === 0) return entry(want.Name, 'unchanged', one, [], doubt)
+    return entry(want.Name, why === null ? 'update' : refusal, one, changes, why)
   })
   const names = new Set(wanted.map((one) => one.Name.toLowerCase()))
   const others = seen.list.flatMap((one) => {
-    const name = nameOfSpec(one.Spec)
+    const name = nameIn(one.Spec)
     if (names.has(name.toLowerCase())) return []
-    if (isOurs(one)) return [entry(name, 'delete', one.ID, [], 'no file declares it any more')]
-    if (labelsOf(one.Spec)[namespaceLabel] !== release) return []
-    return [entry(name, 'unmanaged', one.ID, [], 'it carries the name of this release, and nothing shows that it was made by it')]
+    if (isOurs(one)) return [entry(name, 'delete', one, [], 'no file declares it any more')]
+    if (labelsIn(one.Spec)[namespaceLabel] !== release && !carriesOurs(one)) return []
+    return [
+      entry(
+        name,
+        'unmanaged',
+        one,
+        [],
+        carriesOurs(one) ? notTheOne : 'it carries the name of this release, and nothing shows that it was made by it',
+      ),
+    ]
   })
   return [...found, ...others].toSorted((a, b) => byText(a.name, b.name))
 }
 
+const notTheOne = 'it carries the labels of what this release made, and is another object'
+
 const takenBy = (spec: JsonMap, release: string): string => {
-  const stack = labelsOf(spec)[namespaceLabel]
+  const stack = labelsIn(spec)[namespaceLabel]
   if (typeof stack !== 'string') return 'it is there already, and nothing shows that this release made it'
   return stack === release
     ? 'it carries the name of this release, and nothing shows that it was made by it'
     : `it belongs to the stack ${stack}`
-}
-
-/** An image that was resolved to a digest is still the image that was asked for. */
-const withImage = (before: JsonMap, after: JsonMap): JsonMap => {
-  const image = (of: JsonMap): Json | undefined =>
-    ((of['TaskTemplate'] as JsonMap | undefined)?.['ContainerSpec'] as JsonMap | undefined)?.['Image']
-  const [had, wants] = [image(before), image(after)]
-  if (typeof had !== 'string' || typeof wants !== 'string' || !had.startsWith(`${wants}@sha256:`)) return before
-  const task = before['TaskTemplate'] as JsonMap
-  return { ...before, TaskTemplate: { ...task, ContainerSpec: { ...(task['ContainerSpec'] as JsonMap), Image: wants } } }
-}
-
-const compareNetwork = (want: NetworkSpec, seen: JsonMap): Compared => {
-  const options = isMap(seen['Options'])
-    ? Object.entries(seen['Options']).filter(([key]) => key !== 'com.docker.network.driver.overlay.vxlanid_list')
-    : []
-  const view = (of: JsonMap, opts: [string, Json][]): JsonMap => ({
-    Driver: of['Driver'] ?? '',
-    Internal: of['Internal'] ?? false,
-    Attachable: of['Attachable'] ?? false,
-    Labels: of['Labels'] ?? {},
-    Options: Object.fromEntries(opts),
-    // Subnets that nobody asked for were chosen by the Engine.
-    ...(want.IPAM?.Config && { Subnets: subnetsOf(of['IPAM']) }),
-  })
-  const wanted = want as unknown as JsonMap
-  const changes = changesBetween(view(seen, options), view(wanted, Object.entries(want.Options ?? {})))
-  return { changes, why: 'a network can never be changed: give it another name, or remove it first' }
-}
-
-const subnetsOf = (ipam: Json | undefined): Json => {
-  const config = isMap(ipam) && Array.isArray(ipam['Config']) ? ipam['Config'] : []
-  return config.map((one) => (isMap(one) ? (one['Subnet'] ?? null) : null))
-}
-
-const fileObject = (of: JsonMap): JsonMap => {
-  const driver = isMap(of['Driver']) ? { Driver: of['Driver']['Name'] ?? '', Options: of['Driver']['Options'] ?? {} } : {}
-  const template = isMap(of['Templating']) ? { Template: of['Templating']['Name'] ?? '' } : {}
-  return { Labels: of['Labels'] ?? {}, ...driver, ...template }
-}
-
-const immutable = (what: string): string =>
-  `what a ${what} holds can never be changed: give it another name, such as one with a version in it`
-
-const compareConfig = (want: FileObjectSpec, seen: JsonMap): Compared => {
-  const changes = changesBetween(fileObject(seen), fileObject(want as unknown as JsonMap))
-  const content = want.Data.reveal()
-  const had = typeof seen['Data'] === 'string' ? seen['Data'] : ''
-  if (had !== base64(content))
-    changes.push({
-      field: 'content',
-      from: `${Math.floor((had.replace(/=+$/, '').length * 3) / 4)} bytes`,
-      to: `${content.byteLength} other bytes`,
-    })
-  return { changes, why: changes.every((one) => one.field.startsWith('Labels.')) ? null : immutable('config') }
-}
-
-/** An Engine never tells what a secret holds, so that it has changed can't be seen here. */
-const compareSecret = (want: FileObjectSpec, seen: JsonMap): Compared => {
-  const changes = changesBetween(fileObject(seen), fileObject(want as unknown as JsonMap))
-  return { changes, why: changes.every((one) => one.field.startsWith('Labels.')) ? null : immutable('secret') }
-}
-
-const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
-const base64 = (bytes: Uint8Array): string => {
-  const parts: string[] = []
-  for (let at = 0; at < bytes.length; at += 3) {
-    const [a = 0, b = 0, c = 0] = bytes.subarray(at, at + 3)
-    const left = bytes.length - at
-    const code = (index: number): string => alphabet[index] as string
-    parts.push(
-      code(a >> 2),
-      code(((a & 3) << 4) | (b >> 4)),
-      left > 1 ? code(((b & 15) << 2) | (c >> 6)) : '=',
-      left > 2 ? code(c & 63) : '=',
-    )
-  }
-  return parts.join('')
 }

@@ -13,6 +13,9 @@ export const claimLabel = 'leasehold.claim'
 /** On configs and secrets only, which can be adopted: this controller made it (prune R64). */
 export const createdLabel = 'leasehold.created'
 
+/** On secrets only: the keyed digest of what it was made with, written with it in one call. */
+export const contentLabel = 'leasehold.content'
+
 /** A person may write neither: they are how we and Docker tell whose a thing is. */
 export const reservedPrefixes = ['leasehold.', 'leasehold_', 'com.docker.stack.'] as const
 export const isReserved = (label: string): boolean => reservedPrefixes.some((one) => label.toLowerCase().startsWith(one))

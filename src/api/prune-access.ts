@@ -1,0 +1,31 @@
+/** Who may do what with applications. They belong to no project, so a token of one project is let in nowhere here (decisions, Roles). */
+import { requireGlobalAdmin, type Actor } from '../engine/actor.ts'
+import { LeaseholdError } from '../model/errors.ts'
+
+const forbid = (message: string): never => {
+  throw new LeaseholdError('forbidden', message)
+}
+
+const requireEveryProject = (actor: Actor): void => {
+  if (actor.project !== null)
+    forbid(`applications belong to no project: this needs a token over every project, and this one is of the project ${actor.project}`)
+}
+
+/** Everybody over every project reads. */
+export const mayRead = requireEveryProject
+
+/** A plan asks repositories and Swarms. */
+export const mayPlan = (actor: Actor): void => {
+  requireEveryProject(actor)
+  if (actor.role === 'user') forbid('this needs the role operator, approver or admin; this token is user')
+}
+
+/** An approver begins exactly one plan, and nothing else. */
+export const mayApply = (actor: Actor, approve: string | undefined): void => {
+  requireEveryProject(actor)
+  if (actor.role === 'user') forbid('this needs the role operator or admin, or approver for an approved plan; this token is user')
+  if (actor.role === 'approver' && approve === undefined)
+    forbid('an approver begins exactly one plan: give its hash in "approve"; without one this needs the role operator or admin')
+}
+
+export const mayChangeControllers = requireGlobalAdmin

@@ -1,0 +1,250 @@
+/** Applications that are declared in files (decisions 10: `/v1/prune/…`). */
+import { Type } from 'typebox'
+import { LeaseholdError } from '../../model/errors.ts'
+import { wire } from '../../prune/wire.ts'
+import { answers, untilGone, type Api, type PruneDoor, type Wiring } from '../app.ts'
+import { mayApply, mayChangeControllers, mayPlan, mayRead } from '../prune-access.ts'
+import { answer, nothing, ref, withoutNulls } from '../schemas/kinds.ts'
+import * as schemas from '../schemas/prune.ts'
+
+const tags = ['applications']
+/** A plan fetches, renders and lists: more of them at once would only be slower. */
+const plansAtOnce = 4
+
+export const pruneRoutes = (app: Api, wiring: Wiring): void => {
+  const door = (): PruneDoor => {
+    if (wiring.prune !== null) return wiring.prune
+    throw new LeaseholdError(
+      'applications_disabled',
+      'this coordinator follows no applications: start it with --appset-file, --appset-dir or --appset-repo, or set one of them in leasehold.yml',
+    )
+  }
+  readRoutes(app, door)
+  planRoute(app, wiring, door)
+  applyRoute(app, door)
+  controllerRoutes(app, door)
+}
+
+type Door = () => PruneDoor
+
+const readRoutes = (app: Api, door: Door): void => {
+  app.get(
+    '/v1/prune/status',
+    {
+      schema: {
+        operationId: 'pruneStatus',
+        summary: 'The app set, its applications, and the Swarms that they go to',
+        tags,
+        querystring: nothing,
+        response: answers({ 200: answer('As the process that works wrote it last.', { status: ref(schemas.PruneStatus) }) }),
+      },
+    },
+    async ({ actor }) => {
+      mayRead(actor)
+      return { status: wire(await door().service.status()) }
+    },
+  )
+  app.get(
+    '/v1/prune/swarms',
+    {
+      schema: {
+        operationId: 'listSwarms',
+        summary: 'The Swarms of this installation, and whether it may write there',
+        tags,
+        querystring: nothing,
+        response: answers({ 200: answer('All that the settings name.', { swarms: Type.Array(ref(schemas.SwarmPlace)) }) }),
+      },
+    },
+    async ({ actor }) => {
+      mayRead(actor)
+      return { swarms: wire(await door().service.swarms()) }
+    },
+  )
+  app.get(
+    '/v1/prune/applications',
+    {
+      schema: {
+        operationId: 'listApplications',
+        summary: 'List applications',
+        tags,
+        querystring: schemas.applicationQuery,
+        response: answers({ 200: answer('By name.', { applications: Type.Array(ref(schemas.Application)) }) }),
+      },
+    },
+    async ({ actor, query }) => {
+      mayRead(actor)
+      return { applications: wire(await door().service.applications(query)) }
+    },
+  )
+  app.get(
+    '/v1/prune/applications/:name',
+    {
+      schema: {
+        operationId: 'getApplication',
+        summary: 'Read one application',
+        tags,
+        params: schemas.byApplication,
+        querystring: nothing,
+        response: answers({ 200: answer('The application.', { application: ref(schemas.Application) }) }),
+      },
+    },
+    async ({ actor, params }) => {
+      mayRead(actor)
+      return { application: wire(await door().service.application(params.name)) }
+    },
+  )
+  app.get(
+    '/v1/prune/applications/:name/diff',
+    {
+      schema: {
+        operationId: 'diffApplication',
+        summary: 'What the newest pass found to differ',
+        tags,
+        params: schemas.byApplication,
+        querystring: nothing,
+        response: answers({ 200: answer('The plan of the newest pass.', { diff: ref(schemas.Diff) }) }),
+      },
+    },
+    async ({ actor, params }) => {
+      mayRead(actor)
+      return { diff: wire(await door().service.diff(params.name)) }
+    },
+  )
+  app.get(
+    '/v1/prune/applications/:name/history',
+    {
+      schema: {
+        operationId: 'applicationHistory',
+        summary: 'The revisions of its releases, from the records on its Swarm',
+        tags,
+        params: schemas.byApplication,
+        querystring: nothing,
+        response: answers({ 200: answer('By release, newest first.', { history: ref(schemas.History) }) }),
+      },
+    },
+    async ({ actor, params }) => {
+      mayRead(actor)
+      return { history: wire(await door().service.history(params.name)) }
+    },
+  )
+}
+
+const planRoute = (app: Api, { closing }: Wiring, door: Door): void => {
+  let underway = 0
+  app.post(
+    '/v1/prune/plans',
+    {
+      schema: {
+        operationId: 'planApplications',
+        summary: 'Plan one application, or all of them, now',
+        description:
+          'Fetches, renders and compares, and writes nothing anywhere. The hash of a plan names exactly what it would do. A plan that could not be made is `failed`, and says nothing of what would be done.',
+        tags,
+        querystring: nothing,
+        body: schemas.planBody,
+        response: answers({ 200: answer('One for each.', { plans: Type.Array(schemas.PlanAnswer) }) }),
+      },
+    },
+    async ({ actor, body }, reply) => {
+      mayPlan(actor)
+      const { service } = door()
+      if (underway >= plansAtOnce)
+        throw new LeaseholdError('rate_limited', `${underway} plans are being made already: try again when one has ended`, {
+          retryAfterSeconds: 2,
+        })
+      underway++
+      try {
+        const { application } = withoutNulls(body)
+        return { plans: wire(await service.plan(application, untilGone(reply, closing))) }
+      } finally {
+        underway--
+      }
+    },
+  )
+}
+
+const applyRoute = (app: Api, door: Door): void => {
+  app.post(
+    '/v1/prune/applications/:name/apply',
+    {
+      schema: {
+        operationId: 'applyApplication',
+        summary: 'Ask for a sync of one application',
+        description:
+          'The process that works carries it out. With `approve` exactly that plan is, or nothing: what differs by then ends it as `changed`. Nothing is deleted by it.',
+        tags,
+        params: schemas.byApplication,
+        querystring: nothing,
+        body: schemas.applyBody,
+        response: answers({ 202: schemas.applied }),
+      },
+    },
+    async ({ actor, params, body }, reply) => {
+      const { approve } = withoutNulls(body)
+      mayApply(actor, approve)
+      const asked = await door().service.apply(params.name, { actor, ...(approve !== undefined && { approve }) })
+      reply.code(202)
+      return wire(asked)
+    },
+  )
+}
+
+const controllerRoutes = (app: Api, door: Door): void => {
+  app.post(
+    '/v1/prune/controller/reclaim',
+    {
+      schema: {
+        operationId: 'reclaimController',
+        summary: 'Give the controller id to this installation',
+        description: 'Only where the key that registered it is lost: the instance that holds it must run nowhere any more. Audited.',
+        tags,
+        querystring: nothing,
+        body: schemas.reclaimBody,
+        response: answers({ 200: schemas.reclaimed }),
+      },
+    },
+    async ({ actor, body }) => {
+      mayChangeControllers(actor)
+      const { instance, swarm = '', reason } = withoutNulls(body)
+      return door().controllers.reclaim(actor, { instance, swarm, reason })
+    },
+  )
+  app.post(
+    '/v1/prune/controller/adopt',
+    {
+      schema: {
+        operationId: 'adoptController',
+        summary: 'Move the releases of another controller id to this one',
+        description: 'After the id was changed, or the other one was given up. No object is touched. Audited.',
+        tags,
+        querystring: nothing,
+        body: schemas.adoptControllerBody,
+        response: answers({ 200: schemas.adopted }),
+      },
+    },
+    async ({ actor, body }) => {
+      mayChangeControllers(actor)
+      const { from, swarm = '', reason } = withoutNulls(body)
+      return door().controllers.adopt(actor, { from, swarm, reason })
+    },
+  )
+  app.post(
+    '/v1/prune/applications/:name/claim',
+    {
+      schema: {
+        operationId: 'claimRelease',
+        summary: 'Give the revisions of a declared release their stamps back',
+        description: 'Of exactly what the fingerprint in the status stands for. Neither content nor objects are touched. Audited.',
+        tags,
+        params: schemas.byApplication,
+        querystring: nothing,
+        body: schemas.claimBody,
+        response: answers({ 200: schemas.claimed }),
+      },
+    },
+    async ({ actor, params, body }) => {
+      mayChangeControllers(actor)
+      return door().controllers.claim(actor, { application: params.name, ...body })
+    },
+  )
+}

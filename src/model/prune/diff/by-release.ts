@@ -1,0 +1,65 @@
+/** What was observed, taken apart by release once, so that many releases do not each look through everything. */
+import type { JsonMap } from '../document.ts'
+import { namespaceLabel, uidLabel } from '../swarm/stamp.ts'
+import { labelsIn, nameIn, type Observed, type Seen, type SeenNetwork, type SeenObject, type SeenTask } from './observed.ts'
+
+/** Which objects may concern a release: those of its uid, those that carry its name, and those that have a name that it wants or uses. */
+export interface Concern {
+  release: string
+  uid: string | null
+  names: Readonly<Record<keyof Observed, readonly string[]>>
+}
+
+export interface ByRelease {
+  of: (concern: Concern) => Observed
+  tasksOf: (serviceIds: readonly string[]) => Seen<SeenTask>
+  /** The id itself where it is not known. */
+  networkName: (id: string) => string
+}
+
+const labelOf = (spec: JsonMap, key: string): string | null => {
+  const value = labelsIn(spec)[key]
+  return typeof value === 'string' ? value : null
+}
+
+interface Index<T> {
+  of(concern: Concern, names: readonly string[]): Seen<T>
+}
+
+const indexOf = <T>(seen: Seen<T>, specOf: (one: T) => JsonMap): Index<T> => {
+  if (!seen.ok) return { of: () => seen }
+  const by = (key: (spec: JsonMap) => string | null): Map<string | null, T[]> => Map.groupBy(seen.list, (one) => key(specOf(one)))
+  const uids = by((spec) => labelOf(spec, uidLabel))
+  const stacks = by((spec) => labelOf(spec, namespaceLabel))
+  const names = by((spec) => nameIn(spec).toLowerCase())
+  return {
+    of: ({ release, uid }, wanted) => {
+      const found = [
+        ...(uid === null ? [] : (uids.get(uid) ?? [])),
+        ...(stacks.get(release) ?? []),
+        ...wanted.flatMap((name) => names.get(name.toLowerCase()) ?? []),
+      ]
+      return { ok: true, list: [...new Set(found)] }
+    },
+  }
+}
+
+export const byRelease = (observed: Observed, tasks: Seen<SeenTask>): ByRelease => {
+  const specOf = (one: SeenObject): JsonMap => one.Spec
+  const services = indexOf(observed.services, specOf)
+  const networks = indexOf<SeenNetwork>(observed.networks, (one) => one)
+  const configs = indexOf(observed.configs, specOf)
+  const secrets = indexOf(observed.secrets, specOf)
+  const networkNames = new Map(observed.networks.ok ? observed.networks.list.map((one) => [one.Id, one.Name]) : [])
+  const ofService = Map.groupBy(tasks.ok ? tasks.list : [], (one) => one.serviceId)
+  return {
+    of: (concern) => ({
+      services: services.of(concern, concern.names.services),
+      networks: networks.of(concern, concern.names.networks),
+      configs: configs.of(concern, concern.names.configs),
+      secrets: secrets.of(concern, concern.names.secrets),
+    }),
+    tasksOf: (ids) => (tasks.ok ? { ok: true, list: ids.flatMap((id) => ofService.get(id) ?? []) } : tasks),
+    networkName: (id) => networkNames.get(id) ?? id,
+  }
+}

@@ -1,0 +1,119 @@
+/** One wanted object beside the one that is there: what differs, and whether that can be changed. */
+import { compareDigests } from '../digest.ts'
+import { isMap, type Json, type JsonMap } from '../document.ts'
+import { contentLabel } from '../swarm/stamp.ts'
+import type { FileObjectSpec, NetworkSpec } from '../swarm/types.ts'
+import { canonicalService } from './canonical.ts'
+import { changesBetween, type Change } from './changes.ts'
+import { labelsIn, type SeenObject } from './observed.ts'
+
+export interface Compared {
+  changes: Change[]
+  /** Not null: it can't be changed into what is wanted. */
+  why: string | null
+  /** How that is called; `blocked` unless it is said. */
+  refusal?: 'rolled-back'
+  /** Where nothing differs: what could not be compared. */
+  doubt?: string
+}
+
+/** Field by field, whatever an Engine adds. */
+export const serviceChanges = (seen: JsonMap, want: JsonMap, networkName: (id: string) => string): Change[] => {
+  const [before, after] = [canonicalService(seen, networkName), canonicalService(want, networkName)]
+  return changesBetween(withImage(before, after), after)
+}
+
+/** The Swarm put back, or is putting back, the spec that it had before its last update (prune 2.4). */
+export const wasRolledBack = ({ UpdateStatus: status }: SeenObject): boolean => status?.State.startsWith('rollback_') === true
+
+export const rolledBackText = ({ UpdateStatus: status }: SeenObject): string =>
+  `the Swarm rolled it back (${status?.Message === undefined || status.Message === '' ? status?.State : status.Message}): it is not pushed again until what is declared of it changes`
+
+/** An image that was resolved to a digest is still the image that was asked for. */
+const withImage = (before: JsonMap, after: JsonMap): JsonMap => {
+  const image = (of: JsonMap): Json | undefined =>
+    ((of['TaskTemplate'] as JsonMap | undefined)?.['ContainerSpec'] as JsonMap | undefined)?.['Image']
+  const [had, wants] = [image(before), image(after)]
+  if (typeof had !== 'string' || typeof wants !== 'string' || !had.startsWith(`${wants}@sha256:`)) return before
+  const task = before['TaskTemplate'] as JsonMap
+  return { ...before, TaskTemplate: { ...task, ContainerSpec: { ...(task['ContainerSpec'] as JsonMap), Image: wants } } }
+}
+
+export const compareNetwork = (want: NetworkSpec, seen: JsonMap): Compared => {
+  const options = isMap(seen['Options'])
+    ? Object.entries(seen['Options']).filter(([key]) => key !== 'com.docker.network.driver.overlay.vxlanid_list')
+    : []
+  const view = (of: JsonMap, opts: [string, Json][]): JsonMap => ({
+    Driver: of['Driver'] ?? '',
+    Internal: of['Internal'] ?? false,
+    Attachable: of['Attachable'] ?? false,
+    Labels: of['Labels'] ?? {},
+    Options: Object.fromEntries(opts),
+    // Subnets that nobody asked for were chosen by the Engine.
+    ...(want.IPAM?.Config && { Subnets: subnetsOf(of['IPAM']) }),
+  })
+  const wanted = want as unknown as JsonMap
+  const changes = changesBetween(view(seen, options), view(wanted, Object.entries(want.Options ?? {})))
+  return { changes, why: 'a network can never be changed: give it another name, or remove it first' }
+}
+
+const subnetsOf = (ipam: Json | undefined): Json => {
+  const config = isMap(ipam) && Array.isArray(ipam['Config']) ? ipam['Config'] : []
+  return config.map((one) => (isMap(one) ? (one['Subnet'] ?? null) : null))
+}
+
+const fileObject = (of: JsonMap): JsonMap => {
+  const driver = isMap(of['Driver']) ? { Driver: of['Driver']['Name'] ?? '', Options: of['Driver']['Options'] ?? {} } : {}
+  const template = isMap(of['Templating']) ? { Template: of['Templating']['Name'] ?? '' } : {}
+  return { Labels: of['Labels'] ?? {}, ...driver, ...template }
+}
+
+const immutable = (what: string): string =>
+  `what a ${what} holds can never be changed: give it another name, such as one with a version in it`
+
+export const compareConfig = (want: FileObjectSpec, seen: JsonMap): Compared => {
+  const changes = changesBetween(fileObject(seen), fileObject(want as unknown as JsonMap))
+  const content = want.Data.reveal()
+  const had = typeof seen['Data'] === 'string' ? seen['Data'] : ''
+  if (had !== base64(content))
+    changes.push({
+      field: 'content',
+      from: `${Math.floor((had.replace(/=+$/, '').length * 3) / 4)} bytes`,
+      to: `${content.byteLength} other bytes`,
+    })
+  return { changes, why: changes.every((one) => one.field.startsWith('Labels.')) ? null : immutable('config') }
+}
+
+/**
+ * An Engine never tells what a secret holds: what it was made with is compared, by a digest that only this controller can make. It stands on the secret; for one
+ * that was made under another key, in the records.
+ */
+export const compareSecret = (want: FileObjectSpec, seen: JsonMap, recorded: string | undefined): Compared => {
+  const [before, after] = [fileObject(seen), fileObject(want as unknown as JsonMap)]
+  const [had, wants] = [labelsIn(seen)[contentLabel], want.Labels[contentLabel]]
+  const all = changesBetween(before, after).filter(({ field }) => field !== `Labels.${contentLabel}`)
+  const made = compareDigests(wants, typeof had === 'string' ? had : undefined)
+  const content = made === 'unknown' ? compareDigests(wants, recorded) : made
+  const changes = content === 'other' ? [...all, { field: 'content', from: 'what it was made with', to: 'another content' }] : all
+  const why = changes.every((one) => one.field.startsWith('Labels.')) ? null : immutable('secret')
+  const doubt =
+    content === 'unknown' && wants !== undefined ? 'whether it holds what is declared can not be told: it was made under another key' : null
+  return { changes, why, ...(doubt !== null && { doubt }) }
+}
+
+const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
+const base64 = (bytes: Uint8Array): string => {
+  const parts: string[] = []
+  for (let at = 0; at < bytes.length; at += 3) {
+    const [a = 0, b = 0, c = 0] = bytes.subarray(at, at + 3)
+    const left = bytes.length - at
+    const code = (index: number): string => alphabet[index] as string
+    parts.push(
+      code(a >> 2),
+      code(((a & 3) << 4) | (b >> 4)),
+      left > 1 ? code(((b & 15) << 2) | (c >> 6)) : '=',
+      left > 2 ? code(c & 63) : '=',
+    )
+  }
+  return parts.join('')
+}

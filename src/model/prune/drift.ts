@@ -1,0 +1,124 @@
+/** Whether what is on the Swarm is still what the current revision made (prune 2.4): its own axis, beside sync and health. */
+import type { HeldClaim } from './claims.ts'
+import type { Change } from './diff/changes.ts'
+import { rolledBackText, serviceChanges, wasRolledBack } from './diff/compare.ts'
+import { labelsIn, nameIn, type Observed, type Seen, type SeenNetwork, type SeenObject } from './diff/observed.ts'
+import type { JsonMap } from './document.ts'
+import type { Manifest } from './manifest.ts'
+import type { SwarmKind } from './names.ts'
+import { namespaceLabel, uidLabel } from './swarm/stamp.ts'
+
+export type DriftKind = 'modified' | 'missing' | 'unexpected' | 'rolled-back'
+
+export interface DriftEntry {
+  kind: SwarmKind
+  name: string
+  drift: DriftKind
+  changes: Change[]
+  /** One sentence, for people. */
+  why: string
+}
+
+/** `none` of a release without a revision too: nothing was made that could have drifted. */
+export interface Drift {
+  state: 'none' | 'detected' | 'unknown'
+  entries: DriftEntry[]
+  /** What is not known, and why; empty unless the state is `unknown`. */
+  unknown: string[]
+}
+
+export interface DriftInput {
+  release: string
+  uid: string
+  /** What the current revision declares, each with the Swarm's id of what was made; null: not known. */
+  claims: readonly HeldClaim[]
+  /** What it says of its services; null: it was written in another form. */
+  manifest: Manifest | null
+  observed: Observed
+  /** A service as the Engine shows it, its secrets hushed as in the manifest, and the manifest's beside it so that both can be compared. */
+  comparable: (service: string, seen: JsonMap, recorded: JsonMap) => { seen: JsonMap; recorded: JsonMap }
+  networkName: (id: string) => string
+}
+
+const lists = { service: 'services', network: 'networks', config: 'configs', secret: 'secrets' } as const
+type ListedKind = keyof typeof lists
+const kinds = Object.keys(lists) as ListedKind[]
+
+export const noDrift: Drift = { state: 'none', entries: [], unknown: [] }
+
+interface There {
+  id: string
+  name: string
+  labels: JsonMap
+  object: SeenObject
+}
+
+const thereOf = (observed: Observed, kind: ListedKind): There[] | null => {
+  const seen: Seen<SeenObject | SeenNetwork> = observed[lists[kind]]
+  if (!seen.ok) return null
+  return seen.list.map((one) => {
+    const object: SeenObject = 'Spec' in one && 'ID' in one ? (one as SeenObject) : { ID: (one as SeenNetwork).Id, Spec: one as JsonMap }
+    return { id: object.ID, name: nameIn(object.Spec), labels: labelsIn(object.Spec), object }
+  })
+}
+
+/**
+ * A kind that could not be listed makes the whole unknown: unknown is not none. Contents can't drift, because a Swarm changes none: another content is another
+ * object, with another id.
+ */
+export const driftOf = (input: DriftInput): Drift => {
+  const unknown: string[] = []
+  const entries = kinds.flatMap((kind) => {
+    const there = thereOf(input.observed, kind)
+    if (there !== null) return driftOfKind(kind, there, input)
+    unknown.push(`the ${lists[kind]} could not be listed`)
+    return []
+  })
+  if (input.manifest === null)
+    unknown.push('what the current revision says of its services is written in a form that this version does not read')
+  return { state: unknown.length > 0 ? 'unknown' : entries.length > 0 ? 'detected' : 'none', entries, unknown }
+}
+
+const driftOfKind = (kind: ListedKind, there: readonly There[], input: DriftInput): DriftEntry[] => {
+  const declared = input.claims.filter((claim) => claim.kind === kind)
+  const entry = (name: string, drift: DriftKind, why: string, changes: Change[] = []): DriftEntry => ({ kind, name, drift, changes, why })
+  const found = declared.flatMap((claim): DriftEntry[] => {
+    const one = there.find((each) => each.name === claim.name)
+    if (one === undefined) return [entry(claim.name, 'missing', 'it was made and is not there any more')]
+    if ((claim.object !== null && one.id !== claim.object) || one.labels[uidLabel] !== input.uid)
+      return [entry(claim.name, 'modified', 'another object than the one that was made has its name')]
+    if (kind !== 'service') return []
+    return driftOfService(one.object, claim.name, input, entry)
+  })
+  const names = new Set(declared.map((claim) => claim.name))
+  const unexpected = there
+    .filter((one) => !names.has(one.name) && (one.labels[uidLabel] === input.uid || one.labels[namespaceLabel] === input.release))
+    .map((one) =>
+      entry(
+        one.name,
+        'unexpected',
+        one.labels[uidLabel] === input.uid
+          ? 'the release made it, and its current revision does not declare it'
+          : 'it carries the name of this release, and nothing shows that it was made by it',
+      ),
+    )
+  return [...found, ...unexpected]
+}
+
+const driftOfService = (
+  one: SeenObject,
+  name: string,
+  { manifest, comparable, networkName }: DriftInput,
+  entry: (name: string, drift: DriftKind, why: string, changes?: Change[]) => DriftEntry,
+): DriftEntry[] => {
+  const declared = manifest?.services.get(name)
+  if (declared === undefined) return []
+  const { seen, recorded } = comparable(name, one.Spec, declared)
+  const changes = serviceChanges(seen, recorded, networkName)
+  if (changes.length === 0) return []
+  // From what was made to what is there: the other way round than a plan.
+  const turned = changes.map(({ field, from, to }) => ({ field, from: to, to: from }))
+  return wasRolledBack(one)
+    ? [entry(name, 'rolled-back', rolledBackText(one), turned)]
+    : [entry(name, 'modified', 'somebody else changed it', turned)]
+}

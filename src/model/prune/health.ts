@@ -1,0 +1,115 @@
+/** How the services of a release are: by what runs, and by nothing else. Whether that is what is declared is another question (prune 2.4). */
+import { nameIn, type Seen, type SeenObject, type SeenTask } from './diff/observed.ts'
+import { isMap, type Json, type JsonMap } from './document.ts'
+
+/** From the worst: what is not known is said to be not known. */
+export type Health = 'unknown' | 'missing' | 'degraded' | 'progressing' | 'healthy'
+const order: readonly Health[] = ['unknown', 'missing', 'degraded', 'progressing', 'healthy']
+
+export interface ServiceHealth {
+  service: string
+  health: Health
+  /** One sentence, for people; null: it is healthy. */
+  why: string | null
+}
+
+export interface ReleaseHealth {
+  health: Health
+  services: ServiceHealth[]
+}
+
+/** @param names the services that the release declares, as they are called on the Swarm */
+export const healthOf = (names: readonly string[], services: Seen<SeenObject>, tasks: Seen<SeenTask>): ReleaseHealth => {
+  const of = names.map((service): ServiceHealth => {
+    if (!services.ok) return { service, health: 'unknown', why: `the services could not be listed: ${services.why}` }
+    const seen = services.list.find(({ Spec }) => nameIn(Spec) === service)
+    if (seen === undefined) return { service, health: 'missing', why: 'it is not there' }
+    if (!tasks.ok) return { service, health: 'unknown', why: `the tasks could not be listed: ${tasks.why}` }
+    const own = tasks.list.filter((one) => one.serviceId === seen.ID)
+    return { service, ...healthOfService(seen, own) }
+  })
+  return { health: worst(of.map((one) => one.health)), services: of }
+}
+
+export const worst = (all: readonly Health[]): Health => order.find((one) => all.includes(one)) ?? 'healthy'
+
+type Judged = Pick<ServiceHealth, 'health' | 'why'>
+const healthy: Judged = { health: 'healthy', why: null }
+
+const failed: ReadonlySet<string> = new Set(['failed', 'rejected', 'orphaned'])
+
+const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})
+const countOf = (value: Json | undefined, otherwise: number): number => (typeof value === 'number' ? value : otherwise)
+
+const healthOfService = (service: SeenObject, tasks: readonly SeenTask[]): Judged => {
+  const mode = mapOf(service.Spec['Mode'])
+  const template = mapOf(service.Spec['TaskTemplate'])
+  const state = service.UpdateStatus?.State
+  if (state === 'paused' || state === 'rollback_paused')
+    return {
+      health: 'degraded',
+      why: `its ${state === 'paused' ? 'update' : 'rollback'} stands still: ${service.UpdateStatus?.Message ?? ''}`,
+    }
+  // An old task may run on for as long as its update takes: it says nothing of what is wanted now.
+  const current = tasks.filter((one) => sameTask(one.spec, template))
+  if (isMap(mode['ReplicatedJob']) || isMap(mode['GlobalJob'])) return healthOfJob(mode, current)
+  const repeats = mapOf(template['RestartPolicy'])['Condition']
+  const once = repeats === 'none' || repeats === 'on-failure'
+  const up = current.filter((one) => one.state === 'running' && one.desiredState === 'running')
+  // What is to run once is well when it has run.
+  const done = once ? current.filter((one) => one.state === 'complete') : []
+  const places = placesOf(mode, tasks)
+  const well = new Set([...up, ...done].map(placeOf))
+  if (well.size >= places) {
+    if (state === 'updating' || state === 'rollback_started') return { health: 'progressing', why: 'its update is not finished' }
+    return healthy
+  }
+  const missing = `${well.size} of ${places} run`
+  const trouble = current.filter((one) => failed.has(one.state) && !well.has(placeOf(one)))
+  const [last] = trouble.toReversed()
+  if (last) return { health: 'degraded', why: `${missing}; ${trouble.length} failed: ${last.message}` }
+  const waiting = current.find((one) => one.state === 'pending' && one.message !== '')
+  return { health: 'progressing', why: waiting ? `${missing}; one waits: ${waiting.message}` : missing }
+}
+
+/** A replica, or for a service that has none of them a node. */
+const placeOf = (one: SeenTask): string => (one.slot > 0 ? `slot ${one.slot}` : `node ${one.nodeId}`)
+
+/** How many are to run. Of a global service the Swarm decides: one for each node that it made a task for. */
+const placesOf = (mode: JsonMap, tasks: readonly SeenTask[]): number => {
+  if (!isMap(mode['Global'])) return countOf(mapOf(mode['Replicated'])['Replicas'], 1)
+  return new Set(tasks.filter((one) => one.desiredState !== 'shutdown' && one.desiredState !== 'remove').map(placeOf)).size
+}
+
+const healthOfJob = (mode: JsonMap, tasks: readonly SeenTask[]): Judged => {
+  const run = Math.max(0, ...tasks.map((one) => one.jobIteration ?? 0))
+  const now = tasks.filter((one) => (one.jobIteration ?? 0) === run)
+  const complete = now.filter((one) => one.state === 'complete')
+  const given = mapOf(mode['ReplicatedJob'])
+  const wanted = isMap(mode['GlobalJob'])
+    ? new Set(now.map(placeOf)).size
+    : countOf(given['TotalCompletions'], countOf(given['MaxConcurrent'], 1))
+  const done = isMap(mode['GlobalJob']) ? new Set(complete.map(placeOf)).size : complete.length
+  if (done >= wanted) return healthy
+  const [last] = now.filter((one) => failed.has(one.state)).toReversed()
+  const said = `${done} of ${wanted} have run`
+  return last ? { health: 'degraded', why: `${said}; the last that failed: ${last.message}` } : { health: 'progressing', why: said }
+}
+
+/** Whether a task was made of this template. An Engine shows both in the same form, but for a `Runtime` that it writes into a service's alone. */
+const sameTask = ({ Runtime: _, ...task }: JsonMap, { Runtime: __, ...template }: JsonMap): boolean => textOf(task) === textOf(template)
+
+const textOf = (value: Json): string => {
+  const tidy = (one: Json): Json | undefined => {
+    if (Array.isArray(one)) return one.length === 0 ? undefined : one.map((each) => tidy(each) ?? null)
+    if (!isMap(one)) return one === null || one === '' || one === 0 || one === false ? undefined : one
+    const entries = Object.keys(one)
+      .toSorted()
+      .flatMap((key) => {
+        const clean = tidy(one[key] as Json)
+        return clean === undefined ? [] : [[key, clean] as const]
+      })
+    return entries.length === 0 ? undefined : Object.fromEntries(entries)
+  }
+  return JSON.stringify(tidy(value) ?? {})
+}

@@ -1,0 +1,125 @@
+/**
+ * What a release declares, as one text: the same text is the same declaration. It stands in the records on the Swarm for as long as the history does, so no
+ * content of a secret or config is in it, and no value that looks like a secret: keyed digests stand in their place.
+ */
+import { isHushed } from './diff/changes.ts'
+import { withoutDigests, type Digest } from './digest.ts'
+import { isMap, type Json, type JsonMap } from './document.ts'
+import { claimLabel, uidLabel } from './swarm/stamp.ts'
+import { secretDigest } from './swarm/stamp-objects.ts'
+import type { FileObjectSpec, ReleaseObjects } from './swarm/types.ts'
+
+const format = 1
+
+export interface Manifest {
+  /** As an Engine takes them, without stamps, secrets hushed; by name. */
+  services: ReadonlyMap<string, JsonMap>
+  /** The digests of secrets, by name. */
+  secrets: ReadonlyMap<string, string>
+}
+
+/** Keys in order, so that the same is the same text; fractions are allowed here. */
+const sortedText = (value: Json): string => {
+  if (Array.isArray(value)) return `[${value.map(sortedText).join(',')}]`
+  if (!isMap(value)) return JSON.stringify(value)
+  const keys = Object.keys(value).toSorted((a, b) => (a < b ? -1 : 1))
+  return `{${keys.map((key) => `${JSON.stringify(key)}:${sortedText(value[key] as Json)}`).join(',')}}`
+}
+
+const maps = new Set(['Labels', 'Options'])
+const encoder = new TextEncoder()
+
+/** Values that look like secrets by their names, in variables, labels and options, are replaced by digests for just that place. */
+export const hush = (spec: JsonMap, where: string, digest: Digest): JsonMap => {
+  const of = (name: string, value: string): string => digest(`${where} ${name}`, encoder.encode(value))
+  const text = (one: Json): Json => {
+    if (typeof one !== 'string' || !one.includes('=')) return one
+    const name = one.slice(0, one.indexOf('='))
+    return isHushed(name) ? `${name}=${of(name, one.slice(name.length + 1))}` : one
+  }
+  const entry = (name: string, value: Json, inMap: boolean): Json => {
+    if (inMap) return typeof value === 'string' && isHushed(name) && !name.startsWith('leasehold.') ? of(name, value) : value
+    if (name === 'Env' && Array.isArray(value)) return value.map(text)
+    return walk(value, maps.has(name))
+  }
+  const walk = (value: Json, inMap: boolean): Json => {
+    if (Array.isArray(value)) return value.map((one) => walk(one, false))
+    if (!isMap(value)) return value
+    return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, entry(name, one, inMap)]))
+  }
+  return walk(spec, false) as JsonMap
+}
+
+const stampLabels: ReadonlySet<string> = new Set([uidLabel, claimLabel])
+
+/** A spec without our stamp, wherever it stands: also on the volumes of a service's mounts. */
+const unstamped = (value: Json): Json => {
+  if (Array.isArray(value)) return value.map(unstamped)
+  if (!isMap(value)) return value
+  const entries = Object.entries(value).filter(([key]) => !stampLabels.has(key))
+  return Object.fromEntries(entries.map(([key, one]) => [key, unstamped(one)]))
+}
+
+/** A service as an Engine shows it, in the form in which a manifest declares it. */
+export const asDeclared = (spec: JsonMap, release: string, service: string, digest: Digest): JsonMap =>
+  hush(unstamped(spec) as JsonMap, serviceWhere(release, service), digest)
+
+/** What a service's digests are made for. */
+const serviceWhere = (release: string, service: string): string => `service ${release}/${service}`
+
+const plain = (value: unknown): JsonMap => JSON.parse(JSON.stringify(value)) as JsonMap
+
+/** @param objects rendered without a stamp: which uid a release has is no part of what it declares */
+export const manifestText = (objects: ReleaseObjects, digest: Digest): string => {
+  const { release } = objects
+  const file =
+    (kind: 'config' | 'secret') =>
+    (one: FileObjectSpec): JsonMap => {
+      const { Data: data, ...rest } = one
+      const content =
+        one.Driver !== undefined
+          ? ''
+          : kind === 'secret'
+            ? secretDigest(release, one, digest)
+            : digest(`config ${release}/${one.Name}`, data.reveal())
+      return { ...hush(plain(rest), `${kind} ${release}/${one.Name}`, digest), content }
+    }
+  return sortedText({
+    format,
+    release,
+    services: objects.services.map((one) => hush(plain(one), serviceWhere(release, one.Name), digest)),
+    networks: objects.networks.map((one) => hush(plain(one), `network ${release}/${one.Name}`, digest)),
+    configs: objects.configs.map(file('config')),
+    secrets: objects.secrets.map(file('secret')),
+    volumes: objects.volumes.map(({ Name, Labels }) => hush(plain({ Name, Labels }), `volume ${release}/${Name}`, digest)),
+    external: plain(objects.external),
+  })
+}
+
+const named = (value: Json | undefined): JsonMap[] => (Array.isArray(value) ? value.filter(isMap) : [])
+const textOf = (value: Json | undefined): string => (typeof value === 'string' ? value : '')
+
+/** Null: it is none that this version wrote; what it says is not known then. */
+export const readManifest = (text: string): Manifest | null => {
+  let value: Json
+  try {
+    value = JSON.parse(text) as Json
+  } catch {
+    return null
+  }
+  if (!isMap(value) || value['format'] !== format) return null
+  return {
+    services: new Map(named(value['services']).map((one) => [textOf(one['Name']), one])),
+    secrets: new Map(named(value['secrets']).map((one) => [textOf(one['Name']), textOf(one['content'])])),
+  }
+}
+
+/** Whether both declare a service in the same way, as far as digests of different keys can be compared. */
+export const sameService = (one: JsonMap | undefined, other: JsonMap | undefined, sameKey: boolean): boolean => {
+  if (one === undefined || other === undefined) return false
+  const [a, b] = [sortedText(one), sortedText(other)]
+  return sameKey ? a === b : withoutDigests(a) === withoutDigests(b)
+}
+
+/** Without its digests, for a comparison with what was made under another key. */
+export const digestless = (spec: JsonMap): JsonMap => JSON.parse(withoutDigests(JSON.stringify(spec))) as JsonMap

@@ -1,0 +1,49 @@
+/** What is said of the volumes of a release that went: exactly what was covered, and what was not (prune R37, R45, R46, R50, R51). */
+import { isComplete, isCovered, type CoverageRow } from './coverage.ts'
+import { nodeText, type Read } from './facts.ts'
+
+export interface CoverageLine {
+  level: 'info' | 'warn'
+  text: string
+}
+
+const nodesOf = (rows: readonly CoverageRow[]): string => rows.map((one) => nodeText({ id: one.nodeId, hostname: one.hostname })).join(', ')
+
+const openText = (one: CoverageRow): string =>
+  `${nodeText({ id: one.nodeId, hostname: one.hostname })} (${one.coverage}${one.why === null ? '' : `: ${one.why}`})`
+
+/**
+ * Empty: every node was asked and none had anything (prune R51).
+ * @param nodes the ids of all that the Swarm has by its own word; not read is not one (R46), and ids are compared, not counted (R52)
+ */
+export const coverageLines = (release: string, rows: readonly CoverageRow[], nodes: Read<readonly string[]>): CoverageLine[] => {
+  const done = rows.filter((one) => one.deleted.length > 0)
+  const deleted = done.map((one): CoverageLine => ({
+    level: 'warn',
+    text: `volumes of ${release} deleted on ${nodesOf([one])}: ${one.deleted.join(', ')}`,
+  }))
+  const acknowledged = rows.filter((one) => one.acknowledged !== null && isCovered(one))
+  const given = acknowledged.map((one): CoverageLine => ({
+    level: 'info',
+    text: `what ${nodesOf([one])} had of ${release} is given up by ${one.acknowledged?.by ?? ''}: ${one.acknowledged?.reason ?? ''}`,
+  }))
+  const search = `look there with: docker volume ls --filter label=com.docker.stack.namespace=${release}`
+  const ids = new Set(rows.map((one) => one.nodeId))
+  const unlisted = nodes.read ? nodes.value.filter((id) => !ids.has(id)) : []
+  if (nodes.read && unlisted.length === 0 && isComplete(rows)) {
+    // One that has left was not asked: then it is not said of every node (prune R50, R52).
+    if (deleted.length === 0) return given
+    const every: CoverageLine[] =
+      acknowledged.length > 0 || rows.length === 1
+        ? []
+        : [{ level: 'info', text: `every node was asked for volumes of ${release}: ${nodesOf(rows)}` }]
+    return [...deleted, ...every, ...given]
+  }
+  const open = rows.filter((one) => !isCovered(one))
+  const asked = rows.filter((one) => one.coverage === 'done' || one.coverage === 'nothing')
+  const covered = asked.length === 0 ? 'no node was asked' : `asked: ${nodesOf(asked)}`
+  const missed = [...open.map(openText), ...unlisted]
+  const rest = missed.length === 0 ? '' : `; not covered: ${missed.join(', ')}`
+  const count = nodes.read ? '' : `; which nodes there are could not be read: ${nodes.why}`
+  return [...deleted, ...given, { level: 'warn', text: `volumes of ${release} may be left: ${covered}${rest}${count}; ${search}` }]
+}

@@ -1,0 +1,91 @@
+/**
+ * What is on a Swarm, by one listing of each kind: for all releases of a pass, so that a pass without changes makes no more calls for more objects
+ * (services, networks, configs, secrets, tasks: five).
+ */
+import { byRelease, type ByRelease } from '../../model/prune/diff/by-release.ts'
+import { nameIn, type Observed, type Seen, type SeenNetwork, type SeenObject, type SeenTask } from '../../model/prune/diff/observed.ts'
+import type { JsonMap } from '../../model/prune/document.ts'
+import { pretends } from '../../model/prune/record-names.ts'
+import type { NamedObject } from '../../model/prune/twins.ts'
+import type { FileSpec, ListOutcome, Swarm, SwarmObject, SwarmService, SwarmTask } from '../../providers/swarm/index.ts'
+import type { KnownKey } from '../records/keys.ts'
+import { type SwarmRecords, readRecords } from '../records/read.ts'
+
+export interface Observation {
+  objects: Observed
+  tasks: Seen<SeenTask>
+  /** Both, taken apart by release. */
+  releases: ByRelease
+  /** As they were listed: the records are among them. */
+  configs: ListOutcome<SwarmObject<FileSpec>>
+}
+
+const seen = <From, To>(listed: ListOutcome<From>, to: (one: From) => To): Seen<To> =>
+  listed.kind === 'complete' ? { ok: true, list: listed.objects.map(to) } : { ok: false, why: listed.why }
+
+const jsonOf = (spec: unknown): JsonMap => spec as JsonMap
+
+export const seenObject = ({ id, version, spec }: Pick<SwarmObject<unknown>, 'id' | 'version' | 'spec'>): SeenObject => ({
+  ID: id,
+  Spec: jsonOf(spec),
+  ...(version !== null && { Version: { Index: version } }),
+})
+
+export const seenService = (one: SwarmService): SeenObject => ({
+  ...seenObject(one),
+  ...(one.update !== null && { UpdateStatus: one.update }),
+})
+
+const seenTask = ({ spec, labels: _, ...rest }: SwarmTask): SeenTask => ({ ...rest, spec: jsonOf(spec) })
+
+/** The services and their tasks only: what a wait looks at. */
+export const observeServices = async (
+  swarm: Swarm,
+  signal: AbortSignal,
+): Promise<{ services: Seen<SeenObject>; tasks: Seen<SeenTask> }> => {
+  const [services, tasks] = await Promise.all([swarm.services.list({}, { signal }), swarm.tasks({}, { signal })])
+  return { services: seen(services, seenService), tasks: seen(tasks, seenTask) }
+}
+
+export const observe = async (swarm: Swarm, signal: AbortSignal): Promise<Observation> => {
+  const context = { signal }
+  const [{ services, tasks }, networks, configs, secrets] = await Promise.all([
+    observeServices(swarm, signal),
+    swarm.networks.list({}, context),
+    swarm.configs.list({}, context),
+    swarm.secrets.list({}, context),
+  ])
+  const objects: Observed = {
+    services,
+    networks: seen(networks, ({ id, name, spec }): SeenNetwork => ({ ...jsonOf(spec), Id: id, Name: name })),
+    // Records are configs too, and no objects of a release.
+    configs: seen(
+      configs.kind === 'complete' ? { ...configs, objects: configs.objects.filter((one) => !pretends(one)) } : configs,
+      seenObject,
+    ),
+    secrets: seen(secrets, seenObject),
+  }
+  return { objects, tasks, releases: byRelease(objects, tasks), configs }
+}
+
+/** All records of the Swarm, without a call. Unknown where the configs could not be listed: nothing follows from it then. */
+export const recordsIn = (
+  { configs }: Observation,
+  clusterId: string,
+  own: readonly KnownKey[],
+): { kind: 'read'; records: SwarmRecords } | { kind: 'unknown'; error: string } =>
+  configs.kind === 'complete'
+    ? { kind: 'read', records: readRecords(configs.objects, clusterId, own) }
+    : { kind: 'unknown', error: configs.why }
+
+/** What has a name: what the names of a release are held against (prune R80). */
+export const presentIn = (objects: Observed): NamedObject[] => {
+  const names = <T>(kind: NamedObject['kind'], list: Seen<T>, nameOf: (one: T) => string): NamedObject[] =>
+    list.ok ? list.list.map((one) => ({ kind, name: nameOf(one) })) : []
+  return [
+    ...names('service', objects.services, (one) => nameIn(one.Spec)),
+    ...names('network', objects.networks, (one) => one.Name),
+    ...names('config', objects.configs, (one) => nameIn(one.Spec)),
+    ...names('secret', objects.secrets, (one) => nameIn(one.Spec)),
+  ]
+}

@@ -1,0 +1,82 @@
+/** One release beside what was observed: what an apply would do, and how the release stands on each axis. It writes nothing and makes no call. */
+import type { ReleasePlan } from '../../model/prune/diff/plan.ts'
+import { driftOf, noDrift, type Drift } from '../../model/prune/drift.ts'
+import { healthOf, type ReleaseHealth } from '../../model/prune/health.ts'
+import { asDeclared, digestless, readManifest } from '../../model/prune/manifest.ts'
+import { declaredButUnclaimed } from '../../model/prune/owner.ts'
+import type { ReleaseUid } from '../../model/prune/record-names.ts'
+import type { Observation } from './observe.ts'
+import { declaredBy, isRecorded, situationOf, type PlanInput, type Situation } from './situation.ts'
+import { whyRefused } from './why-refused.ts'
+
+export type { PlanInput }
+
+/** What is declared beside what the newest revision says: git against the Swarm's records. `unknown`: the records could not be read. */
+export type Sync = 'synced' | 'out-of-sync' | 'unknown'
+
+export interface PlannedRelease {
+  release: string
+  /** Null: it is not on record yet. */
+  uid: ReleaseUid | null
+  /** The newest revision that was committed; null: none was. */
+  revision: number | null
+  plan: ReleasePlan
+  /** What `approved` of an apply is compared with. */
+  hash: string
+  sync: Sync
+  drift: Drift
+  health: ReleaseHealth
+  /** Why an apply would be refused before any change; empty: it would not. */
+  refusals: string[]
+  /** Declared as it is on record, and its current revision carries no stamp (prune R11): told, and nothing is written for it. */
+  unclaimed: boolean
+  /** What a person should know: doubts of its records, and what could not be compared. */
+  notes: string[]
+}
+
+export const planFor = (observation: Observation, input: PlanInput): PlannedRelease => {
+  const situation = situationOf(observation, input)
+  const { records, current, plan, hash, observed } = situation
+  const services = input.objects.services.map((one) => one.Name)
+  const ids = observed.services.ok ? observed.services.list.map((one) => one.ID) : []
+  return {
+    release: input.objects.release,
+    uid: records?.uid ?? null,
+    revision: current?.number ?? null,
+    plan,
+    hash,
+    sync: syncOf(situation, input),
+    drift: driftIn(situation, observation, input),
+    health: healthOf(services, observed.services, observation.releases.tasksOf(ids)),
+    refusals: whyRefused(situation, input),
+    unclaimed: records?.revisions.length ? declaredButUnclaimed(records.stamp, isRecorded(situation) === 'whole') : false,
+    notes: [
+      ...(records?.doubts.map((doubt) => doubt.why) ?? []),
+      // What does not differ as far as can be told.
+      ...plan.entries.flatMap((one) => (one.action === 'unchanged' && one.why !== null ? [`the ${one.kind} ${one.name}: ${one.why}`] : [])),
+    ],
+  }
+}
+
+const syncOf = (situation: Situation, input: PlanInput): Sync =>
+  input.records === null ? 'unknown' : isRecorded(situation) === 'whole' ? 'synced' : 'out-of-sync'
+
+const driftIn = ({ records, current, newest, observed }: Situation, observation: Observation, input: PlanInput): Drift => {
+  if (input.records === null) return { ...noDrift, state: 'unknown', unknown: ['the records could not be read'] }
+  if (records === null || newest === null) return noDrift
+  if (current === null || newest.number !== current.number)
+    return { ...noDrift, state: 'unknown', unknown: [`a deploy (revision ${newest.number}) was begun and is not finished`] }
+  const ownKey = current.key.publicKey === input.signer.publicKey
+  return driftOf({
+    release: records.release,
+    uid: records.uid,
+    claims: declaredBy(current),
+    manifest: readManifest(current.body.manifest),
+    observed,
+    networkName: observation.releases.networkName,
+    comparable: (service, spec, recorded) => {
+      const seen = asDeclared(spec, records.release, service, input.signer.digest)
+      return ownKey ? { seen, recorded } : { seen: digestless(seen), recorded: digestless(recorded) }
+    },
+  })
+}

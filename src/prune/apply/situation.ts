@@ -1,0 +1,137 @@
+/** A release and all that is known of it at one moment: what is declared, what is on record, what is there. Plans and applies both begin with it. */
+import type { HeldClaim } from '../../model/prune/claims.ts'
+import { standing } from '../../model/prune/claims.ts'
+import { planRelease, type OnRecord, type ReleasePlan } from '../../model/prune/diff/plan.ts'
+import { planHash } from '../../model/prune/diff/plan-hash.ts'
+import type { Observed } from '../../model/prune/diff/observed.ts'
+import type { JsonMap } from '../../model/prune/document.ts'
+import { currentOf, newestOf } from '../../model/prune/history.ts'
+import { manifestText, readManifest, sameService, type Manifest } from '../../model/prune/manifest.ts'
+import { ownerId } from '../../model/prune/owner.ts'
+import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
+import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
+import { sha256 } from '../../lib/sha256.ts'
+import { isEmpty } from '../records/deploy.ts'
+import type { Signer } from '../records/keys.ts'
+import { claimsOf, type ReleaseRecords, type RevisionRecord, type SwarmRecords } from '../records/read.ts'
+import type { Observation } from './observe.ts'
+
+export interface PlanInput {
+  clusterId: string
+  controllerId: string
+  application: string
+  /** Rendered without a stamp (`stamp: null`): it is put on here, by the uid on record. */
+  objects: ReleaseObjects
+  /** Null: they could not be read. */
+  records: SwarmRecords | null
+  /** Makes the keyed digests. */
+  signer: Signer
+}
+
+export interface Situation {
+  owner: string
+  /** The same text is the same declaration. */
+  manifest: string
+  /** Null: it is not on record, or that can't be told. */
+  records: ReleaseRecords | null
+  current: RevisionRecord | null
+  newest: RevisionRecord | null
+  /** What the newest revision declares; null: there is none, or it was written in another form. */
+  recorded: Manifest | null
+  /** Whether the digests of the newest revision were made with our key. */
+  sameKey: boolean
+  observed: Observed
+  plan: ReleasePlan
+  hash: string
+  /** Whether a service was pushed already with exactly what is wanted of it. */
+  wasPushed: OnRecord['wasPushed']
+  networkName: OnRecord['networkName']
+}
+
+/** Records under a release's name; a head that a crash left with nothing behind it beside others is none. */
+export const groupOf = (records: SwarmRecords | null, release: string, context: { signer: Signer }): ReleaseRecords[] => {
+  const all = records?.releases.filter((one) => one.release.toLowerCase() === release.toLowerCase()) ?? []
+  return all.length < 2 ? all : all.filter((one) => !isEmpty(context, one))
+}
+
+/** The one that a deploy would go on from; of several under one name none is taken. */
+const recordsOf = (input: PlanInput): ReleaseRecords | null => {
+  const [one, ...more] = groupOf(input.records, input.objects.release, input)
+  return one?.release === input.objects.release && more.length === 0 ? one : null
+}
+
+const volumesOn = (one: ReleaseRecords | null): Map<string, 'made' | 'begun'> => {
+  const committed = new Set(
+    (one?.revisions ?? []).filter((each) => each.state === 'committed').flatMap((each) => each.body.claims.map((claim) => claim.id)),
+  )
+  const folded = new Set(one?.folded?.claims.map((claim) => claim.id))
+  const live = one === null ? [] : claimsOf(one).filter((claim) => claim.kind === 'volume')
+  return new Map(live.map(({ id, name }) => [name, committed.has(id) || folded.has(id) ? 'made' : 'begun']))
+}
+
+/** The claims of a revision's own declaration that still stand. */
+export const declaredBy = (revision: RevisionRecord): HeldClaim[] =>
+  standing({ number: revision.number, claims: revision.body.claims, carried: [], objects: revision.objects })
+
+export const situationOf = (observation: Observation, input: PlanInput): Situation => {
+  const { objects, signer } = input
+  const owner = ownerId(input.controllerId, input.application)
+  const records = recordsOf(input)
+  const newest = records === null ? null : newestOf(records.revisions)
+  const manifest = manifestText(objects, signer.digest)
+  const recorded = newest === null ? null : readManifest(newest.body.manifest)
+  const sameKey = newest?.key.publicKey === signer.publicKey
+  const wanted = readManifest(manifest)
+  const uid = records?.uid ?? null
+  const stamped = uid === null ? objects : stampObjects(objects, { uid }, signer.digest)
+  const observed = observation.releases.of({ release: objects.release, uid, names: namesOf(objects) })
+  const live = records === null ? [] : claimsOf(records)
+  const ids = new Map(live.map((claim) => [`${claim.kind} ${claim.name}`, claim.object]))
+  const facts: OnRecord = {
+    volumes: input.records === null ? null : volumesOn(records),
+    objectId: (kind, name) => ids.get(`${kind} ${name}`) ?? null,
+    secretDigest: (name) => recorded?.secrets.get(name),
+    wasPushed: (service, seen) =>
+      sameService(recorded?.services.get(service) as JsonMap, wanted?.services.get(service) as JsonMap, sameKey) &&
+      // An intent alone does not say that the push came to it: what happened to the service since it was written does.
+      (newest?.state === 'committed' || (seen.Version?.Index ?? 0) > (newest?.version ?? Infinity)),
+    networkName: observation.releases.networkName,
+  }
+  const plan = planRelease(stamped, observed, uid, facts)
+  const hash = planHash({ clusterId: input.clusterId, owner, uid, manifestHash: sha256(manifest), plan })
+  return {
+    owner,
+    manifest,
+    records,
+    current: records === null ? null : currentOf(records.revisions),
+    newest,
+    recorded,
+    sameKey,
+    observed,
+    plan,
+    hash,
+    wasPushed: facts.wasPushed,
+    networkName: observation.releases.networkName,
+  }
+}
+
+/** On record as it is declared, to the last object: a crash may have left the id of one that was made anew to be written down. */
+export const isRecorded = ({ newest, owner, manifest }: Situation): 'whole' | 'without-ids' | 'no' => {
+  if (newest?.state !== 'committed' || newest.body.owner !== owner || newest.body.manifest !== manifest) return 'no'
+  return declaredBy(newest).some((claim) => claim.kind !== 'volume' && claim.object === null) ? 'without-ids' : 'whole'
+}
+
+/** Of what is to be made anew: the claims whose objects were on record and, by the whole listing that the plan stands on, are not there any more. */
+export const goneClaims = ({ records, plan }: Situation): Set<string> => {
+  const anew = new Set(plan.entries.filter((one) => one.action === 'create').map(({ kind, name }) => `${kind} ${name}`))
+  const live = records === null ? [] : claimsOf(records)
+  return new Set(live.filter(({ kind, name, object }) => object !== null && anew.has(`${kind} ${name}`)).map((claim) => claim.id))
+}
+
+/** All names that the release has or uses, of what a manager lists. */
+const namesOf = (objects: ReleaseObjects): Record<keyof Observed, string[]> => ({
+  services: objects.services.map((one) => one.Name),
+  networks: [...objects.networks.map((one) => one.Name), ...objects.external.networks],
+  configs: [...objects.configs.map((one) => one.Name), ...objects.external.configs],
+  secrets: [...objects.secrets.map((one) => one.Name), ...objects.external.secrets],
+})

@@ -1,0 +1,36 @@
+/** All that can be known to stand against an apply before it begins: names, records, and what the plan found. */
+import { controllerOf, parseStamp } from '../../model/prune/owner.ts'
+import { refusalsOf } from '../../model/prune/refusals.ts'
+import { nameProblems } from '../../model/prune/twins.ts'
+import type { ReleaseRecords } from '../records/read.ts'
+import { plannedNames } from './claims.ts'
+import { presentIn } from './observe.ts'
+import { groupOf, type PlanInput, type Situation } from './situation.ts'
+
+/** Each a sentence; empty: nothing does. */
+export const whyRefused = ({ plan, records, observed }: Situation, input: PlanInput): string[] => {
+  const { release } = input.objects
+  if (input.records === null) return ['the records on the Swarm could not be read']
+  const names = nameProblems({
+    release,
+    planned: plannedNames(input.objects),
+    releases: input.records.releases.map((one) => one.release),
+    present: presentIn(observed),
+  })
+  const group = groupOf(input.records, release, input)
+  const several =
+    group.length > 1 ? [`${group.map((one) => one.uid).join(' and ')} both are records of ${release}: a person must look at them`] : []
+  return [
+    ...names,
+    ...several,
+    ...(records === null ? [] : whyOfRecords(records, input.controllerId)),
+    ...refusalsOf(plan, group.length > 0),
+  ]
+}
+
+const whyOfRecords = (records: ReleaseRecords, controllerId: string): string[] => {
+  const controller = controllerOf(parseStamp(records.stamp ?? records.head?.state.stamp)?.owner ?? '')
+  if (controller !== controllerId)
+    return [`the release ${records.release} is the controller ${controller ?? 'of nobody'}'s: adopt it first`]
+  return records.head === null ? [`the records of ${records.release} have no head: a person must look at ${records.uid}`] : []
+}

@@ -1,0 +1,179 @@
+/**
+ * One object made or changed, each as exactly the one that the plan saw. An answer that did not come, or that names another's work, is looked up before
+ * anything follows from it; so each may be repeated after a crash. Nothing that is not ours is ever changed.
+ */
+import { serviceChanges, wasRolledBack } from '../../model/prune/diff/compare.ts'
+import type { ListedKind, PlanEntry } from '../../model/prune/diff/plan.ts'
+import type { SeenObject } from '../../model/prune/diff/observed.ts'
+import { isMap, type JsonMap } from '../../model/prune/document.ts'
+import { claimId, claimLabel, contentLabel, uidLabel } from '../../model/prune/swarm/stamp.ts'
+import type { CreateOutcome, FileSpec, Labels, NamedSpec, Swarm, SwarmService, UpdateOutcome } from '../../providers/swarm/index.ts'
+import type { RecordsContext } from '../records/write.ts'
+import { seenObject, seenService } from './observe.ts'
+
+/** `lost`: the lease of the controller, and nothing was written. */
+export type ObjectOutcome =
+  | { kind: 'done'; id: string; did: 'created' | 'updated' | null; notes: string[] }
+  | { kind: 'rolled-back'; id: string; notes: string[] }
+  | { kind: 'lost' }
+  | { kind: 'failed'; error: string }
+
+export interface Target {
+  context: RecordsContext
+  uid: string
+  kind: ListedKind
+  name: string
+}
+
+const failed = (error: string): ObjectOutcome => ({ kind: 'failed', error })
+const done = (id: string, did: 'created' | 'updated' | null, notes: string[] = []): ObjectOutcome => ({ kind: 'done', id, did, notes })
+
+const places = { service: 'services', network: 'networks', config: 'configs', secret: 'secrets' } as const
+
+/** What is there under the name, if it is what this release makes. */
+const lookUp = async ({
+  context,
+  uid,
+  kind,
+  name,
+}: Target): Promise<{ kind: 'ours'; seen: SeenObject } | { kind: 'not'; why: string } | null> => {
+  const found = await inspect(context.swarm, kind, name, context.signal)
+  if (found.kind === 'absent') return null
+  if (found.kind === 'unknown') return { kind: 'not', why: `whether the ${kind} ${name} was made is not known: ${found.error}` }
+  const { labels } = found
+  if (found.name === name && labels[uidLabel] === uid && labels[claimLabel] === claimId(uid, kind, name))
+    return { kind: 'ours', seen: found.seen }
+  return { kind: 'not', why: `the ${kind} ${name} is there, and nothing shows that this release made it` }
+}
+
+type Found = { kind: 'present'; name: string; labels: Labels; seen: SeenObject } | { kind: 'absent' } | { kind: 'unknown'; error: string }
+
+const inspect = async (swarm: Swarm, kind: ListedKind, which: string, signal: AbortSignal): Promise<Found> => {
+  const found = await swarm[places[kind]].inspect(which, { signal })
+  if (found.kind !== 'present') return found
+  const { object } = found
+  return {
+    kind: 'present',
+    name: object.name,
+    labels: object.labels,
+    seen: kind === 'service' ? seenService(object as SwarmService) : seenObject(object),
+  }
+}
+
+const create = (swarm: Swarm, kind: ListedKind, spec: NamedSpec | FileSpec, signal: AbortSignal): Promise<CreateOutcome> =>
+  kind === 'config' || kind === 'secret'
+    ? swarm[places[kind]].create(spec as FileSpec, { signal })
+    : swarm[places[kind]].create(spec as NamedSpec, { signal })
+
+/** What an earlier run of this very deploy made, and of which the answer was lost, counts as made. */
+export const makeObject = async (target: Target, spec: NamedSpec | FileSpec): Promise<ObjectOutcome> => {
+  const { context, kind, name } = target
+  if (!context.stands()) return { kind: 'lost' }
+  const made = await create(context.swarm, kind, spec, context.signal)
+  if (made.kind === 'created') return done(made.id, 'created')
+  if (made.kind === 'rejected') return failed(`the Swarm does not take the ${kind} ${name}: ${made.why}`)
+  const there = await lookUp(target)
+  if (there?.kind === 'ours') return done(there.seen.ID, 'created')
+  if (there?.kind === 'not') return failed(there.why)
+  return failed(made.kind === 'uncertain' ? `the ${kind} ${name} was not made: ${made.error}` : `the ${kind} ${name}: ${made.why}`)
+}
+
+/** Of a config or secret only its labels; that of a content stays what it was made with. */
+export const relabelObject = async (target: Target, entry: PlanEntry, labels: Labels): Promise<ObjectOutcome> => {
+  const { context, kind, name } = target
+  if (kind !== 'config' && kind !== 'secret') return failed(`a ${kind} has no labels that could be changed`)
+  const id = entry.id ?? ''
+  const now = await context.swarm[places[kind]].inspect(id, context)
+  if (now.kind !== 'present') return failed(`the ${kind} ${name} is not there any more, or can not be read`)
+  const { [contentLabel]: _, ...rest } = labels
+  const content = now.object.labels[contentLabel]
+  const wanted = content === undefined ? rest : { ...rest, [contentLabel]: content }
+  if (sameLabels(now.object.labels, wanted)) return done(id, null)
+  if (!context.stands()) return { kind: 'lost' }
+  // As the version that the plan saw: what came in between is another plan's.
+  const updated = await context.swarm[places[kind]].update(id, entry.version ?? 0, { Name: name, Labels: wanted }, context)
+  if (updated.kind === 'updated') return done(id, 'updated')
+  const after = await context.swarm[places[kind]].inspect(id, context)
+  if (after.kind === 'present' && sameLabels(after.object.labels, wanted)) return done(id, 'updated')
+  return failed(`the labels of the ${kind} ${name} were not changed: ${updateText(updated)}`)
+}
+
+const sameLabels = (a: Labels, b: Labels): boolean =>
+  Object.keys(a).length === Object.keys(b).length && Object.entries(a).every(([key, value]) => b[key] === value)
+
+const updateText = (outcome: UpdateOutcome): string => {
+  switch (outcome.kind) {
+    case 'updated':
+      return 'it was'
+    case 'stale':
+      return 'somebody else changed it meanwhile'
+    case 'absent':
+      return 'it is not there any more'
+    case 'rejected':
+      return outcome.why
+    case 'uncertain':
+      return outcome.error
+  }
+}
+
+export interface ServiceUpdate {
+  /** With the ids of what it uses. */
+  spec: NamedSpec
+  networkName: (id: string) => string
+  wasPushed: (seen: SeenObject) => boolean
+  /** How often it is read again where somebody else was faster (prune 2.4); 0 where exactly one plan was approved. */
+  tries: number
+}
+
+/**
+ * By the version that the plan saw. Where somebody else changed it meanwhile it is read again and judged anew, and that is told; where the Swarm rolled it
+ * back meanwhile, it is left.
+ */
+export const updateService = async (target: Target, entry: PlanEntry, update: ServiceUpdate): Promise<ObjectOutcome> => {
+  const { context, name, uid } = target
+  const id = entry.id ?? ''
+  const notes: string[] = []
+  let version = entry.version
+  for (let left = update.tries; ; left--) {
+    const now = await context.swarm.services.inspect(id, context)
+    if (now.kind !== 'present') return failed(`the service ${name} is not there any more, or can not be read`)
+    if (now.object.labels[uidLabel] !== uid) return failed(`the service ${name} does not carry our label any more: it is not changed`)
+    const seen = seenService(now.object)
+    const current = seen.Version?.Index ?? null
+    if (current !== version) {
+      if (left === 0 && update.tries === 0) return failed(`the service ${name} is not as it was when this plan was approved`)
+      notes.push(`the service ${name} was changed by other hands while it was written: it was read again`)
+      version = current
+    }
+    if (serviceChanges(seen.Spec, update.spec as JsonMap, update.networkName).length === 0) return done(id, null, notes)
+    if (wasRolledBack(seen) && update.wasPushed(seen)) return { kind: 'rolled-back', id, notes }
+    if (!context.stands()) return { kind: 'lost' }
+    const outcome = await context.swarm.services.update(id, version ?? 0, kept(update.spec, seen.Spec), context)
+    if (outcome.kind === 'updated') return done(id, 'updated', notes)
+    if (outcome.kind === 'uncertain') {
+      const after = await context.swarm.services.inspect(id, context)
+      const took =
+        after.kind === 'present' && serviceChanges(seenService(after.object).Spec, update.spec as JsonMap, update.networkName).length === 0
+      return took ? done(id, 'updated', notes) : failed(`whether the service ${name} was changed is not known: ${outcome.error}`)
+    }
+    if (outcome.kind !== 'stale' || left <= 0) return failed(`the service ${name} was not changed: ${updateText(outcome)}`)
+  }
+}
+
+const mapOf = (value: unknown): JsonMap => (isMap(value as JsonMap) ? (value as JsonMap) : {})
+
+/** What restarts tasks and says nothing: the count of forced updates, and the digest of the image that was asked for. */
+const kept = (spec: NamedSpec, seen: JsonMap): NamedSpec => {
+  const [task, had] = [mapOf(spec['TaskTemplate']), mapOf(seen['TaskTemplate'])]
+  const [container, was] = [mapOf(task['ContainerSpec']), mapOf(had['ContainerSpec'])]
+  const [image, digested] = [container['Image'], was['Image']]
+  const same = typeof image === 'string' && typeof digested === 'string' && digested.startsWith(`${image}@sha256:`)
+  return {
+    ...spec,
+    TaskTemplate: {
+      ...task,
+      ...(had['ForceUpdate'] !== undefined && { ForceUpdate: had['ForceUpdate'] }),
+      ...(same && { ContainerSpec: { ...container, Image: digested } }),
+    },
+  }
+}

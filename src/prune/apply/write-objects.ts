@@ -1,0 +1,96 @@
+/** All objects of a release, in the order in which one needs another: networks, configs, secrets, then the services that use them. */
+import type { ListedKind, PlanEntry } from '../../model/prune/diff/plan.ts'
+import { nameIn, type Seen, type SeenObject } from '../../model/prune/diff/observed.ts'
+import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
+import { claimId } from '../../model/prune/swarm/stamp.ts'
+import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
+import type { FileSpec, Labels, NamedSpec } from '../../providers/swarm/index.ts'
+import type { Applied } from '../records/deploy.ts'
+import type { RecordsContext } from '../records/write.ts'
+import type { ReleaseNotes } from './release.ts'
+import type { Situation } from './situation.ts'
+import { fileSpec, networkSpec, serviceSpec, type Ids } from './specs.ts'
+import { makeObject, relabelObject, updateService, type ObjectOutcome, type Target } from './write-object.ts'
+
+/** Whether an apply would write for it. Volumes are a node's to make. */
+export const isWriting = ({ kind, action }: PlanEntry): boolean => kind !== 'volume' && (action === 'create' || action === 'update')
+
+export interface Writing {
+  context: RecordsContext
+  uid: string
+  situation: Situation
+  objects: ReleaseObjects
+  /** False: nothing is made or changed, and what is there as it should be is only named. */
+  writing: boolean
+  /** Whether exactly this plan was approved: then what changed since is not written over. */
+  exactly: boolean
+  /** Filled while it goes. */
+  told: ReleaseNotes
+}
+
+/** prune 2.4: how often a service is read again where somebody else was faster. */
+const tries = 3
+
+export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 'lost' }> => {
+  const { context, uid, situation, told } = writing
+  const objects = stampObjects(writing.objects, { uid }, context.signer.digest)
+  const made = new Map<string, string>()
+  const ids = idsOf(situation)
+  const planned = new Map(situation.plan.entries.map((one) => [`${one.kind} ${one.name}`, one]))
+
+  const write = async (
+    kind: ListedKind,
+    { Name: name, Labels: labels }: { Name: string; Labels: Labels },
+    make: () => NamedSpec | FileSpec,
+  ): Promise<ObjectOutcome> => {
+    const entry = planned.get(`${kind} ${name}`)
+    const target: Target = { context, uid, kind, name }
+    // All else was refused before anything began.
+    if (entry === undefined) return { kind: 'failed', error: `the plan says nothing of the ${kind} ${name}` }
+    if (entry.action === 'unchanged' || entry.action === 'rolled-back' || !writing.writing)
+      return { kind: 'done', id: entry.id ?? '', did: null, notes: [] }
+    if (entry.action === 'create') return makeObject(target, make())
+    if (entry.action !== 'update')
+      return { kind: 'failed', error: `nothing can be done with the ${kind} ${name}: ${entry.why ?? entry.action}` }
+    return kind === 'service'
+      ? updateService(target, entry, updateOf(writing, name, make() as NamedSpec))
+      : relabelObject(target, entry, labels)
+  }
+  const steps: { kind: ListedKind; named: { Name: string; Labels: Labels }; make: () => NamedSpec | FileSpec }[] = [
+    ...objects.networks.map((one) => ({ kind: 'network' as const, named: one, make: () => networkSpec(one) })),
+    ...objects.configs.map((one) => ({ kind: 'config' as const, named: one, make: () => fileSpec(one) })),
+    ...objects.secrets.map((one) => ({ kind: 'secret' as const, named: one, make: () => fileSpec(one) })),
+    ...objects.services.map((one) => ({ kind: 'service' as const, named: one, make: () => serviceSpec(one, ids) })),
+  ]
+  for (const { kind, named, make } of steps) {
+    const outcome = await write(kind, named, make)
+    if (outcome.kind === 'lost') return outcome
+    if (outcome.kind === 'failed') return outcome
+    told.notes.push(...outcome.notes)
+    if (outcome.kind === 'rolled-back') told.rolledBack.push(named.Name)
+    else if (outcome.did !== null) told.wrote.push({ kind, name: named.Name, did: outcome.did })
+    // Of what is left as it is nothing may be there: then what is on record of it stands.
+    if (outcome.id === '') continue
+    made.set(claimId(uid, kind, named.Name), outcome.id)
+    if (kind !== 'service') ids[kind].set(named.Name, outcome.id)
+  }
+  return { kind: 'applied', made }
+}
+
+const updateOf = ({ situation, exactly }: Writing, name: string, spec: NamedSpec): Parameters<typeof updateService>[2] => ({
+  spec,
+  networkName: situation.networkName,
+  wasPushed: (seen) => situation.wasPushed(name, seen),
+  tries: exactly ? 0 : tries,
+})
+
+/** Of all that was observed under names that the release uses, its own and others'. */
+const idsOf = ({ observed }: Situation): Ids => {
+  const ids = <T>(seen: Seen<T>, pair: (one: T) => [string, string]): Map<string, string> => new Map(seen.ok ? seen.list.map(pair) : [])
+  const file = (one: SeenObject): [string, string] => [nameIn(one.Spec), one.ID]
+  return {
+    network: ids(observed.networks, (one) => [one.Name, one.Id]),
+    config: ids(observed.configs, file),
+    secret: ids(observed.secrets, file),
+  }
+}

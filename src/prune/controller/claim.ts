@@ -1,0 +1,95 @@
+/** A person claims a release that is declared, and whose revisions lost their stamps (prune R11). */
+import type { Actor } from '../../engine/actor.ts'
+import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import { controllerOf, parseStamp } from '../../model/prune/owner.ts'
+import { unclaimedFingerprint, whyNoClaim } from '../../model/prune/unclaimed.ts'
+import type { Store } from '../../store/store.ts'
+import { loadRecords } from '../records/deploy.ts'
+import type { ReleaseRecords, SwarmRecords } from '../records/read.ts'
+import { restampRevision } from '../records/release.ts'
+import type { RecordsContext } from '../records/write.ts'
+import { mayChangeControllers } from './identity.ts'
+
+export interface ReleaseClaim {
+  application: string
+  release: string
+  /** Of the records as the status shows them: all 64 digits. */
+  fingerprint: string
+  /** Why; kept in the audit. */
+  reason: string
+}
+
+export interface Claimed {
+  uid: string
+  /** The numbers of those that carry their stamp again. */
+  revisions: number[]
+}
+
+/** What a claim of it would stamp, and what stands for that. */
+export const unstampedOf = (clusterId: string, application: string, one: ReleaseRecords) => {
+  const revisions = one.revisions.filter((each) => !each.stamped)
+  return {
+    revisions,
+    fingerprint: unclaimedFingerprint({ clusterId, application, release: one.release, uid: one.uid, revisions }),
+  }
+}
+
+const foundIn = ({ clusterId, releases }: SwarmRecords, { application, release }: ReleaseClaim) => {
+  const [one, ...more] = releases.filter((each) => each.release.toLowerCase() === release.toLowerCase())
+  if (one === undefined || more.length > 0 || one.release !== release) return null
+  const { revisions, fingerprint } = unstampedOf(clusterId, application, one)
+  return {
+    one,
+    revisions,
+    fingerprint,
+    unstamped: revisions.length,
+    headController: controllerOf(parseStamp(one.head?.state.stamp)?.owner ?? ''),
+    otherDoubts: one.doubts.filter(({ code }) => code !== 'unstamped').map(({ why }) => why),
+  }
+}
+
+/**
+ * Each revision gets the stamp back that it was signed with; neither its content nor any object is touched. Killed in between, the status shows the rest.
+ * @param declared by the application's last plan; null: it has none
+ * @throws LeaseholdError forbidden, bad_request, not_ready, records_changed
+ */
+export const claimRelease = async (
+  store: Store,
+  context: RecordsContext,
+  actor: Actor,
+  claim: ReleaseClaim,
+  declared: readonly string[] | null,
+): Promise<Claimed> => {
+  mayChangeControllers(actor)
+  const { application, release, fingerprint, reason } = claim
+  if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: say why')
+  const loaded = await loadRecords(context)
+  if (loaded.kind !== 'read') throw new LeaseholdError('not_ready', `the records on the Swarm can't be read: ${loaded.error}`)
+  const found = foundIn(loaded.records, claim)
+  const { controllerId, clusterId } = context
+  const why = whyNoClaim({ application, release, declared, found, controllerId, fingerprint })
+  if (why !== null || found === null)
+    throw new LeaseholdError(why?.kind === 'changed' ? 'records_changed' : 'bad_request', `${why?.why ?? ''}; nothing was done`)
+  const { uid } = found.one
+  const revisions = found.revisions.map(({ number }) => number)
+  await store.write((tx) =>
+    auditOperator(
+      tx,
+      actor,
+      { project: null, scope: null },
+      { action: 'release-claim', application, release, clusterId, uid, revisions, fingerprint, reason },
+    ),
+  )
+  // Oldest first: until the current one has its stamp, the release is nobody's.
+  for (const revision of found.revisions) {
+    const stamped = await restampRevision(context, revision)
+    if (stamped.kind === 'lost') throw new LeaseholdError('records_changed', `${stamped.why}: look at the status again`)
+    if (stamped.kind !== 'done')
+      throw new LeaseholdError(
+        'not_ready',
+        `the revision ${revision.number} of ${release} was not stamped: ${'why' in stamped ? stamped.why : stamped.error}`,
+      )
+  }
+  return { uid, revisions }
+}

@@ -1,0 +1,74 @@
+/** The app set of an installation: read again and again, kept as it was where a newer one does not load, and shown as it stands (prune 2.1). */
+import { event } from '../../engine/record.ts'
+import { sha256 } from '../../lib/sha256.ts'
+import type { AppSet } from '../../model/prune/app-set.ts'
+import { faultLine } from '../../model/prune/fault.ts'
+import type { AppSetSource } from '../../model/prune/records.ts'
+import { appendEvents } from '../../store/events.ts'
+import { keepLastGood, type Standing } from '../last-good.ts'
+import { loadAppSet, type AppSetPlace, type LoadedAppSet } from '../load-app-set.ts'
+import type { Holder } from './holder.ts'
+import { locationText, type AppSetLocation } from './options.ts'
+import type { AppSetView } from './service.ts'
+import type { Sources } from './sources.ts'
+
+export const placeOf = (location: AppSetLocation, sources: Sources): AppSetPlace =>
+  location.mode === 'git' ? { ...location, repository: sources.repository(location.url), name: location.url } : location
+
+/** What the controller registers with: the same place is the same app set, whatever is in it (prune 7.3). */
+export const sourceOf = (location: AppSetLocation): AppSetSource => ({
+  fingerprint: sha256(JSON.stringify(Object.entries(location).toSorted(([a], [b]) => (a < b ? -1 : 1)))),
+  source: locationText(location),
+})
+
+export interface AppSetKeeper {
+  /** @returns the set that stands; null: none ever loaded */
+  refresh(now: number, holder: Holder): Promise<AppSet | null>
+  view(): AppSetView
+}
+
+export const createAppSetKeeper = (location: AppSetLocation, sources: Sources, controllerId: string): AppSetKeeper => {
+  const kept = keepLastGood<LoadedAppSet>(() => loadAppSet(placeOf(location, sources)))
+  let triedAt: number | null = null
+  let said = ''
+  const source = locationText(location)
+  const about = { project: null, targets: [{ type: 'controller', id: controllerId, name: controllerId }] }
+
+  /** Said once for each thing to say. */
+  const tell = async ({ good, faults, stale, changed }: Standing<LoadedAppSet>, holder: Holder): Promise<void> => {
+    const why = faults.map(faultLine).join('; ')
+    if (why === said && !changed) return
+    said = why
+    await holder.write((tx) => {
+      if (why !== '') return appendEvents(tx, [event(tx, 'applications.unreadable', { source, why, stale }, about)])
+      if (good === null || !changed) return Promise.resolve()
+      const { appSet, commit } = good.value
+      const applications = appSet.applications.length
+      const loaded = event(tx, 'applications.loaded', { applications, source, commit: commit?.slice(0, 12) ?? null }, about)
+      return appendEvents(tx, [loaded, ...(applications === 0 ? [event(tx, 'applications.empty', { source }, about)] : [])])
+    })
+  }
+
+  return {
+    async refresh(now, holder) {
+      const standing = await kept.refresh(now)
+      triedAt = now
+      await tell(standing, holder)
+      return standing.good?.value.appSet ?? null
+    },
+    view: () => {
+      const { good, faults, stale } = kept.standing()
+      return {
+        mode: location.mode,
+        source,
+        commit: good?.value.commit ?? null,
+        loadedAt: good?.loadedAtMs ?? null,
+        triedAt,
+        faults,
+        stale,
+        empty: good !== null && good.value.appSet.applications.length === 0,
+        applications: good?.value.appSet.applications.length ?? 0,
+      }
+    },
+  }
+}

@@ -1,0 +1,80 @@
+/** What a person may say of controller ids, and of whose a release is, on one Swarm of this installation (prune 7.3, R75). */
+import type { Actor } from '../../engine/actor.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import { adoptFromController, type Adopted } from '../controller/adopt.ts'
+import { claimRelease, type Claimed, type ReleaseClaim } from '../controller/claim.ts'
+import { applicationRow } from '../../store/applications.ts'
+import type { Application } from '../../model/prune/app-set.ts'
+import { mayChangeControllers } from '../controller/identity.ts'
+import { reclaimController } from '../controller/reclaim.ts'
+import type { RecordsContext } from '../records/write.ts'
+import type { DeclaredFrom } from '../../model/prune/holds.ts'
+import type { LoopContext } from './context.ts'
+import type { SwarmPlace, Swarms } from './swarms.ts'
+
+export interface ControllerWords {
+  /**
+   * Takes this installation's controller id from the instance that holds it.
+   * @param swarm as the settings call it
+   * @throws LeaseholdError forbidden, not_found, not_ready, bad_request, already_exists, removal_changed
+   */
+  reclaim(
+    actor: Actor,
+    word: { instance: string; swarm: string; reason: string },
+  ): Promise<{ swarm: string; clusterId: string; epoch: number }>
+  /**
+   * Moves the releases of another controller id to this one; by the process that works.
+   * @throws LeaseholdError forbidden, not_found, not_ready, bad_request
+   */
+  adopt(actor: Actor, word: { from: string; swarm: string; reason: string }): Promise<{ swarm: string; clusterId: string } & Adopted>
+  /**
+   * Gives the revisions of a declared release their stamps back; by the process that works (prune R11).
+   * @throws LeaseholdError forbidden, not_found, not_ready, bad_request, records_changed
+   */
+  claim(actor: Actor, word: ReleaseClaim): Promise<{ swarm: string; clusterId: string } & Claimed>
+}
+
+export const createControllerWords = (context: LoopContext, swarms: Swarms, holds: () => boolean): ControllerWords => {
+  const { store, identity, signal } = context
+
+  const placeOf = async (actor: Actor, swarm: string): Promise<SwarmPlace> => {
+    mayChangeControllers(actor)
+    const found = await swarms.find(swarm)
+    if (found.kind === 'found') return found.place
+    throw new LeaseholdError('not_ready', `the Swarm can't be asked: ${found.why}`)
+  }
+
+  const writing = async (place: SwarmPlace, what: string): Promise<RecordsContext> => {
+    const writer = await swarms.writer(place, holds, signal)
+    if (writer.kind !== 'may-not') return writer.context
+    throw new LeaseholdError('not_ready', `nothing is ${what} by a process that may not write on the Swarm: ${writer.why}`)
+  }
+
+  return {
+    async reclaim(actor, { instance, swarm: name, reason }) {
+      const { swarm, clusterId } = await placeOf(actor, name)
+      const { epoch } = await reclaimController({ store, swarm, clusterId, identity, signal }, actor, { instance, reason })
+      return { swarm: name, clusterId, epoch }
+    },
+    async adopt(actor, { from, swarm: name, reason }) {
+      const place = await placeOf(actor, name)
+      const records = await writing(place, 'adopted')
+      const adopted = await adoptFromController(store, records, actor, { from, originalIsStopped: true, reason })
+      return { swarm: name, clusterId: place.clusterId, ...adopted }
+    },
+    async claim(actor, word) {
+      mayChangeControllers(actor)
+      const row = await store.read((session) => applicationRow(session, context.controllerId, word.application))
+      if (row === undefined || row.state === 'draining')
+        throw new LeaseholdError('not_found', `no application "${word.application}" is in the app set`)
+      const { swarm } = JSON.parse(row.spec) as Application
+      const place = await placeOf(actor, swarm)
+      const records = await writing(place, 'claimed')
+      // What was declared on another Swarm says nothing of this one (prune R76).
+      const from = row.declared_from === null ? null : (JSON.parse(row.declared_from) as DeclaredFrom)
+      const declared = row.declared === null || from?.clusterId !== place.clusterId ? null : (JSON.parse(row.declared) as string[])
+      const claimed = await claimRelease(store, records, actor, word, declared)
+      return { swarm, clusterId: place.clusterId, ...claimed }
+    },
+  }
+}

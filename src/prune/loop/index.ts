@@ -1,0 +1,111 @@
+/**
+ * The applications of an installation, from its app set to its Swarms: what `serve` runs beside the pipelines of leases, and `prune controller` alone. Creates
+ * and changes; takes nothing back. What would be taken back is shown.
+ *
+ * - **pass**: one application fetched, rendered, planned, shown, and perhaps applied. **look**: one listing of a Swarm, shared. **holder**: the process that
+ *   works, of all that share the database. **request**: a sync that somebody asked for.
+ */
+import { faultLine } from '../../model/prune/fault.ts'
+import type { Store } from '../../store/store.ts'
+import { identityOf } from '../controller/identity.ts'
+import { parseCredentials } from '../git/credentials.ts'
+import { loadAppSet } from '../load-app-set.ts'
+import { createAppSetKeeper, placeOf, sourceOf } from './app-set.ts'
+import type { LoopContext, LoopOptions } from './context.ts'
+import { createControllerWords, type ControllerWords } from './controllers.ts'
+import { createLoop, type Loop } from './loop.ts'
+import { PruneSettingsError } from './options.ts'
+import { createPruneService } from './prune-service.ts'
+import type { PruneService } from './service.ts'
+import { createSources } from './sources.ts'
+import { createSwarms } from './swarms.ts'
+import { event } from '../../engine/record.ts'
+import { appendEvents } from '../../store/events.ts'
+
+export type { LoopOptions } from './context.ts'
+
+export interface Prune extends Pick<Loop, 'tick' | 'settled' | 'holds'> {
+  service: PruneService
+  controllers: ControllerWords
+  /** Then ticks once a second. @throws PruneSettingsError where the app set is a file that can't be read (prune 2.1) */
+  start(): Promise<void>
+  stop(graceMs?: number): Promise<void>
+}
+
+const tickMs = 1000
+
+const linesOf = (text: string | null) => {
+  if (text === null) return []
+  const parsed = parseCredentials(text)
+  if (!parsed.ok) throw new PruneSettingsError(`the file of credentials for repositories, line ${parsed.line}: ${parsed.message}`)
+  return parsed.lines
+}
+
+/** @throws PruneSettingsError */
+export const createPrune = async (options: LoopOptions): Promise<Prune> => {
+  const { store, log, replicaId, controllerId, appSet, time } = options
+  const ended = new AbortController()
+  const identity = await identityOf(store, controllerId)
+  const context: LoopContext = { store, log, replicaId, controllerId, identity, time, signal: ended.signal }
+  const sources = createSources({
+    cache: options.cache,
+    credentials: linesOf(options.credentials),
+    environment: options.environment,
+    monotonic: () => time.monotonic(),
+    ...(options.gitLimits && { limits: options.gitLimits }),
+  })
+  const keeper = createAppSetKeeper(appSet, sources, controllerId)
+  const swarms = createSwarms(context, {
+    engines: options.swarms,
+    appSet: sourceOf(appSet),
+    changed: (name, clusterId, before, now) => tellStanding(store, { name, clusterId, controllerId }, before?.mode ?? null, now),
+  })
+  const loop = createLoop({
+    context,
+    keeper,
+    sources,
+    swarms,
+    intervalMs: options.intervalMs,
+    appSetUrl: appSet.mode === 'git' ? appSet.url : null,
+  })
+  let timer: NodeJS.Timeout | undefined
+  return {
+    service: createPruneService({ context, keeper, sources, swarms, wake: () => loop.wake() }),
+    controllers: createControllerWords(context, swarms, () => loop.holds()),
+    tick: () => loop.tick(),
+    settled: () => loop.settled(),
+    holds: () => loop.holds(),
+    async start() {
+      if (appSet.mode === 'file') {
+        const loaded = await loadAppSet(placeOf(appSet, sources))
+        if (!loaded.ok) throw new PruneSettingsError(`the app set can't be read: ${loaded.faults.map(faultLine).join('; ')}`)
+      }
+      timer = setInterval(() => void loop.tick(), tickMs)
+      void loop.tick()
+    },
+    async stop(graceMs = 10_000) {
+      clearInterval(timer)
+      await loop.stop(graceMs)
+      ended.abort(new Error('the process ends'))
+    },
+  }
+}
+
+/** Standing by beside another process of one's own is no news. */
+const tellStanding = async (
+  store: Store,
+  { name, clusterId, controllerId }: { name: string; clusterId: string; controllerId: string },
+  before: 'act' | 'report' | null,
+  now: Parameters<Parameters<typeof createSwarms>[1]['changed']>[3],
+): Promise<void> => {
+  const swarm = name === '' ? clusterId : `${name} (${clusterId})`
+  const about = { project: null, targets: [{ type: 'controller', id: controllerId, name: controllerId }] }
+  if (now.mode === 'report' && now.code === 'standing-by' && before === null) return
+  await store.write((tx) =>
+    appendEvents(tx, [
+      now.mode === 'act'
+        ? event(tx, 'applications.writing', { swarm, epoch: now.epoch }, about)
+        : event(tx, 'applications.report-only', { swarm, code: now.code, why: now.why }, about),
+    ]),
+  )
+}

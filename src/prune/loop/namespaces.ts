@@ -1,0 +1,16 @@
+import type { Observation } from '../apply/observe.ts'
+import { isMap, type JsonMap } from '../../model/prune/document.ts'
+import { namespaceLabel } from '../../model/prune/swarm/stamp.ts'
+
+const namespaceOf = (spec: JsonMap): string[] => {
+  const labels = spec['Labels']
+  const name = isMap(labels) ? labels[namespaceLabel] : undefined
+  return typeof name === 'string' && name !== '' ? [name] : []
+}
+
+/** Stacks of which anything is there, by whomever they were made. A kind that could not be listed names none. */
+export const namespacesOn = ({ objects }: Observation): string[] => {
+  const { services, networks, configs, secrets } = objects
+  const named = [services, configs, secrets].flatMap((seen) => (seen.ok ? seen.list.flatMap((one) => namespaceOf(one.Spec)) : []))
+  return [...new Set([...named, ...(networks.ok ? networks.list.flatMap(namespaceOf) : [])])].toSorted()
+}

@@ -1,0 +1,45 @@
+/** What a person sets for the applications of an installation. Nothing in a repository changes any of it (prune 2.1). */
+import type { EngineAddress } from '../../lib/docker/address.ts'
+
+/** What a person set can't be worked with: said at the start, before anything is done. */
+export class PruneSettingsError extends Error {}
+
+export type AppSetLocation =
+  /** One file, mounted or written by hand; it must be readable at the start. */
+  | { mode: 'file'; path: string }
+  /** A folder that another process publishes to. */
+  | { mode: 'folder'; folder: string; path: string }
+  | { mode: 'git'; url: string; revision: string; path: string }
+
+export interface SwarmSetting {
+  /** What `destination.swarm` calls it; `''`: the one that is meant where none is named. */
+  name: string
+  address: EngineAddress
+}
+
+export interface PruneSettings {
+  /** At most 40 characters; two installations on one Swarm must differ in it (prune R13). */
+  controllerId: string
+  appSet: AppSetLocation
+  /** ms between two readings of the app set; null: 3 min from a repository, 10 s else. */
+  intervalMs: number | null
+  /** At least one. */
+  swarms: readonly SwarmSetting[]
+  /** A file of `https://user:password@host` lines; null: none. Read when the process begins. */
+  credentialsFile: string | null
+}
+
+export const appSetIntervalMs = ({ intervalMs, appSet }: Pick<PruneSettings, 'intervalMs' | 'appSet'>): number =>
+  intervalMs ?? (appSet.mode === 'git' ? 180_000 : 10_000)
+
+/** For people, without credentials. */
+export const locationText = (location: AppSetLocation): string => {
+  switch (location.mode) {
+    case 'file':
+      return location.path
+    case 'folder':
+      return `${location.folder}/${location.path}`
+    case 'git':
+      return `${location.url} ${location.revision} ${location.path}`
+  }
+}

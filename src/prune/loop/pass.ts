@@ -1,0 +1,302 @@
+/**
+ * One pass of one application (prune 2.4): fetched and pinned, rendered whole, planned beside one look at its Swarm, shown; and then, if its policy or a person
+ * says so and nothing is unknown, applied wave by wave and planned once more.
+ */
+import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { event, systemActor } from '../../engine/record.ts'
+import { errorText } from '../../lib/redact.ts'
+import { decideSync, nextPassMs, type RequestOutcome } from '../../model/prune/application.ts'
+import type { Fault } from '../../model/prune/fault.ts'
+import type { DeclaredRelease } from '../../model/prune/places.ts'
+import { endRequest, saveApplication } from '../../store/applications.ts'
+import { appendEvents, type NewEvent } from '../../store/events.ts'
+import type { Tx } from '../../store/store.ts'
+import type { LoopContext } from './context.ts'
+import { statusOf, type Entry, type Shown } from './entry.ts'
+import type { Holder } from './holder.ts'
+import { planApplication, releasePlanView, releaseView, type PlannedApplication } from './plan.ts'
+import { renderApplication } from './render.ts'
+import type { EndedRequestView, RequestView } from './service.ts'
+import type { Sources } from './sources.ts'
+import type { SwarmPlace, Swarms } from './swarms.ts'
+import { about, changesTold, synced, syncStarted } from './told.ts'
+import { applyWaves, type WavesOutcome } from './waves.ts'
+
+/** A look that was begun so long ago is shared; what is written stands on a look of its own. */
+const sharedLookMs = 1000
+/** What stands in the way is likely to be over by then. */
+const heldMs = 15_000
+
+export interface PassContext {
+  loop: LoopContext
+  holder: Holder
+  sources: Sources
+  swarms: Swarms
+  /** What all applications declared in their last plans. */
+  declared(): DeclaredRelease[]
+}
+
+/** Another process works now: nothing more is said here. */
+class HoldLostError extends Error {}
+
+interface End {
+  outcome: RequestOutcome
+  text: string
+  /** Counts as a failure of the application, and is shown as its error. */
+  failed: boolean
+  faults?: readonly Fault[]
+  /** The request is left waiting. */
+  held?: true
+  /** The next pass is due at once. */
+  again?: true
+}
+
+/** Status, events and audit of one step, together or not at all. @throws HoldLostError */
+const record = async ({ holder }: PassContext, entry: Entry, next: Shown, more?: (tx: Tx) => Promise<NewEvent[]>): Promise<void> => {
+  const before = entry.shown
+  const written = await holder.write(async (tx, holding) => {
+    await saveApplication(tx, holding, statusOf({ ...entry, shown: next }))
+    await appendEvents(tx, [...changesTold(tx, entry.application.name, before, next), ...((await more?.(tx)) ?? [])])
+    return true
+  })
+  if (written === undefined) throw new HoldLostError()
+  entry.shown = next
+}
+
+const planShown = (entry: Entry, planned: PlannedApplication, plannedAt: number): Partial<Shown> => {
+  const known = planned.sync !== 'unknown'
+  return {
+    clusterId: planned.clusterId,
+    commit: planned.commit,
+    resolved: planned.commit,
+    sync: planned.sync,
+    health: planned.health,
+    drift: planned.drift,
+    releases: planned.parts.map(releaseView),
+    plan: { releases: planned.parts.map(releasePlanView), orphaned: planned.orphaned, refused: planned.refusals },
+    planHash: planned.hash,
+    plannedAt,
+    // A plan beside what could not be read is no plan (prune R20): what was declared last goes on counting as long as it may.
+    ...(known && {
+      declared: planned.parts.map((one) => one.entry.name),
+      declaredFrom: { clusterId: planned.clusterId, specHash: entry.specHash, commit: planned.commit },
+    }),
+  }
+}
+
+const unknown: Pick<Shown, 'sync' | 'health' | 'drift'> = { sync: 'unknown', health: 'unknown', drift: 'unknown' }
+
+/** What is left to say where nothing could be planned. */
+const failedShown = (shown: Shown, planned: PlannedApplication | null, resolved: string | null): Shown => ({
+  ...shown,
+  ...unknown,
+  // The newest plan that there was still says how what runs is doing.
+  ...(planned !== null && { health: planned.health, drift: planned.drift }),
+  waitsForPerson: false,
+  // One that could be found out says whether the last plan is still of it (prune R30).
+  resolved,
+})
+
+const outcomeEnd = (outcome: WavesOutcome): End => {
+  switch (outcome.kind) {
+    case 'applied':
+      return { outcome: 'applied', text: outcome.said.join('; '), failed: false }
+    case 'unchanged':
+      return { outcome: 'unchanged', text: outcome.said.join('; ') || 'there was nothing to write', failed: false }
+    case 'changed':
+      return { outcome: 'changed', text: 'the Swarm changed after this was planned: nothing was written', failed: false, again: true }
+    case 'refused':
+      return { outcome: 'refused', text: outcome.why, failed: true }
+    case 'failed':
+      return { outcome: 'failed', text: [...outcome.said, outcome.error].join('; '), failed: true }
+    case 'hurried':
+      return { outcome: 'failed', text: 'something newer was asked for while it waited', failed: false, held: true, again: true }
+  }
+}
+
+const finish = async (context: PassContext, entry: Entry, request: string | null, end: End, syncedNow: boolean): Promise<void> => {
+  const { application, shown } = entry
+  const failures = end.failed ? shown.failures + 1 : 0
+  const now = await context.loop.store.now()
+  const inMs = nextPassMs(application.syncPolicy.intervalMs, failures)
+  entry.dueAt = end.again === true ? now : now + (end.held === true ? Math.min(heldMs, inMs) : inMs)
+  entry.state = entry.state === 'draining' ? 'draining' : 'active'
+  entry.heldRequest = end.held === true ? request : null
+  const next: Shown = {
+    ...shown,
+    failures,
+    error: end.failed || end.outcome === 'refused' ? end.text : null,
+    faults: end.faults ?? [],
+    syncedAt: syncedNow ? now : shown.syncedAt,
+  }
+  const asked = request === null || end.held === true ? null : (JSON.parse(request) as RequestView)
+  const before = entry.shown
+  const written = await context.holder.write(async (tx, holding) => {
+    await saveApplication(tx, holding, statusOf({ ...entry, shown: next, running: null }))
+    const events = changesTold(tx, application.name, before, next)
+    if (asked !== null && request !== null) {
+      const ended: EndedRequestView = { ...asked, endedAt: tx.now, outcome: end.outcome, text: end.text }
+      await endRequest(tx, holding, application.name, request, JSON.stringify(ended))
+      events.push(event(tx, 'application.request-ended', { outcome: end.outcome, text: end.text }, about(application.name, asked.by)))
+    }
+    await appendEvents(tx, events)
+    return true
+  })
+  if (written === undefined) throw new HoldLostError()
+  entry.shown = next
+}
+
+const apply = async (
+  context: PassContext,
+  entry: Entry,
+  place: SwarmPlace,
+  planned: PlannedApplication,
+  request: RequestView | null,
+  writer: Extract<Awaited<ReturnType<Swarms['writer']>>, { kind: 'may' }>,
+): Promise<{ end: End; outcome: WavesOutcome }> => {
+  const { application } = entry
+  const { name, syncPolicy } = application
+  const actor = { name: request?.by ?? systemActor }
+  const said = {
+    application: name,
+    clusterId: planned.clusterId,
+    commit: planned.commit,
+    plan: planned.hash,
+    request: request?.id ?? null,
+    releases: planned.parts.filter((one) => one.planned.sync !== 'synced').map((one) => one.entry.name),
+  }
+  const none = { project: null, scope: null }
+  await record(context, entry, entry.shown, async (tx) => {
+    await auditOperator(tx, actor, none, { action: 'application-apply', ...said })
+    return [syncStarted(tx, name, planned.commit, planned.hash, actor.name)]
+  })
+  const outcome = await context.swarms.during(place, () =>
+    applyWaves(writer.context, {
+      application: name,
+      commit: planned.commit,
+      parts: planned.parts,
+      policy: syncPolicy,
+      drift: application.driftDetection === 'live' || request !== null ? 'converge' : 'leave',
+      exactly: request !== null && request.approve !== null,
+      slots: place.slots,
+      time: context.loop.time,
+      hurry: entry.hurry.signal,
+    }),
+  )
+  const end = outcomeEnd(outcome)
+  await context.holder.write(async (tx) => {
+    await auditOperator(tx, actor, none, { action: 'application-applied', ...said, outcome: end.outcome, text: end.text })
+    if (outcome.kind === 'applied') await appendEvents(tx, [synced(tx, name, planned.commit, outcome.said, actor.name)])
+  })
+  return { end, outcome }
+}
+
+const steps = async (context: PassContext, entry: Entry, request: RequestView | null): Promise<{ end: End; synced: boolean }> => {
+  const { loop, swarms, sources } = context
+  const { application, specHash } = entry
+  const { signal } = entry.abort
+  // What a person asks for is about git and the Swarm as they are then: what was seen before is not the answer.
+  const askedMs = request === null ? null : loop.time.monotonic()
+  const look = (place: SwarmPlace) => (askedMs === null ? place.looks.within(sharedLookMs) : place.looks.after(askedMs))
+  const fail = async (
+    text: string,
+    planned: PlannedApplication | null,
+    faults: readonly Fault[] = [],
+    resolved: string | null = null,
+  ): Promise<{ end: End; synced: false }> => {
+    await record(context, entry, failedShown(entry.shown, planned, resolved))
+    return { end: { outcome: 'failed', text, failed: true, faults }, synced: false }
+  }
+  const found = swarms.found(application.swarm)
+  if (found.kind === 'unknown')
+    return fail(application.swarm === '' ? `the Swarm: ${found.why}` : `the Swarm ${application.swarm}: ${found.why}`, null)
+  const { place } = found
+  const around = () => ({
+    clusterId: place.clusterId,
+    controllerId: loop.controllerId,
+    signer: loop.identity.signer,
+    others: context.declared(),
+  })
+  const rendered = await renderApplication(sources, application, specHash, entry.rendered, signal, askedMs)
+  if (!rendered.ok) {
+    const before = entry.rendered
+    const planned = before === null ? null : planApplication(application, before, await look(place), around())
+    return fail(rendered.error, planned, rendered.faults, rendered.commit)
+  }
+  entry.rendered = rendered.rendered
+  const planned = planApplication(application, rendered.rendered, await look(place), around())
+  signal.throwIfAborted()
+  const writer = await swarms.writer(place, () => context.holder.holds(), signal)
+  const decision = decideSync({
+    automated: application.syncPolicy.automated,
+    requested: request,
+    hash: planned.hash,
+    sync: planned.sync,
+    drift: planned.drift,
+    unread: planned.parts.some((part) => part.planned.plan.unknown.length > 0),
+    repairable: planned.repairable,
+    converges: application.driftDetection === 'live',
+    refusals: planned.refusals,
+    barred: writer.kind === 'may' ? null : writer.why,
+  })
+  await record(context, entry, {
+    ...entry.shown,
+    ...planShown(entry, planned, await loop.store.now()),
+    waitsForPerson: decision.kind === 'wait-for-person',
+  })
+  switch (decision.kind) {
+    case 'nothing':
+      return { end: { outcome: 'unchanged', text: 'there was nothing to write', failed: false }, synced: planned.sync === 'synced' }
+    case 'wait-for-person':
+      return { end: { outcome: 'unchanged', text: '', failed: false }, synced: false }
+    case 'unknown':
+      return { end: { outcome: 'failed', text: unknownText(planned), failed: true }, synced: false }
+    case 'changed':
+      return { end: { outcome: 'changed', text: `the plan is ${planned.hash} now: nothing was written`, failed: false }, synced: false }
+    case 'refused':
+      return { end: { outcome: 'refused', text: decision.why.join('; '), failed: true }, synced: false }
+    case 'barred': {
+      const soon = writer.kind === 'may-not' && writer.soon
+      const text = `nothing is written on the Swarm: ${decision.why}`
+      return { end: { outcome: 'refused', text, failed: false, ...(soon && { held: true }) }, synced: false }
+    }
+    case 'apply':
+      break
+  }
+  if (writer.kind !== 'may') throw new Error('an apply without a lease')
+  const { end, outcome } = await apply(context, entry, place, planned, request, writer)
+  // What is there now, whatever was to be: also after a failure.
+  const confirmed = planApplication(application, rendered.rendered, await place.looks.within(0), around())
+  await record(context, entry, { ...entry.shown, ...planShown(entry, confirmed, await loop.store.now()), waitsForPerson: false })
+  if (outcome.kind === 'applied' && confirmed.sync !== 'synced') {
+    const text = `${end.text}; and the plan after it is not empty`
+    return { end: { outcome: 'failed', text, failed: true }, synced: false }
+  }
+  return { end, synced: outcome.kind === 'applied' || outcome.kind === 'unchanged' }
+}
+
+const unknownText = ({ parts }: PlannedApplication): string => {
+  const why = parts.flatMap(({ planned }) => [...planned.plan.unknown.map((one) => one.why), ...planned.drift.unknown])
+  return `what is on the Swarm could not be read whole: ${[...new Set(why)].join('; ') || 'its records did not come'}`
+}
+
+/** Whatever it throws is that pass's error and nobody else's (prune 2.1). @returns when the pass has ended and its end is written, or another process works */
+export const runPass = async (context: PassContext, entry: Entry): Promise<void> => {
+  const { request } = entry
+  const asked = request === null ? null : (JSON.parse(request) as RequestView)
+  try {
+    const { end, synced: now } = await steps(context, entry, asked).catch((error: unknown): { end: End; synced: false } => {
+      if (error instanceof HoldLostError || entry.abort.signal.aborted) throw error
+      context.loop.log.error({ application: entry.application.name, error: errorText(error) }, 'a pass of an application broke')
+      // What the pass before found out is not known of this one.
+      entry.shown = { ...entry.shown, resolved: null }
+      return { end: { outcome: 'failed', text: errorText(error), failed: true }, synced: false }
+    })
+    await finish(context, entry, request, end, now)
+  } catch (error) {
+    if (error instanceof HoldLostError || entry.abort.signal.aborted) return
+    // Not even its end could be written: the database does not answer. It is tried again when that does.
+    context.loop.log.error({ application: entry.application.name, error: errorText(error) }, 'the end of a pass could not be written')
+    entry.dueAt += nextPassMs(entry.application.syncPolicy.intervalMs, 1)
+  }
+}

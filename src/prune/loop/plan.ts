@@ -1,0 +1,167 @@
+/** What an apply of an application would do, beside one look at its Swarm: no call, no write. */
+import { sha256 } from '../../lib/sha256.ts'
+import type { Application } from '../../model/prune/app-set.ts'
+import { driftOfAll, syncOf, type Drift, type Health, type Note, type Sync } from '../../model/prune/application.ts'
+import { applicationPlanHash } from '../../model/prune/diff/plan-hash.ts'
+import { planText } from '../../model/prune/diff/plan-text.ts'
+import { worst } from '../../model/prune/health.ts'
+import { contested, type DeclaredRelease } from '../../model/prune/places.ts'
+import { planFor, type PlannedRelease } from '../apply/plan.ts'
+import type { Signer } from '../records/keys.ts'
+import type { RenderedRelease } from '../render-releases.ts'
+import type { Look } from './looks.ts'
+import { applicationBehind } from './ownership.ts'
+import type { Rendered } from './render.ts'
+import type { PlanView, ReleasePlanView, ReleaseView } from './service.ts'
+
+export interface PlannedPart extends RenderedRelease {
+  planned: PlannedRelease
+  notes: Note[]
+  /** Why nothing of it is written; empty: nothing stands in its way. */
+  refusals: string[]
+}
+
+export interface PlannedApplication {
+  clusterId: string
+  commit: string
+  hash: string
+  /** In the order in which they would be applied. */
+  parts: PlannedPart[]
+  orphaned: string[]
+  sync: Sync
+  health: Health
+  drift: Drift
+  /** Something that was deployed is gone or changed: what the Swarm rolled back, and what is only too much, is not put right by writing. */
+  repairable: boolean
+  refusals: string[]
+}
+
+export interface PlanAround {
+  clusterId: string
+  controllerId: string
+  signer: Signer
+  /** What the other applications declared in their last plans. */
+  others: readonly DeclaredRelease[]
+}
+
+const unclaimedNote = (application: string, release: string): Note => ({
+  code: 'declared-but-unclaimed',
+  text: `its current revision carries no stamp, so it is nobody's until a person claims it: "leasehold prune claim ${application} ${release}"`,
+})
+
+export const planApplication = (application: Application, rendered: Rendered, look: Look, around: PlanAround): PlannedApplication => {
+  const { clusterId, controllerId, signer } = around
+  const records = look.records.kind === 'read' ? look.records.records : null
+  const own = rendered.releases.map(({ entry }) => ({ clusterId, release: entry.name, application: application.name }))
+  const twice = contested([...around.others.filter((one) => one.application !== application.name), ...own])
+  const parts = rendered.releases.map((one): PlannedPart => {
+    const planned = planFor(look.observation, {
+      clusterId,
+      controllerId,
+      application: application.name,
+      objects: one.objects,
+      records,
+      signer,
+    })
+    const rivals = twice.find((each) => each.clusterId === clusterId && each.release.toLowerCase() === one.entry.name.toLowerCase())
+    const claimed =
+      rivals === undefined
+        ? []
+        : [`the applications ${rivals.applications.join(' and ')} both declare the release ${one.entry.name}: neither gets it`]
+    const refusals = [...claimed, ...planned.refusals]
+    const notes: Note[] = [
+      ...claimed.map((text): Note => ({ code: 'claimed-twice', text })),
+      ...planned.refusals.map((text): Note => ({ code: 'refused', text })),
+      ...planned.drift.entries.flatMap((each): Note[] => (each.drift === 'rolled-back' ? [{ code: 'rolled-back', text: each.why }] : [])),
+      ...(planned.unclaimed ? [unclaimedNote(application.name, one.entry.name)] : []),
+      ...planned.notes.map((text): Note => ({ code: 'doubt', text })),
+    ]
+    return { ...one, planned, notes, refusals }
+  })
+  const names = new Set(own.map((one) => one.release.toLowerCase()))
+  const orphaned = (records?.releases ?? [])
+    .filter((one) => applicationBehind(one, controllerId) === application.name && !names.has(one.release.toLowerCase()))
+    .map((one) => one.release)
+  const planned = parts.map((one) => one.planned)
+  return {
+    clusterId,
+    commit: rendered.commit,
+    hash: applicationPlanHash([
+      ...planned.map(({ release, hash }) => ({ release, hash })),
+      // The order is part of what a person agrees to; the commit is not: another one that changes nothing of it is the same plan.
+      { release: '', hash: sha256(JSON.stringify(parts.map(({ entry }) => [entry.name, entry.wave]))) },
+    ]),
+    parts,
+    orphaned,
+    sync: records === null ? 'unknown' : syncOf(planned.map((one) => one.sync)),
+    health: worst(planned.map((one) => one.health.health)),
+    drift: driftOfAll(planned.map((one) => one.drift.state)),
+    repairable: planned.some((one) => one.drift.entries.some(({ drift }) => drift === 'modified' || drift === 'missing')),
+    refusals: parts.flatMap(({ entry, refusals }) => refusals.map((why) => `${entry.name}: ${why}`)),
+  }
+}
+
+const actionOf = ({ planned, refusals }: PlannedPart): ReleasePlanView['action'] => {
+  if (refusals.length > 0) return 'refused'
+  if (planned.sync === 'unknown') return 'unknown'
+  const writes = planned.plan.entries.some((one) => one.action === 'create' || one.action === 'update')
+  if (planned.sync === 'synced' && !writes) return 'unchanged'
+  return planned.revision === null ? 'install' : 'upgrade'
+}
+
+export const releasePlanView = (part: PlannedPart): ReleasePlanView => {
+  const { entry, planned, notes } = part
+  return {
+    release: entry.name,
+    wave: entry.wave,
+    uid: planned.uid,
+    action: actionOf(part),
+    entries: planned.plan.entries.map(({ kind, name, action, changes, why }) => ({ kind, name, action, changes, why })),
+    missing: planned.plan.missing,
+    unknown: planned.plan.unknown,
+    notes,
+    text: planText(planned.plan),
+  }
+}
+
+export const releaseView = ({ entry, planned, notes }: PlannedPart): ReleaseView => {
+  const { entries } = planned.plan
+  return {
+    release: entry.name,
+    wave: entry.wave,
+    uid: planned.uid,
+    revision: planned.revision,
+    sync: planned.sync,
+    health: planned.health.health,
+    drift: planned.drift.state,
+    actions: Object.fromEntries([...Map.groupBy(entries, (one) => one.action)].map(([action, all]) => [action, all.length])),
+    orphaned: entries.filter((one) => one.action === 'delete').map(({ kind, name }) => ({ kind, name })),
+    notes,
+  }
+}
+
+export const planTextOf = (releases: readonly ReleasePlanView[], orphaned: readonly string[], refused: readonly string[]): string => {
+  const lines = [
+    ...orphaned.map((name) => `. orphaned   release ${name}: the file names it no more; it is not touched\n`),
+    ...refused.map((why) => `! refused    ${why}\n`),
+  ]
+  return `${releases.map((one) => one.text).join('')}${lines.join('')}`
+}
+
+export const planView = (application: Application, planned: PlannedApplication, madeAt: number): PlanView => {
+  const releases = planned.parts.map(releasePlanView)
+  const { orphaned, refusals } = planned
+  return {
+    application: application.name,
+    swarm: application.swarm,
+    clusterId: planned.clusterId,
+    commit: planned.commit,
+    hash: planned.hash,
+    madeAt,
+    releases,
+    orphaned,
+    changes: releases.some((one) => one.action === 'install' || one.action === 'upgrade'),
+    refused: refusals,
+    text: planTextOf(releases, orphaned, refusals),
+  }
+}

@@ -1,0 +1,145 @@
+/** What the doors ask for, answered by any replica: from the database, and for plans and history by a look of its own (`service.ts`). */
+import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { event } from '../../engine/record.ts'
+import { uuidv7Hex } from '../../lib/ids.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import type { Application } from '../../model/prune/app-set.ts'
+import type { DeclaredRelease } from '../../model/prune/places.ts'
+import { applicationRow, appSetRow, listApplications, lockApplication, requestSync, type ApplicationRow } from '../../store/applications.ts'
+import { appendEvents } from '../../store/events.ts'
+import type { AppSetKeeper } from './app-set.ts'
+import type { LoopContext } from './context.ts'
+import type { DeclaredFrom } from '../../model/prune/holds.ts'
+import { historyOf } from './history.ts'
+import { planApplication, planView } from './plan.ts'
+import { renderApplication } from './render.ts'
+import type { PlanAnswer, PruneService, RequestView, StatusView } from './service.ts'
+import type { Sources } from './sources.ts'
+import type { FoundSwarm, Swarms } from './swarms.ts'
+import { about } from './told.ts'
+import { applicationView, diffView, passes, statusView } from './views.ts'
+
+const sharedLookMs = 1000
+
+export interface ServiceParts {
+  context: LoopContext
+  keeper: AppSetKeeper
+  sources: Sources
+  swarms: Swarms
+  /** There may be something to do, if it is this process that works. */
+  wake(): void
+}
+
+const specOf = (row: ApplicationRow): Application => JSON.parse(row.spec) as Application
+
+const declaredBy = (rows: readonly ApplicationRow[]): DeclaredRelease[] =>
+  rows.flatMap(({ application, declared, declared_from: from }) =>
+    declared === null || from === null
+      ? []
+      : (JSON.parse(declared) as string[]).map((release) => ({
+          clusterId: (JSON.parse(from) as DeclaredFrom).clusterId,
+          release,
+          application,
+        })),
+  )
+
+export const createPruneService = (parts: ServiceParts): PruneService => {
+  const { context, keeper, sources, swarms } = parts
+  const { store, controllerId, identity } = context
+  const rows = (): Promise<ApplicationRow[]> => store.read((session) => listApplications(session, controllerId))
+
+  const unknownName = async (name: string): Promise<never> => {
+    const { appSet } = await status()
+    // That there is none by that name can be said of a set that loaded only.
+    if (appSet.loadedAt === null)
+      throw new LeaseholdError('not_ready', `no app set was loaded yet, so nothing is known of an application "${name}"; see the status`)
+    throw new LeaseholdError('not_found', `no application "${name}" is in the app set`)
+  }
+  const rowOf = async (name: string): Promise<ApplicationRow> =>
+    (await store.read((session) => applicationRow(session, controllerId, name))) ?? unknownName(name)
+
+  const status = async (): Promise<StatusView> => {
+    const [row, all] = await store.read((session) =>
+      Promise.all([appSetRow(session, controllerId), listApplications(session, controllerId)]),
+    )
+    return statusView(controllerId, row, all.map(applicationView), await store.now(), keeper.view())
+  }
+
+  const placeOf = async (row: ApplicationRow): Promise<Extract<FoundSwarm, { kind: 'found' }>['place']> => {
+    const found = await swarms.find(specOf(row).swarm)
+    if (found.kind === 'found') return found.place
+    throw new LeaseholdError('not_ready', `the Swarm of ${row.application} can't be asked: ${found.why}`)
+  }
+
+  const planOne = async (row: ApplicationRow, others: DeclaredRelease[], askedMs: number, signal: AbortSignal): Promise<PlanAnswer> => {
+    const application = specOf(row)
+    const failed = (error: string, faults: readonly never[] = []): PlanAnswer => ({
+      kind: 'failed',
+      application: row.application,
+      error,
+      faults,
+    })
+    const found = await swarms.find(application.swarm)
+    if (found.kind !== 'found') return failed(`the Swarm can't be asked: ${found.why}`)
+    const rendered = await renderApplication(sources, application, row.spec_hash, null, signal, askedMs)
+    if (!rendered.ok) return { kind: 'failed', application: row.application, error: rendered.error, faults: rendered.faults }
+    const { clusterId, looks } = found.place
+    const around = { clusterId, controllerId, signer: identity.signer, others }
+    const planned = planApplication(application, rendered.rendered, await looks.after(askedMs), around)
+    return { kind: 'plan', plan: planView(application, planned, await store.now()) }
+  }
+
+  return {
+    status,
+    async applications(filter = {}) {
+      return (await rows()).map(applicationView).filter((one) => passes(one, filter))
+    },
+    async application(name) {
+      return applicationView(await rowOf(name))
+    },
+    async plan(name, signal = context.signal) {
+      const all = await rows()
+      const wanted = name === undefined ? all : [all.find((row) => row.application === name) ?? (await rowOf(name))]
+      const askedMs = context.time.monotonic()
+      return Promise.all(wanted.map((row) => planOne(row, declaredBy(all), askedMs, signal)))
+    },
+    async apply(name, { approve, actor }) {
+      if (approve !== undefined && !/^[0-9a-f]{64}$/.test(approve))
+        throw new LeaseholdError(
+          'bad_request',
+          `"${approve.slice(0, 100)}" is no hash of a plan: give the 64 hex digits that the plan shows`,
+        )
+      await rowOf(name)
+      const answer = await store.write(async (tx) => {
+        const row = await lockApplication(tx, controllerId, name)
+        if (row === undefined || row.state === 'draining') return null
+        const waiting = row.request === null ? null : (JSON.parse(row.request) as RequestView)
+        if (waiting !== null && waiting.approve === (approve ?? null)) return { request: waiting, coalesced: true }
+        const request: RequestView = { id: `rq_${uuidv7Hex(tx.now)}`, by: actor.name, at: tx.now, approve: approve ?? null }
+        await requestSync(tx, controllerId, name, JSON.stringify(request))
+        await auditOperator(tx, actor, { project: null, scope: null }, { action: 'application-request', application: name, ...request })
+        await appendEvents(tx, [event(tx, 'application.requested', { plan: request.approve }, about(name, actor.name))])
+        return { request, coalesced: false }
+      })
+      if (answer === null) throw new LeaseholdError('not_found', `the application "${name}" left the app set`)
+      parts.wake()
+      return answer
+    },
+    async diff(name) {
+      return diffView(await rowOf(name))
+    },
+    async history(name) {
+      const row = await rowOf(name)
+      const { looks, clusterId } = await placeOf(row)
+      const { records } = await looks.within(sharedLookMs)
+      if (records.kind !== 'read')
+        throw new LeaseholdError('not_ready', `the records on the Swarm ${clusterId} can't be read: ${records.error}`)
+      return historyOf(records.records, controllerId, name)
+    },
+    async swarms() {
+      const shown = (await status()).swarms
+      if (shown.length > 0) return [...shown]
+      return swarms.views()
+    },
+  }
+}

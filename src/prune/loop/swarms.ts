@@ -1,0 +1,269 @@
+/**
+ * The Swarms of an installation, each by what it calls itself: the names are only how the settings and the app set speak of them (prune R76, 7.2). One that does
+ * not answer is unknown and keeps nobody else waiting; two names for one Swarm are an error of the settings, and neither is worked with.
+ */
+import { errorText } from '../../lib/redact.ts'
+import { hex } from '../../lib/ids.ts'
+import { withDeadline } from '../../lib/deadline.ts'
+import { sameSwarm } from '../../model/prune/places.ts'
+import { renewEveryMs } from '../../model/prune/controller-lease.ts'
+import type { Standing } from '../../model/prune/controller.ts'
+import type { AppSetSource } from '../../model/prune/records.ts'
+import { createSwarm, type EngineCalls, type InfoOutcome, type Swarm } from '../../providers/swarm/index.ts'
+import { ownKeys } from '../controller/identity.ts'
+import { createController, type ControllerSession } from '../controller/session.ts'
+import type { RecordsContext } from '../records/write.ts'
+import type { LoopContext } from './context.ts'
+import { createLooks, type Looks } from './looks.ts'
+import { createSlots, type Slots } from './slots.ts'
+import type { SwarmView } from './service.ts'
+
+const answerMs = 30_000
+const writesAtOnce = 4
+/** Renewed before a write that is begun so long after the last time. */
+const freshMs = 30_000
+
+export interface SwarmPlace {
+  name: string
+  swarm: Swarm
+  clusterId: string
+  looks: Looks
+  /** For releases that are written there at once. */
+  slots: Slots
+}
+export type FoundSwarm =
+  | { kind: 'found'; place: SwarmPlace }
+  /** `asked`: it was asked, or is none. */
+  | { kind: 'unknown'; why: string; asked: boolean }
+/** `soon`: it may well be different in a moment. */
+export type Writer = { kind: 'may'; context: RecordsContext } | { kind: 'may-not'; why: string; soon: boolean }
+
+export interface Swarms {
+  /** As it was found last, without a call. */
+  found(name: string): FoundSwarm
+  /** All that answer. */
+  places(): SwarmPlace[]
+  /** Asks those that are due; each for itself, and nobody is waited for. @param holding whether this process works: else none is worked with */
+  tick(holding: boolean): void
+  /** Asks one now, if it was never found: for a process that only shows. */
+  find(name: string): Promise<FoundSwarm>
+  /** May be written to, by whom, and as which epoch; with a renewal, if the last one is some time ago. */
+  writer(place: SwarmPlace, holds: () => boolean, signal: AbortSignal): Promise<Writer>
+  views(): SwarmView[]
+  /** Something is being written there: the lease is renewed more often meanwhile. */
+  during<T>(place: SwarmPlace, work: () => Promise<T>): Promise<T>
+  /** When nothing that was begun is under way any more. */
+  settled(): Promise<void>
+  /** The leases are given back: another process works now, or none. */
+  leave(): Promise<void>
+}
+
+interface One {
+  name: string
+  swarm: Swarm
+  place: SwarmPlace | null
+  nodes: number | null
+  error: string | null
+  session: ControllerSession | null
+  standing: Standing | null
+  askedMs: number | null
+  lookedAt: number | null
+  busy: number
+  asking: Promise<void> | null
+}
+
+export interface SwarmsOptions {
+  engines: ReadonlyMap<string, EngineCalls>
+  appSet: AppSetSource
+  /** Told when what may be done there changes. */
+  changed(name: string, clusterId: string, before: Standing | null, now: Standing): Promise<void>
+}
+
+const same = (a: Standing | null, b: Standing): boolean =>
+  a !== null &&
+  a.mode === b.mode &&
+  (a.mode === 'act' || b.mode === 'act' ? true : a.code === b.code && a.rival?.instance === b.rival?.instance)
+
+export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swarms => {
+  const { store, identity, time, log, signal } = context
+  const all = [...options.engines].map(([name, engine]): One => ({
+    name,
+    swarm: createSwarm(engine),
+    place: null,
+    nodes: null,
+    error: null,
+    session: null,
+    standing: null,
+    askedMs: null,
+    lookedAt: null,
+    busy: 0,
+    asking: null,
+  }))
+  const own = () => store.read((session) => ownKeys(session, identity.instanceUid))
+
+  const twins = (): Map<string, string[]> =>
+    new Map(
+      sameSwarm(all.flatMap((one) => (one.place === null ? [] : [{ name: one.name, clusterId: one.place.clusterId }]))).flatMap(
+        ({ names }) => names.map((name): [string, string[]] => [name, names]),
+      ),
+    )
+  const twinText = (names: readonly string[]): string =>
+    `${names.map((name) => `"${name}"`).join(' and ')} are names of one Swarm: leave one of them in the settings`
+
+  const problem = (one: One): string | null => {
+    const names = twins().get(one.name)
+    return names === undefined ? one.error : twinText(names)
+  }
+
+  const found = (name: string): FoundSwarm => {
+    const one = all.find((each) => each.name === name)
+    if (one === undefined)
+      return { kind: 'unknown', why: name === '' ? 'the settings name no Swarm' : `the settings know no Swarm "${name}"`, asked: true }
+    const why = problem(one)
+    if (why !== null) return { kind: 'unknown', why, asked: true }
+    return one.place === null ? { kind: 'unknown', why: 'the Swarm was not asked yet', asked: false } : { kind: 'found', place: one.place }
+  }
+
+  const closeSession = async (one: One): Promise<void> => {
+    const { session } = one
+    one.session = null
+    one.standing = null
+    await session?.close()
+  }
+
+  const asked = (one: One): Promise<InfoOutcome> =>
+    withDeadline('the Swarm', answerMs, signal, (limited) => one.swarm.info({ signal: limited })).catch((error: unknown): InfoOutcome => ({
+      kind: 'unknown',
+      error: errorText(error),
+    }))
+
+  const ask = async (one: One): Promise<void> => {
+    const info = await asked(one)
+    one.lookedAt = await store.now()
+    if (info.kind !== 'manager') {
+      one.error = info.kind === 'unknown' ? info.error : info.why
+      return
+    }
+    one.error = null
+    one.nodes = info.nodes
+    if (one.place?.clusterId === info.clusterId) return
+    // Another Swarm behind the same name: nothing of the one before is said of it.
+    await closeSession(one)
+    const { clusterId } = info
+    const { swarm, name } = one
+    const looks = createLooks({ swarm, clusterId, own, monotonic: () => time.monotonic(), signal })
+    one.place = { name, swarm, clusterId, looks, slots: createSlots(writesAtOnce) }
+  }
+
+  const stand = async (one: One): Promise<void> => {
+    const { place, swarm } = one
+    if (place === null || twins().has(one.name)) return closeSession(one)
+    // What does not answer is not renewed: half a life later nothing is written there by itself.
+    if (one.error !== null) return
+    const { clusterId } = place
+    one.session ??= createController({
+      store,
+      swarm,
+      clusterId,
+      identity,
+      appSet: options.appSet,
+      replicaId: context.replicaId,
+      nonce: hex(12),
+      monotonic: () => time.monotonic(),
+      signal,
+    })
+    const now = await one.session.tick()
+    const before = one.standing
+    one.standing = now
+    if (!same(before, now)) await options.changed(one.name, clusterId, before, now)
+  }
+
+  /** One at a time for each Swarm: a lease is not renewed twice at once. */
+  const begin = (one: One, holding: boolean): Promise<void> => {
+    one.askedMs = time.monotonic()
+    one.asking ??= (async () => {
+      await ask(one)
+      if (holding) await stand(one)
+    })()
+      .catch((error: unknown) => {
+        one.error = errorText(error)
+        if (!signal.aborted) log.warn({ swarm: one.name, error: one.error }, 'a Swarm could not be asked')
+      })
+      .finally(() => (one.asking = null))
+    return one.asking
+  }
+
+  const due = (one: One, holding: boolean): boolean => {
+    if (one.askedMs === null || (holding && one.session === null && one.place !== null && problem(one) === null)) return true
+    const soon = one.busy > 0 || one.error !== null || one.standing?.mode !== 'act'
+    return time.monotonic() - one.askedMs >= (soon ? renewEveryMs.sweeping : renewEveryMs.idle)
+  }
+
+  const oneOf = (place: SwarmPlace): One | undefined => all.find((one) => one.place === place)
+
+  return {
+    found,
+    places: () => all.flatMap((one) => (one.place === null || problem(one) !== null ? [] : [one.place])),
+    tick(holding) {
+      for (const one of all) if (one.asking === null && due(one, holding)) void begin(one, holding)
+    },
+    async find(name) {
+      const one = all.find((each) => each.name === name)
+      if (one !== undefined && (one.place === null || one.error !== null)) await (one.asking ?? begin(one, false))
+      return found(name)
+    },
+    async writer(place, holds, passSignal) {
+      const one = oneOf(place)
+      if (one?.session == null) return { kind: 'may-not', why: 'this process does not work with the Swarm yet', soon: true }
+      if (one.asking !== null) await one.asking
+      if (one.askedMs === null || time.monotonic() - one.askedMs >= freshMs) await begin(one, true)
+      const { session } = one
+      const standing = session?.standing()
+      if (session === null || standing === undefined || !holds()) return { kind: 'may-not', why: 'another process works now', soon: true }
+      if (standing.mode === 'report')
+        return { kind: 'may-not', why: standing.why, soon: standing.code === 'standing-by' || standing.code === 'no-answer' }
+      return {
+        kind: 'may',
+        context: {
+          swarm: place.swarm,
+          clusterId: place.clusterId,
+          controllerId: identity.controllerId,
+          signer: identity.signer,
+          own: await own(),
+          epoch: standing.epoch,
+          stands: () => oneOf(place)?.session === session && session.stands() && holds(),
+          now: () => store.now(),
+          signal: passSignal,
+        },
+      }
+    },
+    views: () =>
+      all.map((one) => ({
+        name: one.name,
+        clusterId: one.place?.clusterId ?? null,
+        nodes: one.nodes,
+        error: problem(one) ?? (one.place === null ? 'the Swarm was not asked yet' : null),
+        standing: one.standing,
+        lookedAt: one.lookedAt,
+      })),
+    async during(place, work) {
+      const one = oneOf(place)
+      if (one === undefined) return work()
+      one.busy++
+      try {
+        return await work()
+      } finally {
+        one.busy--
+      }
+    },
+    async settled() {
+      await Promise.all(all.flatMap((one) => (one.asking === null ? [] : [one.asking])))
+    },
+    async leave() {
+      for (const one of all) {
+        await one.asking
+        await closeSession(one).catch((error: unknown) => log.debug({ error: errorText(error) }, 'a lease could not be given back'))
+      }
+    },
+  }
+}

@@ -1,0 +1,65 @@
+/** What changed of an application between two of its states, as events: each is said once, when it comes to be, and not while it only stands. */
+import { event, type Target } from '../../engine/record.ts'
+import type { NewEvent } from '../../store/events.ts'
+import type { Tx } from '../../store/store.ts'
+import type { Shown } from './entry.ts'
+import type { ReleaseView } from './service.ts'
+
+export const applicationTarget = (name: string): Target => ({ type: 'application', id: name, name })
+
+/** Of no project: a release is on a Swarm, and no lease. */
+export const about = (name: string, actor?: string) => ({
+  project: null,
+  targets: [applicationTarget(name)],
+  ...(actor !== undefined && { actor }),
+})
+
+const short = (commit: string | null): string => commit?.slice(0, 12) ?? 'unknown'
+
+/** `web (1 create, 2 update)`, of those that an apply would write. */
+const pending = (releases: readonly ReleaseView[]): string =>
+  releases
+    .filter((one) => one.sync === 'out-of-sync')
+    .map((one) => {
+      const counts = (['create', 'update'] as const).flatMap((action) => {
+        const count = one.actions[action]
+        return count === undefined ? [] : [`${count} ${action}`]
+      })
+      return `${one.release}${counts.length === 0 ? '' : ` (${counts.join(', ')})`}`
+    })
+    .join('; ')
+
+/** What was never deployed is not there, and not ill. */
+const ill = ({ health, revision }: ReleaseView): boolean => revision !== null && (health === 'degraded' || health === 'missing')
+const illIn = (shown: Shown): ReleaseView[] => shown.releases.filter(ill)
+
+const driftText = (now: Shown): string =>
+  now.releases
+    .filter((one) => one.drift === 'detected')
+    .map((one) => [one.release, ...one.notes.filter(({ code }) => code === 'rolled-back').map(({ text }) => text)].join(': '))
+    .join('; ')
+
+/** Unknown is no change: what was said last stands until something else is known. */
+export const changesTold = (tx: Tx, name: string, before: Shown, now: Shown): NewEvent[] => {
+  const on = about(name)
+  const told: NewEvent[] = []
+  if (now.error !== null && now.failures > 0 && (before.error !== now.error || before.failures === 0))
+    told.push(event(tx, 'application.sync-failed', { failures: now.failures, error: now.error }, on))
+  if (now.failures === 0 && before.failures > 0) told.push(event(tx, 'application.recovered', { failures: before.failures }, on))
+  if (now.waitsForPerson && (!before.waitsForPerson || before.planHash !== now.planHash))
+    told.push(event(tx, 'application.out-of-sync', { commit: short(now.commit), releases: pending(now.releases) }, on))
+  if (now.drift === 'detected' && before.drift !== 'detected') told.push(event(tx, 'application.drifted', { what: driftText(now) }, on))
+  if (now.drift === 'none' && before.drift === 'detected') told.push(event(tx, 'application.drift-ended', {}, on))
+  const sick = illIn(now)
+  if (sick.length > 0 && illIn(before).length === 0)
+    told.push(
+      event(tx, 'application.degraded', { health: now.health, what: sick.map((one) => `${one.release} is ${one.health}`).join('; ') }, on),
+    )
+  if (now.health === 'healthy' && illIn(before).length > 0) told.push(event(tx, 'application.healthy', {}, on))
+  return told
+}
+
+export const syncStarted = (tx: Tx, name: string, commit: string, plan: string, actor: string): NewEvent =>
+  event(tx, 'application.sync-started', { commit: short(commit), plan }, about(name, actor))
+export const synced = (tx: Tx, name: string, commit: string, said: readonly string[], actor: string): NewEvent =>
+  event(tx, 'application.synced', { commit: short(commit), releases: said.join('; ') }, about(name, actor))

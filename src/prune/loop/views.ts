@@ -1,0 +1,81 @@
+/** Rows as they are shown. */
+import type { Application } from '../../model/prune/app-set.ts'
+import type { ApplicationRow, AppSetRow } from '../../store/applications.ts'
+import type { StoredBody, StoredPlan } from './entry.ts'
+import type { StoredAppSet } from './loop.ts'
+import { planTextOf } from './plan.ts'
+import type { ApplicationFilter, ApplicationView, AppSetView, DiffView, EndedRequestView, RequestView, StatusView } from './service.ts'
+
+const parsed = <T>(text: string | null): T | null => (text === null ? null : (JSON.parse(text) as T))
+
+export const applicationView = (row: ApplicationRow): ApplicationView => {
+  const spec = JSON.parse(row.spec) as Application
+  const body = JSON.parse(row.body) as StoredBody
+  return {
+    name: row.application,
+    state: row.state,
+    swarm: spec.swarm,
+    clusterId: row.cluster_id,
+    source: spec.source,
+    policy: spec.syncPolicy,
+    commit: row.commit_id,
+    sync: row.sync,
+    health: row.health,
+    drift: row.drift,
+    waitsForPerson: body.waitsForPerson,
+    error: body.error,
+    faults: body.faults,
+    failures: row.failures,
+    releases: body.releases,
+    declared: parsed<string[]>(row.declared),
+    planHash: row.plan_hash,
+    plannedAt: row.planned_at,
+    syncedAt: row.synced_at,
+    dueAt: row.due_at,
+    request: parsed<RequestView>(row.request),
+    ended: parsed<EndedRequestView>(row.ended),
+    updatedAt: row.updated_at,
+  }
+}
+
+export const passes = (one: ApplicationView, filter: ApplicationFilter): boolean =>
+  (filter.swarm === undefined || one.swarm === filter.swarm || one.clusterId === filter.swarm) &&
+  (filter.sync === undefined || one.sync === filter.sync) &&
+  (filter.health === undefined || one.health === filter.health) &&
+  (filter.drift === undefined || one.drift === filter.drift)
+
+export const diffView = (row: ApplicationRow): DiffView => {
+  const plan = parsed<StoredPlan>(row.plan)
+  return {
+    application: row.application,
+    planned: plan !== null,
+    plannedAt: row.planned_at,
+    commit: plan === null ? null : row.commit_id,
+    hash: row.plan_hash,
+    releases: plan === null ? null : plan.releases,
+    text: plan === null ? null : planTextOf(plan.releases, plan.orphaned, plan.refused),
+  }
+}
+
+/** @param never what is said of an app set that nobody has read yet */
+export const statusView = (
+  controllerId: string,
+  row: AppSetRow | undefined,
+  applications: readonly ApplicationView[],
+  now: number,
+  never: AppSetView,
+): StatusView => {
+  const body = parsed<StoredAppSet>(row?.body ?? null)
+  const held = row !== undefined && row.lock_owner !== null && (row.lock_until ?? 0) >= now
+  return {
+    controllerId,
+    holder: held ? row.lock_owner : null,
+    holderUntil: held ? row.lock_until : null,
+    appSet: body?.appSet ?? never,
+    swarms: body?.swarms ?? [],
+    leftovers: body?.leftovers ?? [],
+    pruneHeldBy: body?.pruneHeldBy ?? [],
+    applications,
+    updatedAt: row?.updated_at ?? null,
+  }
+}

@@ -1,0 +1,156 @@
+/**
+ * An application onto its Swarm, wave by wave (prune 2.4): a wave is begun when all before it are written and healthy, and none is after one that failed. What an
+ * earlier pass wrote and left unhealthy is waited for too, so that a crash at the barrier does not open it.
+ */
+import type { SyncPolicy } from '../../model/prune/app-set.ts'
+import { applyRelease, type ReleaseOutcome } from '../apply/release.ts'
+import { settle, type Settled, type Settling } from '../apply/settle.ts'
+import type { RecordsContext } from '../records/write.ts'
+import type { PlannedPart } from './plan.ts'
+import type { Slots } from './slots.ts'
+
+export interface WavesInput {
+  application: string
+  commit: string
+  /** In the order in which they are applied. */
+  parts: readonly PlannedPart[]
+  policy: Pick<SyncPolicy, 'historyMax' | 'timeoutMs' | 'wait'>
+  /** Whether what drifted is put right. */
+  drift: 'converge' | 'leave'
+  /** Exactly what was planned, or nothing. */
+  exactly: boolean
+  slots: Slots
+  time: { monotonic(): number; pause(ms: number, signal: AbortSignal): Promise<void> }
+  /** Ends a wait: something newer is wanted. What is being written is finished. */
+  hurry: AbortSignal
+}
+
+export type WavesOutcome =
+  /** `said`: a line for each release that was written. */
+  | { kind: 'applied'; said: string[] }
+  | { kind: 'unchanged'; said: string[] }
+  /** Nothing was written. */
+  | { kind: 'changed' }
+  | { kind: 'refused'; why: string }
+  | { kind: 'failed'; said: string[]; error: string }
+  /** While it waited for a wave, something newer was wanted. */
+  | { kind: 'hurried'; said: string[] }
+
+const needsWrite = ({ planned }: PlannedPart, drift: WavesInput['drift']): boolean =>
+  planned.sync === 'out-of-sync' ||
+  (drift === 'converge' && planned.drift.entries.some((one) => one.drift === 'modified' || one.drift === 'missing'))
+
+const settlingOf = ({ entry, objects }: PlannedPart): Settling => ({
+  release: entry.name,
+  services: objects.services.map((one) => one.Name),
+})
+
+const settledText = (settled: Extract<Settled, { kind: 'timed-out' | 'failed' }>, timeoutMs: number): string =>
+  settled.kind === 'failed'
+    ? settled.releases.map((one) => `${one.release} did not become healthy: ${one.why}`).join('; ')
+    : `${settled.releases
+        .map(
+          ({ release, health }) =>
+            `${release} is ${health.health}${health.services.flatMap(({ why }) => (why === null ? [] : [`, ${why}`])).join('')}`,
+        )
+        .join('; ')}, ${timeoutMs / 1000} s after it was written`
+
+const failureText = (release: string, outcome: Exclude<ReleaseOutcome, { kind: 'deployed' | 'unchanged' }>): string => {
+  switch (outcome.kind) {
+    case 'refused':
+      return `${release}: ${typeof outcome.why === 'string' ? outcome.why : outcome.why.join('; ')}`
+    case 'changed':
+      return `${release} is not any more as it was planned`
+    case 'lost':
+      return `${release}: ${outcome.why}`
+    case 'failed':
+    case 'unknown':
+      return `${release}: ${outcome.error}`
+  }
+}
+
+interface Progress {
+  said: string[]
+  wrote: boolean
+  failures: { text: string; kind: ReleaseOutcome['kind'] }[]
+  written: PlannedPart[]
+}
+
+const applyWave = async (context: RecordsContext, input: WavesInput, wave: readonly PlannedPart[], progress: Progress): Promise<void> => {
+  const { application, commit, policy, drift, exactly } = input
+  for (const part of wave) {
+    if (!needsWrite(part, drift)) continue
+    const release = part.entry.name
+    const outcome = await input.slots.run(context.signal, () =>
+      applyRelease(context, {
+        application,
+        commit,
+        objects: part.objects,
+        historyMax: policy.historyMax,
+        drift,
+        approved: exactly ? part.planned.hash : null,
+      }),
+    )
+    if (outcome.kind === 'deployed' || outcome.kind === 'unchanged') {
+      const back =
+        outcome.rolledBack.length === 0 ? '' : `, rolled back by the Swarm and not written again: ${outcome.rolledBack.join(', ')}`
+      const trimmed = outcome.kind === 'deployed' && outcome.warning !== null ? `, history not trimmed: ${outcome.warning}` : ''
+      if (outcome.kind === 'deployed' || outcome.wrote.length > 0) {
+        progress.wrote = true
+        progress.written.push(part)
+      }
+      const did =
+        outcome.kind === 'deployed' ? `deployed as revision ${outcome.revision}` : outcome.wrote.length > 0 ? 'put right' : 'unchanged'
+      progress.said.push(`${[`${release} ${did}`, ...outcome.notes].join(', ')}${back}${trimmed}`)
+      continue
+    }
+    if (outcome.kind === 'failed') progress.wrote = true
+    progress.failures.push({ text: failureText(release, outcome), kind: outcome.kind })
+  }
+}
+
+export const applyWaves = async (context: RecordsContext, input: WavesInput): Promise<WavesOutcome> => {
+  const { parts, policy, drift, time } = input
+  const progress: Progress = { said: [], wrote: false, failures: [], written: [] }
+  const waves = [...Map.groupBy(parts, ({ entry }) => entry.wave)].toSorted(([a], [b]) => a - b).map(([, wave]) => wave)
+  const waiting = {
+    monotonic: () => time.monotonic(),
+    pause: (ms: number) => time.pause(ms, AbortSignal.any([context.signal, input.hurry])),
+    signal: AbortSignal.any([context.signal, input.hurry]),
+  }
+  /** Healthy, or why not; null: it was not waited to its end. */
+  const barrier = async (behind: readonly PlannedPart[]): Promise<string | null | undefined> => {
+    const unsettled = behind.filter((part) => progress.written.includes(part) || part.planned.health.health !== 'healthy')
+    const left = unsettled.filter((part) => part.objects.services.length > 0)
+    if (left.length === 0) return undefined
+    const settled = await settle(context.swarm, waiting, left.map(settlingOf), policy.timeoutMs)
+    if (settled.kind === 'healthy') return undefined
+    return settled.kind === 'cancelled' ? null : settledText(settled, policy.timeoutMs)
+  }
+  let error: string | null = null
+  for (const [index, wave] of waves.entries()) {
+    if (!wave.some((part) => needsWrite(part, drift))) continue
+    const why = index === 0 ? undefined : await barrier(waves.slice(0, index).flat())
+    if (why === null) return { kind: 'hurried', said: progress.said }
+    if (why !== undefined) {
+      error = `the wave ${wave[0]?.entry.wave ?? index} is not begun: ${why}`
+      break
+    }
+    await applyWave(context, input, wave, progress)
+    if (progress.failures.length > 0) break
+  }
+  if (error === null && progress.failures.length === 0 && policy.wait && progress.wrote) {
+    const why = await barrier(progress.written)
+    if (why === null) return { kind: 'hurried', said: progress.said }
+    if (why !== undefined) error = why
+  }
+  const { said, failures, wrote } = progress
+  if (failures.length > 0) {
+    const text = failures.map((one) => one.text).join('; ')
+    if (!wrote && failures.every((one) => one.kind === 'changed')) return { kind: 'changed' }
+    if (!wrote && failures.every((one) => one.kind === 'refused')) return { kind: 'refused', why: text }
+    return { kind: 'failed', said, error: text }
+  }
+  if (error !== null) return { kind: 'failed', said, error }
+  return { kind: wrote ? 'applied' : 'unchanged', said }
+}

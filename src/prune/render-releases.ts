@@ -1,0 +1,45 @@
+/** All releases of one release file as objects of a Swarm: none of them is good while another is not. */
+import type { Allow } from '../model/prune/app-set.ts'
+import type { Document } from '../model/prune/document.ts'
+import { faultAt, inOrder, type Fault } from '../model/prune/fault.ts'
+import type { ReleaseEntry } from '../model/prune/release-file.ts'
+import { collisions } from '../model/prune/swarm/collisions.ts'
+import type { ReleaseObjects } from '../model/prune/swarm/types.ts'
+import type { FileTree } from './file-tree.ts'
+import { renderRelease } from './render-release.ts'
+
+export interface RenderedRelease {
+  entry: ReleaseEntry
+  /** Without a stamp. */
+  objects: ReleaseObjects
+}
+
+export interface RenderReleasesInput {
+  tree: FileTree
+  releases: readonly ReleaseEntry[]
+  /** Null: what the application may reach is not known here, and not checked. */
+  allow: Allow | null
+  releaseFile: Document
+}
+
+/** Those that could be rendered, and everything that is wrong; both may be there. */
+export const renderReleases = async ({
+  tree,
+  releases,
+  allow,
+  releaseFile,
+}: RenderReleasesInput): Promise<{ rendered: RenderedRelease[]; faults: Fault[] }> => {
+  const faults: Fault[] = []
+  const rendered: RenderedRelease[] = []
+  for (const entry of releases) {
+    const result = await renderRelease({ tree, release: entry, stamp: null, allow, releaseFile })
+    if (result.ok) rendered.push({ entry, objects: result.objects })
+    else faults.push(...result.faults)
+  }
+  for (const { kind, name, first, second } of collisions(rendered.map((one) => one.objects))) {
+    const index = releases.find((one) => one.name === second)?.index ?? 0
+    const message = `the release ${second} would make the ${kind} "${name}", which is of the release ${first}`
+    faults.push(faultAt(releaseFile.spotOf(['releases', index, 'name']), message, 'Give it another name, or use it as an external one'))
+  }
+  return { rendered, faults: inOrder(faults) }
+}

@@ -1,0 +1,101 @@
+/**
+ * What a pass of all applications costs in which nothing changes: calls to the Engine, which must not grow with what there is, and time. Each release has two
+ * services, a network, a config and a secret; the Swarm is a fake one, so the time is that of fetching, verifying records, comparing and writing the status.
+ */
+import { openStore } from '../../src/store/open.ts'
+import { observe, recordsIn } from '../../src/prune/apply/observe.ts'
+import { createSwarm } from '../../src/providers/swarm/index.ts'
+import { pruneController, pruneScratch, releaseFile, stopClock } from '../support/prune-world.ts'
+import { FakeSwarm } from '../support/swarm-engine.ts'
+import { median, type BenchDatabase, type Row } from './shared.ts'
+
+const sizes = [10, 100]
+const releasesEach = 3
+const rounds = 5
+
+const composeOf = (name: string): string =>
+  JSON.stringify({
+    services: {
+      web: {
+        image: 'web:1',
+        networks: ['back'],
+        configs: ['site'],
+        secrets: ['token'],
+        environment: { LEVEL: 'info', DB_PASSWORD: 'none' },
+      },
+      worker: { image: 'worker:1', networks: ['back'], deploy: { replicas: 2 } },
+    },
+    networks: { back: {} },
+    configs: { site: { file: `${name}.site` } },
+    secrets: { token: { file: `${name}.token` } },
+  })
+
+export const applications = async (database: BenchDatabase, open: () => Promise<BenchDatabase>): Promise<Row[]> => {
+  const rows: Row[] = []
+  for (const count of sizes) {
+    const own = await open()
+    const store = await openStore(own.target)
+    const scratch = pruneScratch()
+    const fake = new FakeSwarm()
+    try {
+      await stopClock(store)
+      const names = Array.from({ length: count }, (_, index) => `app${index}`)
+      const files: Record<string, string> = {}
+      for (const name of names) {
+        const releases = Array.from({ length: releasesEach }, (_, index) => `${name}-${index}`)
+        files[`${name}.releases.yaml`] = releaseFile(Object.fromEntries(releases.map((one) => [one, {}])))
+        for (const one of releases)
+          Object.assign(files, { [`${one}.yml`]: composeOf(one), [`${one}.site`]: one, [`${one}.token`]: `secret of ${one}` })
+      }
+      scratch.repository('repo').commit(files)
+      scratch.appSet(...names.map((name) => ({ name })))
+      const controller = await pruneController(scratch, store, { swarms: { '': fake.engine } })
+      for (let round = 0; round < 4; round++) await controller.later(180_000)
+      const made = fake.objects('service').length
+      if (made !== count * releasesEach * 2) throw new Error(`only ${made} services were deployed`)
+      const times: number[] = []
+      const cpuTimes: number[] = []
+      let calls: string[] = []
+      for (let round = 0; round < rounds; round++) {
+        const before = fake.calls.length
+        const start = performance.now()
+        const cpu = process.cpuUsage()
+        await controller.later(180_000)
+        times.push(performance.now() - start)
+        const { user, system } = process.cpuUsage(cpu)
+        cpuTimes.push((user + system) / 1000)
+        calls = fake.calls.slice(before)
+      }
+      const wrote = calls.filter((call) => !call.startsWith('GET') && !call.includes('/configs/')).length
+      if (wrote > 0) throw new Error(`a pass without changes wrote ${wrote} times`)
+      const look = await lookMs(fake)
+      rows.push({
+        bench: 'applications',
+        database: database.name,
+        what: `a pass without changes, ${count} applications with ${count * releasesEach} releases`,
+        target: '2,000 ms for 100, and as many calls as for 10',
+        figures: {
+          ms: Math.round(median(times)),
+          mostMs: Math.round(Math.max(...times)),
+          cpuMs: Math.round(median(cpuTimes)),
+          engineCalls: calls.length,
+          lookMs: Math.round(look),
+        },
+      })
+      await controller.prune.stop()
+    } finally {
+      await store.close()
+      scratch.remove()
+      await own.drop()
+    }
+  }
+  return rows
+}
+
+/** The part of a pass that is one look: five listings, all records verified. */
+const lookMs = async (fake: FakeSwarm): Promise<number> => {
+  const { signal } = new AbortController()
+  const start = performance.now()
+  recordsIn(await observe(createSwarm(fake.engine), signal), fake.clusterId, [])
+  return performance.now() - start
+}

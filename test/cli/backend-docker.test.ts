@@ -1,0 +1,67 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { startCoordinator, type FakeCoordinator } from './coordinator.ts'
+import { sandbox, type Sandbox } from './run-cli.ts'
+
+let coordinator: FakeCoordinator
+let box: Sandbox
+beforeEach(async () => {
+  coordinator = await startCoordinator()
+  coordinator.override = () => ({ status: 201, body: { backend: { name: 'boxes', project: 'default', isDefault: false } } })
+  box = sandbox(coordinator.url)
+})
+afterEach(async () => {
+  box.remove()
+  await coordinator.close()
+})
+const add = (...words: string[]) => box.run(['backend', 'add', 'boxes', ...words])
+
+describe('backend add --provider docker', () => {
+  it('sends its flags as settings of the provider, also --host, which elsewhere is where a coordinator listens', async () => {
+    const tls = ['--tls-ca', '/ca.pem', '--tls-cert', '/cert.pem', '--tls-key', '/key.pem']
+    const { status, out } = await add(
+      '--provider',
+      'docker',
+      '--image',
+      'ci:7',
+      '--host',
+      'tcp://build:2376',
+      ...tls,
+      '--set',
+      'memoryMb=512',
+    )
+    expect({ status, out }).toEqual({ status: 0, out: 'backend boxes of project default is added\n' })
+    expect(coordinator.seen.map((one) => one.body)).toEqual([
+      {
+        name: 'boxes',
+        provider: 'docker',
+        config: { memoryMb: 512, host: 'tcp://build:2376', tlsCa: '/ca.pem', tlsCert: '/cert.pem', tlsKey: '/key.pem', image: 'ci:7' },
+      },
+    ])
+  })
+
+  it('takes an image of digits for a text', async () => {
+    await add('--provider', 'docker', '--image', '7')
+    expect(coordinator.seen[0]?.body).toMatchObject({ config: { image: '7' } })
+  })
+
+  it.each([
+    [['--provider', 'process', '--image', 'ci:7'], '--image is a setting of the provider docker'],
+    [['--provider', 'process', '--host', 'unix:///s'], '--host is a setting of the provider docker'],
+    [['--provider', 'docker', '--image', ''], '--image must not be empty'],
+    [['--provider', 'docker', '--image', 'ci:7', '--set', 'image=ci:8'], '--image and --set image say the same: give one'],
+    [['--image', 'ci:7'], 'say which: --provider PROVIDER'],
+  ])('%j is refused with exit 2, and nobody is asked', async (words, message) => {
+    expect(await add(...words)).toEqual({ status: 2, out: '', err: `leasehold: ${message}\n` })
+    expect(coordinator.seen).toEqual([])
+  })
+
+  it("ends with 2 and the coordinator's own words where a setting is wrong", async () => {
+    const message = 'config: an Engine over tcp:// without TLS obeys everybody'
+    coordinator.override = () => ({ status: 400, body: { error: 'bad_request', message } })
+    expect(await add('--provider', 'docker', '--image', 'ci:7', '--host', 'tcp://build:2375')).toEqual({
+      status: 2,
+      out: '',
+      err: `leasehold: ${message} (bad_request)\n`,
+    })
+  })
+})

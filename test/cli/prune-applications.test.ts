@@ -1,0 +1,248 @@
+/** The commands of applications, over HTTP: on a real API, with real applications and a Swarm that is played. */
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import type { ApplicationView, PlanAnswerView } from '../../src/prune/wire.ts'
+import { recordLabels } from '../../src/model/prune/record-names.ts'
+import type { Store } from '../../src/store/store.ts'
+import { makeBench, type Bench } from '../api/support.ts'
+import { sqliteDatabase } from '../support/databases.ts'
+import { compose, pruneController, pruneScratch, releaseFile, stopClock, type Controller, type Scratch } from '../support/prune-world.ts'
+import { FakeSwarm } from '../support/swarm-engine.ts'
+import { startCoordinator, type FakeCoordinator, type Reply } from './coordinator.ts'
+import { sandbox, type Result, type Sandbox } from './run-cli.ts'
+
+describe('the commands of applications', () => {
+  let scratch: Scratch
+  let store: Store
+  let fake: FakeSwarm
+  let controller: Controller
+  let bench: Bench
+  let box: Sandbox
+  const database = sqliteDatabase()
+  beforeAll(async () => {
+    scratch = pruneScratch()
+    store = await database.open()
+    await stopClock(store)
+    fake = new FakeSwarm()
+    scratch.repository('repo').commit({ 'edge.releases.yaml': releaseFile({ web: {} }), 'web.yml': compose() })
+    scratch.appSet({ name: 'edge', automated: false })
+    controller = await pruneController(scratch, store, { swarms: { '': fake.engine } })
+    bench = await makeBench(store, { start: false, prune: controller.prune })
+    await bench.api.listen({ host: '127.0.0.1', port: 0 })
+    const address = bench.api.server.address()
+    box = sandbox(`http://127.0.0.1:${typeof address === 'object' ? address?.port : ''}`)
+    box.environment['LEASEHOLD_TOKEN'] = bench.admin
+    await controller.round()
+  })
+  afterAll(async () => {
+    box.remove()
+    await bench.close()
+    await controller.prune.stop(0)
+    await store.close()
+    await database.drop()
+    scratch.remove()
+  })
+  const prune = (...words: string[]): Promise<Result> => box.run(['prune', ...words])
+  const json = async <T>(...words: string[]): Promise<T> => {
+    const { status, out, err } = await prune(...words, '--json')
+    expect({ status, err }).toEqual({ status: 0, err: '' })
+    return JSON.parse(out) as T
+  }
+
+  it('go from a plan to exactly that plan, and show where it stands on the way', async () => {
+    const before = await prune('status')
+    expect(before).toMatchObject({ status: 0, err: '' })
+    expect(before.out).toMatch(/app set +.*applications\.yaml: 1 application, loaded/)
+    expect(before.out).toMatch(/edge +- +out-of-sync .*waits for "leasehold prune apply edge"/)
+    expect(before.out).toMatch(/the one +\w{25} +1 +yes/)
+    const check = await prune('status', '--check')
+    expect(check.status).toBe(3)
+    expect(check.err).toContain('leasehold: not well: edge is out-of-sync')
+
+    const plan = await prune('plan', 'edge')
+    expect(plan.status).toBe(0)
+    expect(plan.out).toContain('+ create    service web_app')
+    const hash = /leasehold prune apply edge --approve ([0-9a-f]{64})/.exec(plan.out)?.[1] ?? ''
+    expect(hash).toHaveLength(64)
+    expect((await prune('plan', '--check')).status).toBe(3)
+    expect((await prune('diff', 'edge')).out).toContain('+ create    service web_app')
+    expect((await prune('history', 'edge')).out).toMatch(/nothing of it is on record/)
+
+    const applied = prune('apply', 'edge', '--approve', hash)
+    await expect.poll(async () => (await controller.shown('edge')).request !== null).toBe(true)
+    await controller.round()
+    expect(await applied).toMatchObject({ status: 0, err: '', out: expect.stringMatching(/^edge: applied: /) as string })
+
+    expect((await prune('history', 'edge')).out).toMatch(/web +1 +committed, runs +cd\/default\/edge/)
+    expect(await prune('status', '--check')).toMatchObject({ status: 0, err: '' })
+    expect((await prune('plan', '--check')).status).toBe(0)
+    expect((await prune('plan', 'edge')).out).toMatch(/nothing to do\n$/)
+    expect((await box.run(['audit', 'list'])).out).toContain(`application-applied edge, plan ${hash.slice(0, 12)}`)
+    expect((await prune('status', 'edge')).out).toMatch(/last asked +by admin .*: applied: /)
+  })
+
+  it('print the objects of the API with --json, and nothing else', async () => {
+    expect(await json<object>('status')).toMatchObject({ controllerId: 'default', applications: [{ name: 'edge' }] })
+    expect(await json<ApplicationView>('status', 'edge')).toMatchObject({ name: 'edge', policy: { intervalSeconds: 180 } })
+    expect(await json<ApplicationView[]>('list')).toMatchObject([{ name: 'edge' }])
+    expect(await json<ApplicationView[]>('list', '--sync', 'out-of-sync')).toEqual([])
+    expect(await json<PlanAnswerView[]>('plan')).toMatchObject([{ kind: 'plan', plan: { application: 'edge', changes: false } }])
+    expect(await json<object>('diff', 'edge')).toMatchObject({ application: 'edge', planned: true })
+    expect(await json<object>('history', 'edge')).toMatchObject({
+      application: 'edge',
+      revisions: [{ release: 'web', number: 1, commit: expect.stringMatching(/^[0-9a-f]{40}$/) as string }],
+    })
+    expect(await json<object>('apply', 'edge', '--no-wait')).toMatchObject({ coalesced: false, request: { approve: null } })
+    expect(await json<object>('apply', 'edge', '--no-wait')).toMatchObject({ coalesced: true })
+  })
+
+  it('refuse bad input with exit 2 before anybody is asked, and say what would be right', async () => {
+    const cases: [string[], RegExp][] = [
+      [['status', ''], /the name of the application is empty/],
+      [['status', 'edge', '--check'], /--check is about all applications: leave out the name/],
+      [['list', '--sync', 'ok'], /--sync must be one of synced, out-of-sync, unknown/],
+      [['list', '--health', 'ok'], /--health must be one of healthy, /],
+      [['plan', ''], /is empty/],
+      [['diff'], /missing required argument 'application'/],
+      [['history'], /missing required argument 'application'/],
+      [['apply'], /missing required argument 'application'/],
+      [['apply', 'edge', '--approve', 'abc'], /"abc" is no hash of a plan: give the 64 hex digits that "leasehold prune plan edge" shows/],
+      [['apply', 'edge', '--no-wait', '--wait-timeout', '5m'], /contradict each other/],
+      [['apply', 'edge', '--wait-timeout', '5'], /has no unit/],
+      [['controller', 'reclaim', '--instance', 'x'], /say why: --reason TEXT/],
+      [['controller', 'reclaim'], /say who holds the id now: --instance INSTANCE; "leasehold prune status" shows it/],
+      [['adopt'], /say whose releases: --from-controller ID/],
+      [['adopt', '--from-controller', 'old'], /stop the other one for good, and say so with --original-is-stopped/],
+      [['claim', 'edge', 'web', '--reason', 'x'], /say what is claimed: --fingerprint HASH, the 64 hex digits/],
+      [['claim', 'edge', 'web', '--fingerprint', 'abc', '--reason', 'x'], /say what is claimed: --fingerprint HASH/],
+      [['claim', 'edge', 'web', '--fingerprint', '0'.repeat(64)], /say why: --reason TEXT/],
+      [['claim', 'edge'], /missing required argument 'release'/],
+      [['sync', 'edge'], /unknown command 'sync'/],
+      [['stauts'], /unknown command 'stauts'; did you mean status\?/],
+      [['status', '--jsn'], /unknown option '--jsn'/],
+    ]
+    for (const [words, message] of cases) {
+      const { status, out, err } = await prune(...words)
+      expect({ words, status, out }).toEqual({ words, status: 2, out: '' })
+      expect(err).toMatch(message)
+    }
+  })
+
+  it('say of an application that is not there that it is not, with exit 4, and of a refusal why', async () => {
+    for (const words of [
+      ['status', 'nobody'],
+      ['plan', 'nobody'],
+      ['diff', 'nobody'],
+      ['history', 'nobody'],
+      ['apply', 'nobody'],
+      ['claim', 'nobody', 'web', '--fingerprint', '0'.repeat(64), '--reason', 'x'],
+    ])
+      expect(await prune(...words)).toEqual({
+        status: 4,
+        out: '',
+        err: 'leasehold: no application "nobody" is in the app set (not_found)\n',
+      })
+    expect(await prune('controller', 'reclaim', '--instance', 'x', '--reason', 'x')).toMatchObject({
+      status: 1,
+      err: expect.stringMatching(/is this installation's already \(already_exists\)/) as string,
+    })
+    expect(await prune('adopt', '--from-controller', 'old', '--original-is-stopped', '--reason', 'x')).toMatchObject({
+      status: 4,
+      err: expect.stringMatching(/no controller "old" has anything on this Swarm/) as string,
+    })
+  })
+
+  it('show a declared release without a stamp with the command that claims it, which does so (prune R11)', async () => {
+    const current = fake.objects('config').findLast(({ labels }) => labels[recordLabels.record] === 'revision')?.name ?? ''
+    fake.change('config', current, (spec) => void delete spec.Labels?.[recordLabels.owner])
+    await controller.later(180_000)
+    const { out } = await prune('status')
+    const shown =
+      /web, which edge declares: no stamp on its revision 1, .*"leasehold (prune claim edge web --fingerprint [0-9a-f]{64})/.exec(out)
+    const command = (shown?.[1] ?? '').split(' ').slice(1)
+    expect(command).toHaveLength(5)
+    const claimed = await prune(...command, '--reason', 'written over by hand')
+    expect(claimed).toEqual({ status: 0, err: '', out: "web is edge's again: revision 1 stamped\n" })
+    const [before] = fake.objects('config').filter(({ name }) => name === current)
+    expect(before?.labels[recordLabels.owner]).toBe('cd/default/edge:release/web')
+    expect((await box.run(['audit', 'list'])).out).toContain('release-claim')
+    expect(await prune(...command, '--reason', 'again')).toMatchObject({
+      status: 2,
+      err: expect.stringMatching(/nothing to claim/) as string,
+    })
+  })
+
+  it('end with 1 and every fault where a plan can not be made, which is no empty plan', async () => {
+    scratch.repository('repo').commit({ 'web.yml': 'services: {app: {build: .}}' })
+    controller.clock.ms += 2000
+    const { status, out } = await prune('plan', 'edge')
+    expect(status).toBe(1)
+    expect(out).toMatch(/^edge: no plan, so nothing is known of what would be done: .*\n  web\.yml:1:\d+: build: a Swarm builds nothing/)
+    // And while what it declares now is not known, nothing that is left over is judged.
+    await controller.later(180_000)
+    expect((await prune('status')).out).toMatch(
+      /can be judged, because of:\n  edge on \w{25}: its revision is another commit now than when/,
+    )
+    expect(await json<object>('status')).toMatchObject({ pruneHeldBy: [{ application: 'edge', reason: 'new-commit' }] })
+  })
+})
+
+describe('prune apply, beside a coordinator that plays', () => {
+  let fake: FakeCoordinator
+  let box: Sandbox
+  beforeAll(async () => {
+    fake = await startCoordinator()
+    box = sandbox(fake.url)
+  })
+  afterEach(() => (fake.override = () => null))
+  afterAll(async () => {
+    box.remove()
+    await fake.close()
+  })
+  const request = { id: 'rq_1', by: 'ann', at: '2030-01-01T00:00:00.000Z', approve: null }
+  const play = (...answers: (Partial<Record<'request' | 'ended', unknown>> | 'drop')[]): void => {
+    const left = [...answers]
+    fake.override = ({ method }): Reply => {
+      if (method === 'POST') return { status: 202, body: { request, coalesced: false } }
+      const next = left.length > 1 ? left.shift() : left[0]
+      return next === 'drop' || next === undefined
+        ? 'drop'
+        : { status: 200, body: { application: { name: 'edge', request: null, ended: null, ...next } } }
+    }
+  }
+  const ended = (outcome: string, id = 'rq_1') => ({ ended: { ...request, id, endedAt: request.at, outcome, text: 'so it is' } })
+
+  it.each([
+    ['applied', 0],
+    ['unchanged', 0],
+    ['changed', 1],
+    ['refused', 1],
+    ['failed', 1],
+  ])('ends as the sync ended: %s is %i', async (outcome, code) => {
+    play({ request }, ended(outcome))
+    const { status, out } = await box.run(['prune', 'apply', 'edge'])
+    expect({ status, out: out.split(';')[0]?.trim() }).toEqual({ status: code, out: `edge: ${outcome}: so it is` })
+  })
+
+  it('asks again where the coordinator is away for a moment', async () => {
+    play('drop', { request }, ended('applied'))
+    expect((await box.run(['prune', 'apply', 'edge'])).status).toBe(0)
+  })
+
+  it('says when a later request took its place, and takes the end of another for none of its own', async () => {
+    play({ request: { ...request, id: 'rq_2' }, ...ended('applied', 'rq_0') })
+    const { status, err } = await box.run(['prune', 'apply', 'edge'])
+    expect({ status, err }).toEqual({
+      status: 1,
+      err: 'leasehold: edge: another request took the place of rq_1; "leasehold prune status edge" shows it\n',
+    })
+  })
+
+  it('ends with 5 when it takes longer than it may wait', async () => {
+    play({ request })
+    const { status, err } = await box.run(['prune', 'apply', 'edge', '--wait-timeout', '1ms'])
+    expect({ status, err }).toEqual({
+      status: 5,
+      err: 'leasehold: edge: rq_1 has not ended within 0.001 s, and goes on; "leasehold prune status edge" shows how far it is\n',
+    })
+  })
+})

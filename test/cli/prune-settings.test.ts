@@ -1,0 +1,130 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { addressText } from '../../src/lib/docker/address.ts'
+import { resolveConfig } from '../../src/model/config.ts'
+import { readPruneSettings } from '../../src/cli/support/prune-config.ts'
+import { sandbox, type Result, type Sandbox } from './run-cli.ts'
+
+let box: Sandbox
+beforeEach(() => {
+  box = sandbox('none')
+})
+afterEach(() => box.remove())
+
+/** `name address` of the Swarms that a start with an app set would take. */
+const swarmsTaken = (environment: Record<string, string>): string[] => {
+  const resolved = resolveConfig({
+    flags: {},
+    environment: { LEASEHOLD_APPSET_FILE: '/a', ...environment },
+    file: null,
+    home: '/home/ann',
+    absolute: (path) => path,
+  })
+  if (!resolved.ok) throw new Error(resolved.problem)
+  const { prune } = readPruneSettings(resolved.settings, environment)
+  return prune?.swarms.map(({ name, address }) => `${name} ${addressText(address)}`) ?? []
+}
+
+/** What `config` shows of one setting, or undefined. */
+const shown = ({ out }: Result, name: string): string | undefined =>
+  out
+    .split('\n')
+    .find((line) => line.startsWith(`${name} `))
+    ?.replace(/ {2,}/g, ' | ')
+
+describe('the settings of applications', () => {
+  it('are shown by config with where they come from, also those of a mapping in leasehold.yml', async () => {
+    writeFileSync(
+      join(box.root, 'repository', 'leasehold.yml'),
+      'appsetFile: apps/applications.yaml\ncontrollerId: prod\nswarms:\n  "": unix:///run/docker.sock\n  west: ssh://ops@west\n',
+    )
+    const result = await box.run(['config'])
+    expect(result.status).toBe(0)
+    expect(shown(result, 'appsetFile')).toContain(join(box.root, 'repository', 'apps/applications.yaml'))
+    expect(shown(result, 'controllerId')).toMatch(/\| prod \| file .*leasehold\.yml:2/)
+    expect(shown(result, 'swarms')).toContain('ssh://ops@west')
+    expect(result.err).toBe('')
+  })
+
+  it('which contradict each other, or are half of something, stop the start with exit 2 and are told by config (prune 2.1)', async () => {
+    const cases: [Record<string, string>, RegExp][] = [
+      [{ APPSET_FILE: '/a', APPSET_DIR: '/b' }, /appsetFile \(environment LEASEHOLD_APPSET_FILE\) and appsetDir .* leave one of them/],
+      [{ APPSET_REPO: 'https://h/x' }, /needs a revision: set appsetRevision/],
+      [{ APPSET_REPO: 'https://me:secret@h/x', APPSET_REVISION: 'main' }, /has a credential in it\. Take it out, and put it into the file/],
+      [{ APPSET_REPO: '/srv/x', APPSET_REVISION: '-x' }, /"-x" is no revision\. Name a branch/],
+      [{ APPSET_REPO: '/srv/x', APPSET_REVISION: 'main', APPSET_PATH: '../x' }, /no path in the folder or the repository.*without "\.\."/],
+      [{ APPSET_REVISION: 'main' }, /none is named: set appsetFile, appsetDir or appsetRepo/],
+      [{ APPSET_FILE: '/a', APPSET_REVISION: 'main' }, /goes with appsetRepo/],
+      [{ APPSET_FILE: '/a', APPSET_PATH: 'x' }, /goes with appsetDir or appsetRepo/],
+      [{ SWARMS: 'tcp://h:2375' }, /without TLS obeys everybody/],
+      [{ CONTROLLER_ID: 'a/b' }, /has a \/ or a : in it/],
+    ]
+    for (const [given, message] of cases) {
+      const set = Object.fromEntries(Object.entries(given).map(([name, value]) => [`LEASEHOLD_${name}`, value]))
+      const environment = { ...box.environment, ...set }
+      for (const command of [['serve'], ['prune', 'controller']]) {
+        const { status, out, err } = await box.run(command, { environment })
+        expect({ given, status, out }).toEqual({ given, status: 2, out: '' })
+        expect(err).toMatch(message)
+        expect(err).not.toContain('secret@')
+      }
+      const { err } = await box.run(['config'], { environment })
+      expect(err).toMatch(message)
+    }
+  })
+
+  it('take the Engine of LEASEHOLD_DOCKER_HOST where no Swarm is set, and that of this machine where nothing is (prune 7.2)', () => {
+    const host = { LEASEHOLD_DOCKER_HOST: 'ssh://ops@manager' }
+    expect(swarmsTaken({})).toEqual([' unix:///var/run/docker.sock'])
+    expect(swarmsTaken({ LEASEHOLD_DOCKER_HOST: '' })).toEqual([' unix:///var/run/docker.sock'])
+    expect(swarmsTaken(host)).toEqual([' ssh://ops@manager'])
+    // Named Swarms alone leave none that is meant where none is named.
+    expect(swarmsTaken({ ...host, LEASEHOLD_SWARMS: 'west=ssh://ops@west' })).toEqual(['west ssh://ops@west'])
+  })
+
+  it('tell of a LEASEHOLD_DOCKER_HOST that is no address for applications, where there are any, without a password', async () => {
+    const start = (...more: string[]) =>
+      box.run(['config', ...more], { environment: { ...box.environment, LEASEHOLD_DOCKER_HOST: 'ssh://ops:hunter2@manager' } })
+    const { err } = await start('--appset-file', '/a')
+    expect(err).toMatch(/serve refuses to start: LEASEHOLD_DOCKER_HOST, where no swarms are set: an ssh:\/\/ address holds no password/)
+    expect(err).not.toContain('hunter2')
+    expect((await start('--appset-file', '/a', '--swarms', 'unix:///s')).err).toBe('')
+    // A backend may have the TLS files for it.
+    expect((await start()).err).toBe('')
+  })
+
+  it('that do nothing without an app set are told of', async () => {
+    const { status, err } = await box.run(['config', '--controller-id', 'prod'])
+    expect(status).toBe(0)
+    expect(err).toBe(
+      'leasehold: warning: no app set is named, so controllerId (flag --controller-id) does nothing: set appsetFile, appsetDir or appsetRepo\n',
+    )
+  })
+
+  it('missing whole, there is nothing to follow for prune controller', async () => {
+    const { status, err } = await box.run(['prune', 'controller'])
+    expect({ status, err }).toEqual({
+      status: 2,
+      err: 'leasehold: no app set is named, so there are no applications to follow: give --appset-file, --appset-dir or --appset-repo\n',
+    })
+  })
+
+  it('name files that can be read, or the start says which can not and what is wrong in it, without what stands there', async () => {
+    const data = join(box.root, 'repository')
+    mkdirSync(join(data, 'git'), { recursive: true })
+    writeFileSync(join(data, 'creds'), 'https://me:hunter2@git.example.org\nhttp://me:hunter3@git.example.org\n')
+    writeFileSync(join(data, 'applications.yaml'), 'applications: []\n')
+    const start = (...words: string[]) => box.run(['serve', '--port', '0', '--log-level', 'silent', ...words])
+    const gone = await start('--appset-file', 'gone.yaml')
+    expect(gone.status).toBe(2)
+    expect(gone.err).toMatch(/the app set can't be read: .*gone\.yaml.*there is no such file/)
+    const broken = await start('--appset-file', 'applications.yaml', '--git-credentials', 'creds')
+    expect(broken.status).toBe(2)
+    expect(broken.err).toMatch(/credentials for repositories, line 2: it must be https:\/\/user:password@host/)
+    expect(broken.err).not.toMatch(/hunter/)
+    const missing = await start('--appset-file', 'applications.yaml', '--git-credentials', 'nowhere')
+    expect(missing.status).toBe(2)
+    expect(missing.err).toMatch(/credentials for repositories, .*nowhere, can't be read: ENOENT/)
+  })
+})

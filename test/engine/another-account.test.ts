@@ -1,0 +1,163 @@
+/** The credentials of a backend reach another account than that of its boxes: told in every mode, shown as stuck, and nothing is concluded meanwhile. */
+import { expect, it } from 'vitest'
+import { countTroubles } from '../../src/engine/admin/attention.ts'
+import { auditLeases, getRemoval } from '../../src/engine/admin/index.ts'
+import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
+import type { ScopeId } from '../../src/model/ids.ts'
+import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
+import { testScope } from '../support/scripted-provider.ts'
+import { advance, eachStore } from '../support/stores.ts'
+import { sweepSuite } from '../support/sweep-suite.ts'
+import { until } from '../support/until.ts'
+
+const long = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
+
+eachStore('another account behind a backend', (open) => {
+  const suite = sweepSuite(open)
+  type World = Awaited<ReturnType<typeof suite.world>>
+
+  /** Another account, which has nothing of ours. @returns gives the first one back */
+  const swap = ({ provider }: World): (() => void) => {
+    const scope = provider.scope.bind(provider)
+    const there = [...provider.boxes]
+    provider.boxes.clear()
+    provider.scope = async () => ({ kind: 'known', scope: 'scripted:two' as ScopeId, description: 'another' })
+    return () => {
+      provider.scope = scope
+      for (const [id, box] of there) provider.boxes.set(id, box)
+    }
+  }
+  const codes = async (w: World) => (await suite.openFindings(w.store)).map((row) => row.code)
+  const removal = (w: World) => w.store.read(({ db }) => db.selectFrom('removals').selectAll().executeTakeFirst())
+  const attempt = (w: World) =>
+    w.store.read(({ db }) => db.selectFrom('attempts').selectAll().orderBy('opened_at', 'desc').executeTakeFirstOrThrow())
+  /** Until it holds, while the clock moves on. */
+  const later = (w: World, what: string, holds: () => Promise<boolean>) =>
+    until(async () => {
+      if (await holds()) return true
+      await advance(w.store, 2_000)
+      for (const name of ['provision', 'expire', 'remove'] as const) w.engine.context.signals.wake(name)
+      return false
+    }, what)
+
+  it('a removal of the old one is stuck with the account that is missing, in mode off too, calls nothing, and goes on by itself once that is reached (orphans U16, R100, case leases 19)', async () => {
+    const w = await suite.world('off')
+    const lease = await leaseOn(w.engine, long)
+    const back = swap(w)
+    await releaseLease(w.engine.context, ann, lease.id, { delete: true })
+    const row = await until(async () => {
+      const now = await removal(w)
+      return now?.stopped === null || now?.lock_owner !== null ? undefined : now
+    }, 'it is out of reach')
+    expect(await getRemoval(w.engine.context, root, row.id)).toMatchObject({
+      state: 'preparing',
+      stuck: true,
+      reason: `the backend reaches account scripted:two, this is of account ${testScope}`,
+      nextStep: `give the backend credentials that reach ${testScope} again: it goes on by itself then`,
+    })
+    expect((await leaseWhen(w.engine, lease.id, () => true)).cleanup).toMatchObject({ stuck: true, error: row.error })
+    expect(await w.store.read((session) => countTroubles(session, null))).toEqual({ failing: 1, stuck: 1, gaveUp: 0 })
+    const [finding] = await suite.openFindings(w.store)
+    expect(finding).toMatchObject({ code: 'scope-stranded', target_id: 'default/local' })
+    expect(finding?.evidence).toContain(lease.ref)
+    expect([w.provider.count('read'), w.provider.count('remove'), w.provider.count('find')]).toEqual([0, 0, 0])
+    back()
+    await later(w, 'it is gone', async () => (await removal(w))?.state === 'gone')
+    expect(w.provider.boxes.size).toBe(0)
+    expect(w.provider.count('remove')).toBe(1)
+    await later(w, 'that is over', async () => (await codes(w)).length === 0)
+  })
+
+  it('a removal that this process reached its account for a moment ago is not gone because it is not found in the other one (orphans U16, leases R46)', async () => {
+    const w = await suite.world('off')
+    const first = await leaseOn(w.engine, long)
+    const second = await leaseOn(w.engine, long)
+    await releaseLease(w.engine.context, ann, first.id, { delete: true })
+    await until(async () => (await removal(w))?.state === 'gone', 'the first is gone')
+    const back = swap(w)
+    await releaseLease(w.engine.context, ann, second.id, { delete: true })
+    const of = () =>
+      w.store.read(({ db }) =>
+        db
+          .selectFrom('removals')
+          .selectAll()
+          .where('lease_id', '=', second.id as never)
+          .executeTakeFirstOrThrow(),
+      )
+    await later(w, 'it is stuck', async () => (await of()).stopped !== null)
+    expect(await of()).toMatchObject({ state: 'preparing', gone_at: null })
+    expect(w.provider.count('remove')).toBe(1)
+    back()
+    await later(w, 'it is gone', async () => (await of()).state === 'gone')
+    expect(w.provider.count('remove')).toBe(2)
+    expect(w.provider.boxes.size).toBe(0)
+  })
+
+  it('the twin: in its own account it goes, and nobody is told of any (orphans U16)', async () => {
+    const w = await suite.world('off')
+    const lease = await leaseOn(w.engine, long)
+    await releaseLease(w.engine.context, ann, lease.id, { delete: true })
+    await until(async () => (await removal(w))?.state === 'gone', 'it is gone')
+    expect(await codes(w)).toEqual([])
+  })
+
+  it('a look at what leases owe tells of it too (orphans R100, leases R50)', async () => {
+    const w = await suite.world('off')
+    const lease = await leaseOn(w.engine, long)
+    await auditLeases(w.engine.context, root, { state: ['active'], limit: 10 })
+    expect(await codes(w)).toEqual([])
+    swap(w)
+    const [row] = await auditLeases(w.engine.context, root, { state: ['active'], limit: 10 })
+    expect(row).toMatchObject({ leaseID: lease.id, cloudStatus: 'error' })
+    expect(await codes(w)).toEqual(['scope-stranded'])
+  })
+
+  it('a lease whose create was never answered ends in time, its attempt stays open for the old one, and what it made there is taken back (leases R5, R7, orphans U16)', async () => {
+    const w = await suite.world('off')
+    w.provider.onCreate = (request) => {
+      w.provider.make(request)
+      return { kind: 'uncertain', message: 'HTTP 500', resource: null }
+    }
+    w.provider.onFind = () => ({ kind: 'incomplete', why: 'HTTP 500' })
+    const { lease } = await createLease(w.engine.context, ann, { ttlSeconds: 60, idleTimeoutSeconds: 60 })
+    await until(async () => (await attempt(w)).error !== null, 'its answer was lost')
+    const back = swap(w)
+    w.provider.onFind = undefined
+    await later(w, 'it has ended', async () => (await leaseWhen(w.engine, lease.id, () => true)).state !== 'provisioning')
+    const ended = await leaseWhen(w.engine, lease.id, () => true)
+    expect(ended).toMatchObject({ state: 'failed', failureCode: 'lease_expired', provisioningResourceMayExist: true })
+    expect(ended.failureError).toContain(`the backend reaches account scripted:two, this is of account ${testScope}`)
+    expect(await attempt(w)).toMatchObject({ outcome: 'open', absent_count: 0, scope: testScope })
+    expect(await codes(w)).toEqual(['scope-stranded'])
+    back()
+    await later(w, 'what it made is gone', async () => (await removal(w))?.state === 'gone')
+    expect(w.provider.boxes.size).toBe(0)
+    expect(await leaseWhen(w.engine, lease.id, () => true)).toMatchObject({ state: 'failed', provisioningResourceMayExist: false })
+  })
+
+  it('the twin: in its own account nothing is found, so the attempt is over (leases R8)', async () => {
+    const w = await suite.world('off')
+    w.provider.onCreate = () => ({ kind: 'uncertain', message: 'HTTP 500', resource: null })
+    const { lease } = await createLease(w.engine.context, ann, { ttlSeconds: 60, idleTimeoutSeconds: 60 })
+    await later(w, 'it has ended', async () => (await leaseWhen(w.engine, lease.id, () => true)).state === 'failed')
+    expect((await attempt(w)).outcome).toBe('absent')
+    expect(await leaseWhen(w.engine, lease.id, () => true)).toMatchObject({ provisioningResourceMayExist: false })
+  })
+
+  it('a lease of which nothing was asked yet ends in time too, and nothing is made anywhere (leases R5, orphans R93)', async () => {
+    const w = await suite.world('off')
+    await leaseOn(w.engine, long)
+    // Although this very process made a box in the other one a moment ago.
+    swap(w)
+    const { engine } = w
+    const { lease } = await createLease(engine.context, ann, { backend: 'local', ttlSeconds: 60, idleTimeoutSeconds: 60 })
+    await until(async () => (await codes(w)).includes('scope-stranded'), 'it is told of')
+    await later(w, 'it has ended', async () => (await leaseWhen(engine, lease.id, () => true)).state === 'failed')
+    expect(await leaseWhen(engine, lease.id, () => true)).toMatchObject({
+      failureCode: 'lease_expired',
+      provisioningResourceMayExist: false,
+      cleanup: { state: 'gone' },
+    })
+    expect(w.provider.count('create')).toBe(1)
+  })
+})

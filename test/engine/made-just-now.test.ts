@@ -1,0 +1,136 @@
+/** A provider that does not show at once what it has made: a not-found soon after the making is waited for, wherever it would be taken for an end. */
+import { afterEach, expect, it } from 'vitest'
+import { auditLeases, getRemoval } from '../../src/engine/admin/index.ts'
+import type { Engine } from '../../src/engine/engine.ts'
+import { releaseLease } from '../../src/engine/leases/index.ts'
+import type { LeaseView } from '../../src/model/wire.ts'
+import { ann, leaseOn, leaseWhen, makeEngine, root } from '../support/engine.ts'
+import { scriptedProvider } from '../support/scripted-provider.ts'
+import { advance, eachStore, setClock } from '../support/stores.ts'
+import { until } from '../support/until.ts'
+
+const t0 = Date.UTC(2026, 5, 1, 12)
+const long = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
+const visibilitySeconds = 10
+/** Six times that (decisions, Defaults). */
+const settleSeconds = 60
+
+eachStore('what was made just now', (open) => {
+  const engines: Engine[] = []
+  afterEach(async () => {
+    for (const engine of engines.splice(0)) await engine.stop(0)
+  })
+  const start = async (seconds = visibilitySeconds) => {
+    const store = await open()
+    await setClock(store, t0)
+    const provider = scriptedProvider('scripted', { visibilitySeconds: seconds })
+    const engine = await makeEngine(store, provider)
+    engines.push(engine)
+    await engine.start()
+    /** Of the last look that was waited for. */
+    let seenFence = 0
+    const removal = () => store.read(({ db }) => db.selectFrom('removals').selectAll().executeTakeFirst())
+    return {
+      store,
+      provider,
+      engine,
+      removal,
+      /** Not shown to reads. @returns shows it again */
+      hide: (): (() => void) => {
+        provider.onRead = () => ({ kind: 'absent', proof: 'not in the list', contradictions: [] })
+        return () => void (provider.onRead = undefined)
+      },
+      release: (lease: LeaseView) => releaseLease(engine.context, ann, lease.id, { delete: true }),
+      /** Once it was looked at after the last time, some seconds later. */
+      lookedAt: async (seconds_: number) => {
+        await advance(store, seconds_ * 1000)
+        engine.context.signals.wake('remove')
+        const row = await until(async () => {
+          const now = await removal()
+          return now && now.lock_fence > seenFence && now.lock_owner === null ? now : undefined
+        }, 'it was looked at')
+        seenFence = row.lock_fence
+        return row
+      },
+    }
+  }
+
+  it('and is not found is not gone on that: it is looked for again, nothing has failed, and what shows is taken back (I5, leases R46)', async () => {
+    const w = await start()
+    const lease = await leaseOn(w.engine, long)
+    const show = w.hide()
+    await w.release(lease)
+    const waits = await w.lookedAt(0)
+    expect(waits).toMatchObject({ state: 'preparing', failures: 0, first_failed_at: null, started_at: null })
+    expect((await getRemoval(w.engine.context, root, waits.id)).reason).toMatch(
+      /^not found, which proves nothing before 2026-06-01T12:01:00/,
+    )
+    expect(w.provider.count('remove')).toBe(0)
+    show()
+    await advance(w.store, 15_000)
+    w.engine.context.signals.wake('remove')
+    await until(async () => (await w.removal())?.state === 'gone', 'it is gone')
+    expect(w.provider.count('remove')).toBe(1)
+    expect(w.provider.boxes.size).toBe(0)
+  })
+
+  it('the twins: what is still not found when that counts is gone, and where all is shown at once it is gone at once', async () => {
+    const w = await start()
+    const lease = await leaseOn(w.engine, long)
+    w.provider.boxes.clear()
+    await w.release(lease)
+    expect((await w.lookedAt(0)).state).toBe('preparing')
+    expect((await w.lookedAt(settleSeconds - 1)).state).toBe('preparing')
+    expect(await w.lookedAt(1)).toMatchObject({ state: 'gone', error: null })
+    expect(w.provider.count('remove')).toBe(0)
+    const other = await start(0)
+    const second = await leaseOn(other.engine, long)
+    other.provider.boxes.clear()
+    await other.release(second)
+    await until(async () => (await other.removal())?.state === 'gone', 'it is gone')
+  })
+
+  it('and went by a call of ours is gone by that, however young it is (leases R46)', async () => {
+    const w = await start()
+    const lease = await leaseOn(w.engine, long)
+    w.provider.onRemove = (resource) => {
+      w.provider.boxes.delete(resource.nativeId)
+      return { kind: 'accepted', requestId: null }
+    }
+    await w.release(lease)
+    expect((await w.lookedAt(0)).state).toBe('verifying')
+    expect((await w.lookedAt(5)).state).toBe('gone')
+    expect(await leaseWhen(w.engine, lease.id, () => true)).toMatchObject({ state: 'released', cleanup: { state: 'gone' } })
+  })
+
+  it('and whose call was never answered is not gone by that before it counts (I5, I7)', async () => {
+    const w = await start()
+    const lease = await leaseOn(w.engine, long)
+    w.provider.onRemove = () => ({ kind: 'unknown', error: 'HTTP 500' })
+    await w.release(lease)
+    expect(await w.lookedAt(0)).toMatchObject({ failures: 1 })
+    const show = w.hide()
+    await w.store.write((tx) => tx.db.updateTable('removals').set({ due_at: tx.now }).execute())
+    expect(await w.lookedAt(0)).toMatchObject({ state: 'removing', gone_at: null })
+    show()
+    w.provider.onRemove = undefined
+    await advance(w.store, 15_000)
+    w.engine.context.signals.wake('remove')
+    await until(async () => (await w.removal())?.state === 'gone', 'it is gone')
+    expect(w.provider.boxes.size).toBe(0)
+  })
+
+  it('is not called missing by a look at what leases owe, before that counts (I5, leases R50)', async () => {
+    const w = await start()
+    await leaseOn(w.engine, long)
+    w.hide()
+    const look = async () => (await auditLeases(w.engine.context, root, { state: ['active'], limit: 10 }))[0]
+    expect(await look()).toMatchObject({
+      cloudStatus: 'error',
+      message: expect.stringMatching(/^not found, which proves nothing/) as string,
+    })
+    // Its create had 60 s.
+    await advance(w.store, (60 + settleSeconds) * 1000)
+    expect(await look()).toMatchObject({ cloudStatus: 'missing', message: 'not in the list' })
+  })
+})

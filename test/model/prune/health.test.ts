@@ -1,0 +1,106 @@
+import { describe, expect, it } from 'vitest'
+import type { Seen, SeenObject, SeenTask } from '../../../src/model/prune/diff/observed.ts'
+import type { JsonMap } from '../../../src/model/prune/document.ts'
+import { healthOf, type ReleaseHealth } from '../../../src/model/prune/health.ts'
+
+const template: JsonMap = { ContainerSpec: { Image: 'web:1' } }
+const service = (mode: JsonMap, more: Partial<SeenObject> = {}, task: JsonMap = template): SeenObject => ({
+  ID: 's1',
+  // Which kind of runtime it is an Engine writes into a service only.
+  Spec: { Name: 'web', Mode: mode, TaskTemplate: { ...task, Runtime: 'container' } },
+  ...more,
+})
+const replicas = (count: number): JsonMap => ({ Replicated: { Replicas: count } })
+let made = 0
+const task = (slot: number, state: string, more: Partial<SeenTask> = {}): SeenTask => ({
+  id: `t${made++}`,
+  serviceId: 's1',
+  nodeId: `n${slot}`,
+  slot,
+  state,
+  desiredState: state === 'failed' || state === 'complete' ? 'shutdown' : 'running',
+  message: state,
+  jobIteration: null,
+  spec: template,
+  ...more,
+})
+const seen = <T>(...list: T[]): Seen<T> => ({ ok: true, list })
+const of = (one: SeenObject, ...tasks: SeenTask[]): string => {
+  const [first] = healthOf(['web'], seen(one), seen(...tasks)).services
+  return `${first?.health}${first?.why === null ? '' : `: ${first?.why}`}`
+}
+const updating = { UpdateStatus: { State: 'updating', Message: 'update in progress' } }
+const old = { spec: { ContainerSpec: { Image: 'web:0' } } }
+
+describe('the health of a release (prune 2.4)', () => {
+  it('is healthy once each replica runs what is declared now', () => {
+    expect(of(service(replicas(2)), task(1, 'running'), task(2, 'running'))).toBe('healthy')
+    expect(of(service(replicas(0)))).toBe('healthy')
+    // One for which nobody said how many there are has one.
+    expect(of(service({ Replicated: {} }), task(1, 'running'))).toBe('healthy')
+    expect(of(service({ Replicated: {} }))).toBe('progressing: 0 of 1 run')
+  })
+
+  it('is not healthy by tasks of an earlier template, which run until the update came to them', () => {
+    expect(of(service(replicas(2)), task(1, 'running', old), task(2, 'running', old))).toBe('progressing: 0 of 2 run')
+    expect(of(service(replicas(1), updating), task(1, 'running'), task(1, 'running', old))).toMatch(/^progressing/)
+  })
+
+  it('says what a task waits for, and what one failed of', () => {
+    expect(of(service(replicas(1)), task(1, 'pending', { message: 'no suitable node' }))).toBe(
+      'progressing: 0 of 1 run; one waits: no suitable node',
+    )
+    expect(of(service(replicas(2)), task(1, 'running'), task(2, 'rejected', { message: 'no such image' }), task(2, 'preparing'))).toBe(
+      'degraded: 1 of 2 run; 1 failed: no such image',
+    )
+    // A failure of a replica that runs again is history.
+    expect(of(service(replicas(1)), task(1, 'failed'), task(1, 'running'))).toBe('healthy')
+  })
+
+  it('is degraded where an update or a rollback stands still', () => {
+    for (const State of ['paused', 'rollback_paused'])
+      expect(of(service(replicas(1), { UpdateStatus: { State, Message: 'because' } }), task(1, 'running'))).toMatch(
+        /^degraded: its .* stands still: because/,
+      )
+    expect(of(service(replicas(1), { UpdateStatus: { State: 'completed', Message: '' } }), task(1, 'running'))).toBe('healthy')
+  })
+
+  it('of a service that runs once is healthy when it has run, and of one that is to run on is not', () => {
+    const once = { ...template, RestartPolicy: { Condition: 'none' } }
+    expect(of(service(replicas(1), {}, once), task(1, 'complete', { spec: once }))).toBe('healthy')
+    expect(of(service(replicas(1)), task(1, 'complete'))).toBe('progressing: 0 of 1 run')
+  })
+
+  it('of a global service counts the nodes that the Swarm made tasks for', () => {
+    const global = service({ Global: {} })
+    expect(of(global, task(0, 'running', { nodeId: 'a' }), task(0, 'running', { nodeId: 'b' }))).toBe('healthy')
+    expect(of(global, task(0, 'running', { nodeId: 'a' }), task(0, 'starting', { nodeId: 'b' }))).toBe('progressing: 1 of 2 run')
+    expect(of(global, task(0, 'running', { nodeId: 'a' }), task(0, 'running', { nodeId: 'b', desiredState: 'shutdown' }))).toBe('healthy')
+  })
+
+  it('of a job counts what has run to its end in its last run', () => {
+    const job = service({ ReplicatedJob: { MaxConcurrent: 2, TotalCompletions: 2 } })
+    const run = (state: string, jobIteration = 1): SeenTask => task(0, state, { jobIteration })
+    expect(of(job, run('complete'), run('complete'))).toBe('healthy')
+    expect(of(job, run('complete', 0), run('complete', 0), run('running'))).toBe('progressing: 0 of 2 have run')
+    expect(of(job, run('complete'), run('failed', 1))).toMatch(/^degraded: 1 of 2 have run/)
+    expect(of(service({ GlobalJob: {} }), task(0, 'complete', { nodeId: 'a' }), task(0, 'running', { nodeId: 'b' }))).toBe(
+      'progressing: 1 of 2 have run',
+    )
+  })
+
+  it('is missing without its service, unknown without an answer, and that of the worst of all', () => {
+    const worst = (one: ReleaseHealth): string => one.health
+    const well = seen(service(replicas(1)))
+    const tasks = seen(task(1, 'running'))
+    const silent = { ok: false, why: 'no answer' } as const
+    expect(worst(healthOf(['web'], well, tasks))).toBe('healthy')
+    expect(worst(healthOf(['web', 'other'], well, tasks))).toBe('missing')
+    expect(worst(healthOf(['web', 'other'], well, silent))).toBe('unknown')
+    expect(healthOf(['web'], silent, tasks)).toMatchObject({
+      health: 'unknown',
+      services: [{ why: 'the services could not be listed: no answer' }],
+    })
+    expect(worst(healthOf([], well, tasks))).toBe('healthy')
+  })
+})

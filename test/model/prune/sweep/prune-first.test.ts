@@ -1,0 +1,64 @@
+import { describe, expect, it } from 'vitest'
+import type { SeenTask } from '../../../../src/model/prune/diff/observed.ts'
+import { drainOf } from '../../../../src/model/prune/sweep/drain.ts'
+import { known, unread, type FindingStage, type SwarmNode } from '../../../../src/model/prune/sweep/facts.ts'
+import { pruneFirst, type PruneFirst, type PruneFirstInput } from '../../../../src/model/prune/sweep/prune-first.ts'
+
+const task: SeenTask = {
+  id: 't1',
+  serviceId: 's1',
+  nodeId: 'n1',
+  slot: 1,
+  state: 'running',
+  desiredState: 'remove',
+  message: '',
+  jobIteration: null,
+  spec: {},
+}
+const node = (state: SwarmNode['state']): SwarmNode => ({ id: 'n1', hostname: 'one', state, availability: 'active' })
+const of = (more: Partial<PruneFirstInput> & { there?: boolean; finding?: FindingStage | null; left?: SeenTask[] } = {}): PruneFirst => {
+  const { there = false, finding = null, left = [], ...rest } = more
+  const tasks = rest.tasks ?? known(left)
+  const nodes = rest.nodes ?? known([node('ready')])
+  return pruneFirst({
+    dropped: known([{ id: 's1', name: 'web_old', there: known(there), finding }]),
+    drain: drainOf({ services: ['s1'], tasks, nodes, graceMs: 24_000, removedAt: 0, now: 0 }),
+    tasks,
+    nodes,
+    ...rest,
+  })
+}
+
+describe('an apply that prunes first', () => {
+  it('begins where nothing is dropped, or what was is gone with its tasks (prune R42)', () => {
+    expect(of()).toEqual({ kind: 'apply' })
+    expect(of({ dropped: known([]), left: [task], nodes: known([node('down')]) })).toEqual({ kind: 'apply' })
+  })
+
+  it('waits for the quarantine, for what holds the removal, and for the removal, and says which (prune R42, R67)', () => {
+    expect(of({ there: true })).toMatchObject({ kind: 'wait', for: 'quarantine', until: null })
+    expect(of({ there: true, finding: { stage: 'watching', eligibleAt: 900_000 } })).toMatchObject({ for: 'quarantine', until: 900_000 })
+    for (const what of ['limit', 'person', 'hold'] as const)
+      expect(of({ there: true, finding: { stage: 'waiting', for: what, why: 'so' } })).toMatchObject({ kind: 'wait', for: what })
+    expect(of({ there: true, finding: { stage: 'begun', removal: 'rm_1' } })).toMatchObject({ for: 'removal' })
+    expect(of({ there: true, finding: { stage: 'withdrawn', removal: 'rm_1', why: 'so' } })).toMatchObject({ for: 'person' })
+  })
+
+  it('waits for tasks of a service that is off the list already: no overlap (prune R42)', () => {
+    expect(of({ left: [task] })).toMatchObject({ kind: 'wait', for: 'tasks', until: 34_000, why: expect.stringContaining('still') })
+  })
+
+  it('is refused while a node that has one of the tasks is down, in its quarantine already (prune R42)', () => {
+    const nodes = known([node('down')])
+    expect(of({ left: [task], nodes })).toMatchObject({ kind: 'refuse', why: expect.stringContaining('one') })
+    expect(of({ left: [task], nodes, there: true, finding: { stage: 'watching', eligibleAt: 1 } }).kind).toBe('refuse')
+    // Another’s task there is nothing to it.
+    expect(of({ left: [{ ...task, serviceId: 's9' }], nodes })).toEqual({ kind: 'apply' })
+  })
+
+  it('does not begin on what could not be read (prune R42)', () => {
+    const there = known([{ id: 's1', name: 'web_old', there: unread('x'), finding: null }])
+    for (const more of [{ dropped: unread('x') }, { tasks: unread('x') }, { nodes: unread('x') }, { dropped: there }])
+      expect(of(more).kind).toBe('unknown')
+  })
+})

@@ -1,0 +1,241 @@
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import type { SeenTask } from '../../../../src/model/prune/diff/observed.ts'
+import { drainMarginMs, drainOf, drainText, type DrainInput } from '../../../../src/model/prune/sweep/drain.ts'
+import { known, unread, type SwarmNode } from '../../../../src/model/prune/sweep/facts.ts'
+import {
+  isStackMember,
+  networksLeft,
+  removalOf,
+  removalOrder,
+  type Member,
+  type RemovalInput,
+} from '../../../../src/model/prune/sweep/removal-order.ts'
+import { afterFailures, nextStage, type StageInput } from '../../../../src/model/prune/sweep/removal-stage.ts'
+
+const uid = 'a00000000001'
+const config = (name: string, labels: Record<string, string> = {}) => ({ id: `id-${name}`, name, labels })
+const object = (kind: RemovalInput['objects'][number]['kind'], name: string): RemovalInput['objects'][number] => ({
+  kind,
+  name,
+  id: `id-${name}`,
+})
+const input = (more: Partial<RemovalInput> = {}): RemovalInput => ({
+  clusterId: 'A',
+  release: 'web',
+  uid,
+  objects: [
+    object('network', 'web_n'),
+    object('volume', 'web_v'),
+    object('secret', 'web_s'),
+    object('service', 'web_b'),
+    object('config', 'web_c'),
+    object('service', 'web_a'),
+  ],
+  records: [
+    config(`leasehold.rel.${uid}`),
+    config(`leasehold.rev.${uid}.10`),
+    config(`leasehold.rev.${uid}.9`),
+    config(`leasehold.claims.${uid}`),
+  ],
+  volumes: 'keep',
+  ownStack: 'leasehold',
+  ...more,
+})
+const order = (more: Partial<RemovalInput> = {}): string[] => {
+  const removal = removalOf(input(more))
+  return removal.kind === 'members' ? removal.members.map((one) => one.name) : [removal.kind]
+}
+const records = [`leasehold.claims.${uid}`, `leasehold.rev.${uid}.9`, `leasehold.rev.${uid}.10`, `leasehold.rel.${uid}`]
+
+describe('the removal of a release', () => {
+  it('goes services, configs, secrets, networks, and the records last, the head after all (prune R31, R34, R41)', () => {
+    expect(order()).toEqual(['web_a', 'web_b', 'web_c', 'web_s', 'web_n', ...records])
+    expect(removalOrder.at(-1)).toBe('record')
+  })
+
+  it('has its volumes only if they were opted in, before the records (prune R31, R44)', () => {
+    expect(order({ volumes: 'delete' })).toEqual(['web_a', 'web_b', 'web_c', 'web_s', 'web_n', 'web_v', ...records])
+    expect(order({ volumes: 'keep' })).not.toContain('web_v')
+  })
+
+  it('never has a record among the stack’s configs, whatever stack it says to be of (prune R35)', () => {
+    const label = { 'com.docker.stack.namespace': 'web' }
+    for (const name of [`leasehold.rev.b00000000001.1`, 'leasehold.ctl.default', 'LEASEHOLD.odd', records[0] ?? '']) {
+      expect(order({ objects: [{ ...object('config', name), labels: label }] })).toEqual(records)
+      expect(isStackMember({ ...object('config', name), labels: label })).toBe(false)
+    }
+    expect(isStackMember({ ...object('config', 'web_c'), labels: { ...label, 'leasehold.record': 'head' } })).toBe(false)
+    expect(isStackMember({ ...object('config', 'web_c'), labels: label })).toBe(true)
+  })
+
+  it('is refused for no name, which would mean every stack there is (prune R34)', () => {
+    for (const release of ['', ' ', '\t']) expect(order({ release })).toEqual(['refused'])
+    expect(order({ uid: '' })).toEqual(['refused'])
+  })
+
+  it('is refused for the stack that the controller runs as, in any case (prune R27, R34)', () => {
+    expect(order({ release: 'leasehold' })).toEqual(['refused'])
+    expect(order({ release: 'LeaseHold' })).toEqual(['refused'])
+    expect(order({ release: 'leasehold', ownStack: null })).not.toEqual(['refused'])
+  })
+
+  it('is refused with records of another release or a controller (prune R35)', () => {
+    for (const name of ['leasehold.rel.b00000000001', 'leasehold.ctl.default', 'web_c'])
+      expect(order({ records: [config(records[3] ?? ''), config(name)] })).toEqual(['refused'])
+  })
+
+  it('reports networks that an Engine made for an external one, all of them where nobody could look (prune R36)', () => {
+    expect(networksLeft(['b', 'a', 'b', 'c'], ['a', 'b'])).toEqual(['a', 'b'])
+    expect(networksLeft(['b', 'a'], null)).toEqual(['a', 'b'])
+  })
+})
+
+const node = (id: string, state: SwarmNode['state'] = 'ready'): SwarmNode => ({ id, hostname: `host-${id}`, state, availability: 'active' })
+const task = (serviceId: string, nodeId: string, state = 'running'): SeenTask => ({
+  id: `${serviceId}-${nodeId}`,
+  serviceId,
+  nodeId,
+  slot: 1,
+  state,
+  desiredState: 'remove',
+  message: '',
+  jobIteration: null,
+  spec: {},
+})
+const drain = (more: Partial<DrainInput> = {}): DrainInput => ({
+  services: ['s1'],
+  tasks: known([]),
+  nodes: known([node('n1'), node('n2', 'down')]),
+  graceMs: 60_000,
+  removedAt: 0,
+  now: 1000,
+  ...more,
+})
+
+describe('the tasks of services that were taken away', () => {
+  it('are gone when none is listed, and others’ tasks are none of it (prune R41)', () => {
+    expect(drainOf(drain())).toEqual({ kind: 'drained' })
+    expect(drainOf(drain({ tasks: known([task('s2', 'n1')]) }))).toEqual({ kind: 'drained' })
+  })
+
+  it('drain for their grace, and later than that go on draining (prune R41, case prune 12)', () => {
+    const tasks = known([task('s1', 'n1'), task('s1', 'n2')])
+    expect(drainOf(drain({ tasks }))).toEqual({ kind: 'draining', tasks: 2, until: 60_000 + drainMarginMs, late: false })
+    expect(drainOf(drain({ tasks, now: 3_600_000 }))).toMatchObject({ kind: 'draining', late: true })
+    // One that has ended, or was never placed, may hold a volume or begin yet.
+    for (const state of ['shutdown', 'failed', 'pending'])
+      expect(drainOf(drain({ tasks: known([task('s1', state === 'pending' ? '' : 'n1', state)]) })).kind).toBe('draining')
+  })
+
+  it('on nodes that are down alone are said so, and those of a node that only does not answer drain (prune R42)', () => {
+    const tasks = known([task('s1', 'n2')])
+    expect(drainOf(drain({ tasks }))).toMatchObject({ kind: 'on-down-nodes', tasks: 1, nodes: [{ id: 'n2' }] })
+    for (const state of ['unknown', 'disconnected', 'ready'] as const)
+      expect(drainOf(drain({ tasks, nodes: known([node('n2', state)]) })).kind).toBe('draining')
+    expect(drainOf(drain({ tasks, nodes: known([node('n1')]) })).kind).toBe('draining')
+  })
+
+  it('are never gone by a list that could not be read (prune R41)', () => {
+    expect(drainOf(drain({ tasks: unread('x') })).kind).toBe('unknown')
+    expect(drainOf(drain({ tasks: known([task('s1', 'n2')]), nodes: unread('x') })).kind).toBe('unknown')
+    expect(drainText(drainOf(drain({ tasks: unread('x') })))).toContain('could not be listed')
+  })
+})
+
+const whole = removalOf(input({ volumes: 'delete' }))
+const members = whole.kind === 'members' ? whole.members : []
+const of = (...kinds: string[]): Member[] => members.filter((one) => kinds.includes(one.kind))
+const stage = (more: Partial<StageInput>) =>
+  nextStage({ left: known(members), drain: { kind: 'drained' }, kept: [], held: [], volumes: 'off', ...more })
+const draining = { kind: 'draining' as const, tasks: 1, until: 70_000, late: false }
+
+describe('the next stage of a removal', () => {
+  it('takes the services first, and waits for their tasks before anything else (prune R34, R41)', () => {
+    expect(stage({})).toMatchObject({ kind: 'delete', what: 'service' })
+    const left = known(of('config', 'secret', 'network', 'record'))
+    expect(stage({ left, drain: draining })).toMatchObject({ kind: 'wait', for: 'tasks', until: 70_000 })
+    expect(stage({ left })).toMatchObject({ kind: 'delete', what: 'config' })
+    expect(stage({ left, drain: { kind: 'unknown', why: 'x' } })).toMatchObject({ kind: 'held' })
+    expect(stage({ left: known(of('secret', 'network')) })).toMatchObject({ what: 'secret' })
+    expect(stage({ left: known(of('network', 'record')) })).toMatchObject({ what: 'network' })
+  })
+
+  it('comes to the volumes once nothing of the stack is left, and to the records once they are done (prune R31, R33)', () => {
+    const left = known(of('record'))
+    expect(stage({ left, volumes: 'not-begun' })).toEqual({ kind: 'volumes' })
+    expect(stage({ left, volumes: { complete: true } })).toMatchObject({ kind: 'delete', what: 'record' })
+    expect(stage({ left, volumes: 'off' })).toMatchObject({ kind: 'delete', what: 'record' })
+    expect(stage({ left, volumes: { unread: 'x' } })).toMatchObject({ kind: 'held' })
+    expect(stage({ left: known([]), volumes: 'off' })).toEqual({ kind: 'gone' })
+  })
+
+  it('keeps the records with what could not be taken as open rows (prune R40, case prune 7)', () => {
+    const row = { kind: 'network' as const, name: 'web_n', why: 'it is in use by the service stranger' }
+    const volume = { kind: 'volume' as const, name: 'web_v on n2', why: 'down' }
+    expect(stage({ left: known(of('record')), kept: [row] })).toEqual({ kind: 'residual', open: [row] })
+    expect(stage({ left: known(of('record')), kept: [row], volumes: { complete: false, open: [volume] } })).toEqual({
+      kind: 'residual',
+      open: [row, volume],
+    })
+  })
+
+  it('takes what it may although another member is held, and no volume and no record then (prune R32, R34)', () => {
+    const held = [{ kind: 'config' as const, name: 'web_c', why: 'x' }]
+    expect(stage({ left: known(of('network', 'record')), held, volumes: 'not-begun' })).toMatchObject({ what: 'network' })
+    expect(stage({ left: known(of('record')), held, volumes: 'not-begun' })).toMatchObject({ kind: 'held' })
+    // A service that is held uses the others.
+    const service = [{ kind: 'service' as const, name: 'web_a', why: 'x' }]
+    expect(stage({ left: known(of('config', 'record')), held: service })).toMatchObject({ kind: 'held' })
+  })
+
+  it('goes on with the rest where only nodes that are down had tasks (prune R41)', () => {
+    expect(stage({ left: known(of('config')), drain: { kind: 'on-down-nodes', nodes: [node('n2', 'down')], tasks: 1 } })).toMatchObject({
+      what: 'config',
+    })
+  })
+
+  it('takes the records in no world in which something else is left, open, held or unread (prune R31-R33)', () => {
+    const worlds = fc.record({
+      left: fc.oneof(
+        fc.subarray([...members]).map((list) => known(list)),
+        fc.constant(unread('x')),
+      ),
+      drain: fc.constantFrom<StageInput['drain']>({ kind: 'drained' }, draining, { kind: 'unknown', why: 'x' }),
+      kept: fc.subarray<StageInput['kept'][number]>([{ kind: 'network', name: 'n', why: 'x' }]),
+      held: fc.subarray<StageInput['held'][number]>([{ kind: 'secret', name: 's', why: 'x' }]),
+      volumes: fc.constantFrom<StageInput['volumes']>(
+        'off',
+        'not-begun',
+        { complete: true },
+        { unread: 'x' },
+        {
+          complete: false,
+          open: [{ kind: 'volume', name: 'v', why: 'x' }],
+        },
+      ),
+    })
+    let taken = 0
+    fc.assert(
+      fc.property(worlds, (world) => {
+        const next = nextStage(world)
+        const last = (next.kind === 'delete' && next.what === 'record') || next.kind === 'gone'
+        if (!last) return
+        taken++
+        const rest = world.left.read ? world.left.value.filter((one) => one.kind !== 'record' && one.kind !== 'volume') : ['unread']
+        expect([rest, world.drain.kind, world.kept, world.held]).toEqual([[], 'drained', [], []])
+        expect(
+          world.volumes === 'off' || (typeof world.volumes === 'object' && 'complete' in world.volumes && world.volumes.complete),
+        ).toBe(true)
+      }),
+      { numRuns: 4000, seed: 3 },
+    )
+    expect(taken).toBeGreaterThan(3)
+  })
+
+  it('counts nothing left as success whatever errors said, and keeps them all where nobody could look (prune R26, R34)', () => {
+    expect(afterFailures(['a'], known(of('record', 'volume')))).toEqual({ kind: 'gone' })
+    expect(afterFailures(['a'], known(of('network')))).toEqual({ kind: 'failed', errors: ['a'] })
+    expect(afterFailures(['a'], unread('x'))).toMatchObject({ kind: 'failed', errors: ['a', expect.stringContaining('x')] })
+  })
+})

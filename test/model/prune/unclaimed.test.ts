@@ -1,0 +1,55 @@
+import { describe, expect, it } from 'vitest'
+import { unclaimedFingerprint, whyNoClaim, type ClaimFacts, type Unstamped } from '../../../src/model/prune/unclaimed.ts'
+
+const shown: Unstamped = {
+  clusterId: 'c1',
+  application: 'edge',
+  release: 'web',
+  uid: 'u1',
+  revisions: [{ number: 2, configId: 'k2', hash: 'h2' }],
+}
+const fingerprint = unclaimedFingerprint(shown)
+
+describe('the fingerprint of what a person claims', () => {
+  it.each([
+    ['Swarm', { clusterId: 'c2' }],
+    ['application', { application: 'other' }],
+    ['release', { release: 'Web' }],
+    ['uid', { uid: 'u2' }],
+    ['number', { revisions: [{ number: 3, configId: 'k2', hash: 'h2' }] }],
+    ['record', { revisions: [{ number: 2, configId: 'k3', hash: 'h2' }] }],
+    ['content', { revisions: [{ number: 2, configId: 'k2', hash: 'h3' }] }],
+    ['further revision', { revisions: [...shown.revisions, { number: 3, configId: 'k3', hash: 'h3' }] }],
+  ])('is another for another %s (prune R11)', (_what, change) => {
+    expect(unclaimedFingerprint({ ...shown, ...change })).not.toBe(fingerprint)
+  })
+})
+
+describe('a claim', () => {
+  const facts: ClaimFacts = {
+    application: 'edge',
+    release: 'web',
+    declared: ['api', 'web'],
+    found: { headController: 'prod', otherDoubts: [], fingerprint, unstamped: 1 },
+    controllerId: 'prod',
+    fingerprint,
+  }
+  const found = { headController: 'prod', otherDoubts: [], fingerprint, unstamped: 1 }
+
+  it('stands for what is declared, on record, without a stamp, and as it was shown (prune R11)', () => {
+    expect(whyNoClaim(facts)).toBeNull()
+  })
+
+  it.each<[string, Partial<ClaimFacts>, string, RegExp]>([
+    ['that its application does not declare', { declared: ['api'] }, 'unfit', /does not declare/],
+    ['of an application that was never planned', { declared: null }, 'unfit', /does not declare/],
+    ['that is not on record once', { found: null }, 'unfit', /not exactly one/],
+    ['of another controller', { found: { ...found, headController: 'old' } }, 'unfit', /the controller old's: adopt it first/],
+    ['of nobody', { found: { ...found, headController: null } }, 'unfit', /adopt it first/],
+    ['whose records are in doubt otherwise', { found: { ...found, otherDoubts: ['x is not read'] } }, 'unfit', /x is not read/],
+    ['with all its stamps', { found: { ...found, unstamped: 0 } }, 'unfit', /nothing to claim/],
+    ['that changed since', { found: { ...found, fingerprint: 'other' } }, 'changed', /look at the status again/],
+  ])('is refused for a release %s: the twins', (_what, change, kind, why) => {
+    expect(whyNoClaim({ ...facts, ...change })).toMatchObject({ kind, why: expect.stringMatching(why) as string })
+  })
+})

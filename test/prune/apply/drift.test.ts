@@ -1,0 +1,211 @@
+import { describe, expect, it } from 'vitest'
+import { freshSigningKey } from '../../../src/prune/records/keys.ts'
+import { actionsOf, applyTest, changed, planTest, shop } from '../../support/swarm-apply.ts'
+import { FakeSwarm } from '../../support/swarm-engine.ts'
+import { recordsOn, testContext } from '../../support/swarm-releases.ts'
+
+const world = async () => {
+  const fake = new FakeSwarm()
+  const key = freshSigningKey()
+  const context = await testContext(fake.engine, { key })
+  await applyTest(context, shop)
+  return { fake, key, context }
+}
+const imageOf = (fake: FakeSwarm, name: string): string => {
+  const task = fake.objects('service').find((one) => one.name === name)?.spec['TaskTemplate'] as
+    | { ContainerSpec: { Image: string } }
+    | undefined
+  return task?.ContainerSpec.Image ?? ''
+}
+const scale = (fake: FakeSwarm): void =>
+  fake.change('service', 'shop_worker', (spec) => Object.assign(spec, { Mode: { Replicated: { Replicas: 7 } } }))
+const written = (fake: FakeSwarm, from: number): string[] => fake.calls.slice(from).filter((call) => !call.startsWith('GET'))
+
+describe('what other hands changed', () => {
+  it('is shown field by field, from what was made to what is there, beside a sync that stays (prune 2.4)', async () => {
+    const { fake, context } = await world()
+    scale(fake)
+    fake.take('config', 'shop_site')
+    await context.swarm.services.create({ Name: 'shop_hand', Labels: { 'com.docker.stack.namespace': 'shop' } }, context)
+    const plan = await planTest(context, shop)
+    expect(plan.sync).toBe('synced')
+    expect(plan.drift).toMatchObject({
+      state: 'detected',
+      entries: [
+        { kind: 'service', name: 'shop_worker', drift: 'modified', changes: [{ field: 'Mode.Replicas', from: '2', to: '7' }] },
+        { kind: 'service', name: 'shop_hand', drift: 'unexpected' },
+        { kind: 'config', name: 'shop_site', drift: 'missing' },
+      ],
+    })
+  })
+
+  it('is put right where that is asked for, and left where it is not; a stranger stays either way', async () => {
+    const { fake, context } = await world()
+    scale(fake)
+    await context.swarm.services.create({ Name: 'shop_hand', Labels: { 'com.docker.stack.namespace': 'shop' } }, context)
+    const before = fake.calls.length
+    expect(await applyTest(context, shop)).toMatchObject({ kind: 'unchanged' })
+    expect(written(fake, before)).toEqual([])
+    expect(await applyTest(context, shop, { drift: 'converge' })).toMatchObject({
+      kind: 'deployed',
+      revision: 1,
+      wrote: [{ name: 'shop_worker' }],
+    })
+    expect(fake.objects('service').map((one) => one.name)).toContain('shop_hand')
+    expect((await planTest(context, shop)).drift.entries.map((one) => one.drift)).toEqual(['unexpected'])
+  })
+
+  it('is unknown while a deploy is not finished, or a kind can not be listed', async () => {
+    const { fake, context } = await world()
+    fake.plan('die-before', 9)
+    await applyTest(context, changed(shop, 'web:1', 'web:2'))
+    fake.revive()
+    const plan = await planTest(context, changed(shop, 'web:1', 'web:2'))
+    expect(plan).toMatchObject({
+      sync: 'out-of-sync',
+      drift: { state: 'unknown', unknown: [expect.stringContaining('not finished') as string] },
+    })
+  })
+
+  it('by another object with the very labels is another object: it is not taken for ours (prune R40, P2)', async () => {
+    const { fake, context } = await world()
+    const { labels } = fake.objects('secret')[0] ?? { labels: {} }
+    fake.take('secret', 'shop_token')
+    await context.swarm.secrets.create({ Name: 'shop_token', Labels: labels, Data: 'aGk=' }, context)
+    const plan = await planTest(context, shop)
+    expect(plan.drift.entries).toMatchObject([{ kind: 'secret', name: 'shop_token', drift: 'modified' }])
+    expect(actionsOf(plan)).toContain('taken secret shop_token')
+    expect(await applyTest(context, shop, { drift: 'converge' })).toMatchObject({ kind: 'refused' })
+  })
+})
+
+describe('a service that the Swarm rolled back', () => {
+  const next = changed(shop, 'web:1', 'web:2')
+
+  it('is reported and never pushed again, also with a change of another service (prune 2.4)', async () => {
+    const { fake, context } = await world()
+    await applyTest(context, next)
+    fake.rollBack('shop_web')
+    const before = fake.calls.length
+    const plan = await planTest(context, next)
+    expect(plan.drift).toMatchObject({ state: 'detected', entries: [{ name: 'shop_web', drift: 'rolled-back' }] })
+    expect(actionsOf(plan)).toContain('rolled-back service shop_web')
+    expect(plan.refusals).toEqual([])
+    for (const drift of ['leave', 'converge'] as const)
+      expect(await applyTest(context, next, { drift })).toMatchObject({ kind: 'unchanged', rolledBack: ['shop_web'] })
+    expect(written(fake, before)).toEqual([])
+    // Twice: the next revision says the same of it.
+    for (const worker of ['worker:2', 'worker:3']) {
+      const outcome = await applyTest(context, changed(next, 'worker:1', worker), { drift: 'converge' })
+      expect(outcome).toMatchObject({ kind: 'deployed', wrote: [{ name: 'shop_worker' }], rolledBack: ['shop_web'] })
+    }
+    expect(imageOf(fake, 'shop_web')).toBe('web:1')
+  })
+
+  it('is pushed once something else is declared of it', async () => {
+    const { fake, context } = await world()
+    await applyTest(context, next)
+    fake.rollBack('shop_web')
+    expect(await applyTest(context, changed(shop, 'web:1', 'web:3'))).toMatchObject({
+      kind: 'deployed',
+      wrote: [{ name: 'shop_web' }],
+      rolledBack: [],
+    })
+    expect(imageOf(fake, 'shop_web')).toBe('web:3')
+  })
+
+  it('before the controller that pushed it was done is not pushed again either; one that was rolled back before the intent is', async () => {
+    const { fake, context, key } = await world()
+    await applyTest(context, next)
+    // Dies right after it pushed web:3: the intent stands, and the Swarm rolls back.
+    let pushed = false
+    const dying = {
+      call: <T>(request: Parameters<typeof fake.engine.call>[0]) => {
+        if (pushed) return Promise.reject(new Error('dead'))
+        pushed = request.path.endsWith('/update') && request.path.startsWith('/services/')
+        return fake.engine.call<T>(request)
+      },
+    }
+    const third = changed(shop, 'web:1', 'web:3')
+    await applyTest(
+      { ...(await testContext(fake.engine, { key })), swarm: (await testContext(dying, { key }).catch(() => context)).swarm },
+      third,
+    )
+    expect(imageOf(fake, 'shop_web')).toBe('web:3')
+    fake.rollBack('shop_web')
+    expect(await applyTest(context, third)).toMatchObject({ kind: 'deployed', rolledBack: ['shop_web'] })
+    expect(imageOf(fake, 'shop_web')).toBe('web:2')
+    // Now rolled back before an intent that was written and came no further: what it declares was never pushed.
+    const fourth = changed(shop, 'web:1', 'web:4')
+    fake.plan('die-before', 9)
+    await applyTest(context, fourth)
+    fake.revive()
+    expect((await recordsOn(context)).releases[0]?.revisions.at(-1)).toMatchObject({ state: 'intent' })
+    expect(await applyTest(context, fourth)).toMatchObject({ kind: 'deployed', rolledBack: [], wrote: [{ name: 'shop_web' }] })
+    expect(imageOf(fake, 'shop_web')).toBe('web:4')
+  })
+})
+
+describe('what a secret holds', () => {
+  const other = changed(shop, '', '', { token: 'other-content' })
+
+  it('is seen to have changed, and is blocked like a config, though no Engine tells it (prune 7.1)', async () => {
+    const { context } = await world()
+    const plan = await planTest(context, other)
+    expect(actionsOf(plan)).toContain('blocked secret shop_token')
+    expect(plan.plan.entries.find((one) => one.kind === 'secret')?.changes).toEqual([
+      { field: 'content', from: 'what it was made with', to: 'another content' },
+    ])
+    expect(plan.sync).toBe('out-of-sync')
+  })
+
+  it('is told by no digest to who lacks the key: equal contents in two places are unlike, and so are those of two controllers', async () => {
+    const { fake, context } = await world()
+    await applyTest(context, { ...shop, name: 'shop2' })
+    const digests = fake.objects('secret').map((one) => one.labels['leasehold.content'])
+    expect(digests).toHaveLength(2)
+    expect(new Set(digests).size).toBe(2)
+    const elsewhere = new FakeSwarm()
+    await applyTest(await testContext(elsewhere.engine), shop)
+    expect(digests).not.toContain(elsewhere.objects('secret')[0]?.labels['leasehold.content'])
+  })
+
+  it('made under a key that is lost is said to be not known, until it is on record under the new one', async () => {
+    const { fake, context } = await world()
+    const fresh = await testContext(fake.engine, { key: freshSigningKey() })
+    const after = { ...fresh, own: [...fresh.own, ...context.own] }
+    const plan = await planTest(after, shop)
+    expect(plan.plan.entries.find((one) => one.kind === 'secret')).toMatchObject({
+      action: 'unchanged',
+      why: expect.stringContaining('another key') as string,
+    })
+    expect(plan.drift.state).toBe('none')
+    expect(await applyTest(after, shop)).toMatchObject({ kind: 'deployed', revision: 2, wrote: [] })
+    expect(actionsOf(await planTest(after, other))).toContain('blocked secret shop_token')
+    // Its label goes on saying what it was made with.
+    const labelled = changed(shop, 'token: {file: token}', 'token: {file: token, labels: {a: b}}')
+    const digest = fake.objects('secret')[0]?.labels['leasehold.content']
+    expect(await applyTest(after, labelled)).toMatchObject({ kind: 'deployed', wrote: [{ kind: 'secret', did: 'updated' }] })
+    expect(fake.objects('secret')[0]?.labels).toMatchObject({ a: 'b', 'leasehold.content': digest })
+  })
+})
+
+describe('a volume in a plan', () => {
+  const volume = async (context: Awaited<ReturnType<typeof testContext>>, declared = shop) =>
+    (await planTest(context, declared)).plan.entries.filter((one) => one.kind === 'volume').map((one) => `${one.action} ${one.name}`)
+
+  it('is what the records know of it: to be made, made, perhaps made, or kept though nothing declares it (prune R65)', async () => {
+    const fake = new FakeSwarm()
+    const context = await testContext(fake.engine)
+    expect(await volume(context)).toEqual(['create shop_data'])
+    fake.plan('die-before', 14)
+    await applyTest(context, shop)
+    fake.revive()
+    expect(await volume(context)).toEqual(['unknown shop_data'])
+    await applyTest(context, shop)
+    expect(await volume(context)).toEqual(['unchanged shop_data'])
+    const without = changed(changed(shop, 'volumes: ["data:/data"]', ''), 'volumes: {data: {}}', '')
+    await applyTest(context, without)
+    expect(await volume(context, without)).toEqual(['kept shop_data'])
+  })
+})

@@ -1,0 +1,166 @@
+/** Applies on a real Swarm of three nodes: what the fake Engine shows elsewhere must be so here, and tasks really run. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import type { EngineCalls } from '../../../src/providers/swarm/index.ts'
+import { settle, type Settled } from '../../../src/prune/apply/settle.ts'
+import { recordLabels } from '../../../src/model/prune/record-names.ts'
+import type { RecordsContext } from '../../../src/prune/records/write.ts'
+import { serviceOr } from '../../support/services/skip.ts'
+import { startSwarm, swarmAvailable, type Swarm as RealSwarm } from '../../support/services/swarm.ts'
+import { sqliteDatabase } from '../../support/databases.ts'
+import { applyTest, changed, planTest, type Declared } from '../../support/swarm-apply.ts'
+import { testController } from '../../support/swarm-controllers.ts'
+import { playDeath, type Death } from '../../support/swarm-deaths.ts'
+import { recordsOn, testContext, unrecorded } from '../../support/swarm-releases.ts'
+import { socketEngine } from '../../support/swarm-socket.ts'
+
+serviceOr(
+  'a Swarm',
+  swarmAvailable(),
+  'apt-get install docker.io iproute2, and run as root',
+)('on a real Swarm of three nodes', () => {
+  let real: RealSwarm
+  let engine: EngineCalls
+  let context: RecordsContext
+  let image = ''
+  beforeAll(async () => {
+    real = await startSwarm(3)
+    image = await real.loadImage()
+    engine = socketEngine(real.socket)
+    context = await testContext(engine)
+  }, 180_000)
+  afterAll(() => real?.stop(), 60_000)
+
+  const web = (name: string): Declared => ({
+    name,
+    compose: `services:
+  app:
+    image: ${image}
+    command: [sleep, "1000"]
+    environment: {LEVEL: info, EMPTY: ""}
+    labels: {a: b}
+    stop_grace_period: 1s
+    healthcheck: {test: [CMD, "true"], interval: 1s, retries: 2}
+    networks: {back: {aliases: [other]}}
+    configs: [{source: site, target: /site, mode: 0440}]
+    secrets: [token]
+    volumes: ["data:/data", {type: tmpfs, target: /tmp}]
+    deploy:
+      replicas: 3
+      update_config: {parallelism: 3, failure_action: rollback, monitor: 2s, order: stop-first}
+      restart_policy: {condition: on-failure, delay: 1s, max_attempts: 2}
+      resources: {limits: {memory: 64M}}
+  each: {image: ${image}, command: [sleep, "1000"], stop_grace_period: 1s, networks: [back], deploy: {mode: global}}
+networks: {back: {}}
+configs: {site: {file: site}}
+secrets: {token: {file: token}}
+volumes: {data: {}}
+`,
+    files: { site: 'content', token: 'secret-content' },
+  })
+  const settled = (name: string): Promise<Settled> => {
+    const waiting = { monotonic: () => performance.now(), pause: (ms: number): Promise<void> => sleep(ms), signal: context.signal }
+    return settle(context.swarm, waiting, [{ release: name, services: [`${name}_app`, `${name}_each`] }], 60_000)
+  }
+
+  it('what was applied runs, is healthy, and is no difference to what is declared (prune 2.4)', async () => {
+    const declared = web('web')
+    expect(await applyTest(context, declared)).toMatchObject({ kind: 'deployed', revision: 1, notes: [] })
+    expect(await settled('web')).toEqual({ kind: 'healthy' })
+    const plan = await planTest(context, declared)
+    expect(plan).toMatchObject({ sync: 'synced', drift: { state: 'none' }, health: { health: 'healthy' }, refusals: [] })
+    expect(plan.plan.entries.filter((one) => one.action !== 'unchanged')).toEqual([])
+    expect(await applyTest(context, declared, { drift: 'converge' })).toMatchObject({ kind: 'unchanged', wrote: [] })
+    const next = changed(declared, 'LEVEL: info', 'LEVEL: debug')
+    expect(await applyTest(context, next)).toMatchObject({ kind: 'deployed', wrote: [{ name: 'web_app', did: 'updated' }] })
+    expect(await settled('web')).toEqual({ kind: 'healthy' })
+    expect(await planTest(context, next)).toMatchObject({ sync: 'synced', drift: { state: 'none' } })
+    expect(await unrecorded(context)).toEqual([])
+  }, 150_000)
+
+  it('what the Swarm rolls back is reported and not pushed again; what other hands scale is drift, and put right (prune 2.4)', async () => {
+    const now = changed(web('web'), 'LEVEL: info', 'LEVEL: debug')
+    const bad = changed(now, 'command: [sleep, "1000"]\n    environment', 'command: ["false"]\n    environment')
+    expect(await applyTest(context, bad)).toMatchObject({ kind: 'deployed', wrote: [{ name: 'web_app' }] })
+    expect(await settled('web')).toMatchObject({ kind: 'failed', releases: [{ services: ['web_app'] }] })
+    const plan = await planTest(context, bad)
+    expect(plan.drift.entries).toMatchObject([{ name: 'web_app', drift: 'rolled-back' }])
+    expect(await applyTest(context, bad, { drift: 'converge' })).toMatchObject({ kind: 'unchanged', rolledBack: ['web_app'] })
+    const good = changed(now, 'LEVEL: debug', 'LEVEL: warn')
+    expect(await applyTest(context, good)).toMatchObject({ kind: 'deployed', rolledBack: [] })
+    await real.docker(['service', 'scale', '--detach', 'web_app=1'])
+    expect((await planTest(context, good)).drift.entries).toMatchObject([
+      { name: 'web_app', drift: 'modified', changes: [{ from: '3', to: '1' }] },
+    ])
+    expect(await applyTest(context, good, { drift: 'converge' })).toMatchObject({ kind: 'deployed', wrote: [{ name: 'web_app' }] })
+    expect((await planTest(context, good)).drift.state).toBe('none')
+  }, 150_000)
+
+  it('a record that is copied, forged or can not be read is reported, and disturbs nothing else (cases prune 4, prune 6; R78)', async () => {
+    const good = changed(web('web'), 'LEVEL: info', 'LEVEL: warn')
+    const before = (await recordsOn(context)).releases.find((one) => one.release === 'web')
+    const listed = await context.swarm.configs.list({}, context)
+    if (before === undefined || listed.kind !== 'complete') throw new Error('no records')
+    const of = (name: string) => listed.objects.find((one) => one.name === name)
+    const put = (Name: string, Labels: Record<string, string>, Data: string) =>
+      context.swarm.configs.create({ Name, Labels, Data }, context)
+    const other = 'payrollpayro'
+    const [head, revision] = [of(`leasehold.rel.${before.uid}`), of(`leasehold.rev.${before.uid}.${before.highest}`)]
+    await put(`leasehold.rel.${other}`, head?.labels ?? {}, head?.spec.Data ?? '')
+    await put(`leasehold.rev.${other}.1`, revision?.labels ?? {}, revision?.spec.Data ?? '')
+    await put('leasehold.rev.forgedforged.1', { ...revision?.labels, [recordLabels.owner]: 'cd/prod/edge:release/payroll' }, 'e30=')
+    await put('what-is-this', { [recordLabels.record]: 'revision' }, '////')
+    const { releases, poison } = await recordsOn(context)
+    expect(poison.map(({ name, code }) => `${code} ${name}`).toSorted()).toMatchObject([
+      'bad-gzip leasehold.rev.forgedforged.1',
+      'bad-name what-is-this',
+      `copied leasehold.rel.${other}`,
+      `copied leasehold.rev.${other}.1`,
+    ])
+    expect(releases.find((one) => one.release === 'web')).toEqual(before)
+    expect(releases.map((one) => one.release)).not.toContain('payroll')
+    expect(await planTest(context, good)).toMatchObject({ sync: 'synced', refusals: [], notes: [] })
+    // What would be a release of that name is nobody's yet, and others plan and apply as ever.
+    expect(await planTest(context, { ...good, name: 'payroll' })).toMatchObject({ uid: null, refusals: [] })
+    expect(await applyTest(context, changed(good, 'LEVEL: warn', 'LEVEL: error'))).toMatchObject({ kind: 'deployed' })
+    expect((await recordsOn(context)).poison).toHaveLength(4)
+    for (const name of [`leasehold.rel.${other}`, `leasehold.rev.${other}.1`, 'leasehold.rev.forgedforged.1', 'what-is-this']) {
+      const found = await context.swarm.configs.inspect(name, context)
+      expect(found.kind).toBe('present')
+      if (found.kind === 'present') await context.swarm.configs.remove(found.object.id, context)
+    }
+  }, 150_000)
+
+  it('a second controller with the default id and another app set tells who has the id, and writes nothing; the first goes on (cases prune 15, B3; R74)', async () => {
+    const databases = [sqliteDatabase(), sqliteDatabase()]
+    const stores = await Promise.all(databases.map((one) => one.open()))
+    const [first, second] = await Promise.all(
+      stores.map((store, index) => testController(engine, store, { appSet: `https://git.example/apps${index} main` })),
+    )
+    if (!first || !second) throw new Error('not made')
+    const declared = { ...web('first'), compose: 'services: {app: {image: "none:1", deploy: {replicas: 0}}}' }
+    expect(await first.session.tick()).toMatchObject({ mode: 'act' })
+    expect(await applyTest(await first.records(), declared)).toMatchObject({ kind: 'deployed' })
+    const before = await real.docker(['config', 'ls', '--format', '{{.ID}} {{.Name}}'])
+    const standing = await second.session.tick()
+    expect(standing).toMatchObject({ mode: 'report', code: 'another-controller', rival: { appSet: 'https://git.example/apps0 main' } })
+    expect(standing).toMatchObject({ rival: { instance: first.word.identity.instanceUid } })
+    for (const one of [declared, { ...declared, name: 'second' }]) expect((await applyTest(await second.records(), one)).kind).toBe('lost')
+    expect(await real.docker(['config', 'ls', '--format', '{{.ID}} {{.Name}}'])).toBe(before)
+    expect(await real.docker(['service', 'ls', '--filter', 'name=second', '-q'])).toBe('')
+    expect(await first.session.tick()).toMatchObject({ mode: 'act' })
+    expect(await applyTest(await first.records(), changed(declared, 'none:1', 'none:2'))).toMatchObject({ kind: 'deployed', revision: 2 })
+    await Promise.all([first, second].map((one) => one.session.close()))
+    await Promise.all(stores.map((store) => store.close()))
+    for (const one of databases) await one.drop()
+  }, 60_000)
+
+  it.each([1, 2, 3, 4, 5, 6])(
+    'a controller that dies at a call chosen by seed %i leaves nothing that the next apply does not finish (prune R79)',
+    async (seed) => {
+      const death: Death = { of: seed % 2 === 0 ? 'change' : 'first', at: 6 + ((seed * 5) % 13), when: seed % 3 === 0 ? 'before' : 'after' }
+      expect(await playDeath(engine, `seed${seed}`, death)).toBe('')
+    },
+    60_000,
+  )
+})

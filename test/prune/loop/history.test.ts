@@ -1,0 +1,63 @@
+/** The revisions of an application, as its Swarm's records tell them. */
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { filesOf, pruneController, pruneScratch, stopClock, type Scratch } from '../../support/prune-world.ts'
+import { eachStore } from '../../support/stores.ts'
+import { FakeSwarm } from '../../support/swarm-engine.ts'
+
+let scratch: Scratch
+beforeEach(() => void (scratch = pruneScratch()))
+afterEach(() => scratch.remove())
+
+eachStore('the history of an application', (open) => {
+  const world = async () => {
+    const store = await open()
+    await stopClock(store)
+    const fake = new FakeSwarm()
+    return { fake, one: await pruneController(scratch, store, { swarms: { '': fake.engine } }) }
+  }
+
+  it(
+    'names the commit that each revision was made from; one that changes nothing makes none (prune 2.3, R39)',
+    { timeout: 60_000 },
+    async () => {
+      const { one } = await world()
+      const repository = scratch.repository('repo')
+      const first = repository.commit(filesOf('a'))
+      scratch.appSet({ name: 'a' })
+      await one.round()
+      repository.commit({ 'README.md': 'nothing of it' })
+      await one.later(180_000)
+      const third = repository.commit(filesOf('a', 'app:2'))
+      await one.later(180_000)
+      const { revisions } = await one.prune.service.history('a')
+      expect(revisions).toMatchObject([
+        { number: 2, current: true, commit: third },
+        { number: 1, current: false, commit: first },
+      ])
+    },
+  )
+
+  it(
+    'reads the records of all applications once for each that is applied, and once more for each new release (prune 2.4)',
+    { timeout: 90_000 },
+    async () => {
+      const { fake, one } = await world()
+      const names = ['a', 'b', 'c', 'd']
+      const repository = scratch.repository('repo')
+      const all = (image: string) => Object.assign({}, ...names.map((name) => filesOf(name, image))) as Record<string, string>
+      repository.commit(all('app:1'))
+      scratch.appSet(...names.map((name) => ({ name })))
+      await one.round()
+      const listed = (): number => fake.calls.filter((call) => call === 'GET /configs').length
+      await one.later(180_000)
+      const before = listed()
+      await one.later(180_000)
+      const idle = listed() - before
+      repository.commit(all('app:2'))
+      await one.later(180_000)
+      expect((await one.prune.service.history('d')).revisions).toHaveLength(2)
+      // The look before each apply, and the one after each that confirms it.
+      expect(listed() - before - idle).toBeLessThanOrEqual(idle + 2 * names.length)
+    },
+  )
+})

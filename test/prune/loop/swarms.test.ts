@@ -1,0 +1,156 @@
+/** Several Swarms, several processes, several installations: who works where, and who only shows. */
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import type { EngineCalls } from '../../../src/providers/swarm/index.ts'
+import {
+  filesOf,
+  imagesOn,
+  pruneController,
+  pruneScratch,
+  serviceNames,
+  stopClock,
+  toldOf,
+  writesOn,
+  type Scratch,
+} from '../../support/prune-world.ts'
+import { ann, root } from '../../support/engine.ts'
+import { eachStore } from '../../support/stores.ts'
+import { FakeSwarm } from '../../support/swarm-engine.ts'
+
+let scratch: Scratch
+beforeEach(() => void (scratch = pruneScratch()))
+afterEach(() => scratch.remove())
+
+const noAnswer: EngineCalls = { call: () => Promise.reject(new Error('connect ECONNREFUSED')) }
+
+eachStore('applications on several Swarms', (open, database) => {
+  it(
+    'go where they say, by the id of the Swarm; one that does not answer is unknown and blocks only its own (prune R76, 7.2)',
+    { timeout: 60_000 },
+    async () => {
+      const store = await open()
+      await stopClock(store)
+      const [near, west] = [new FakeSwarm(), new FakeSwarm()]
+      scratch.repository('repo').commit({ ...filesOf('a'), ...filesOf('b'), ...filesOf('c'), ...filesOf('d') })
+      scratch.appSet({ name: 'a' }, { name: 'b', swarm: 'west' }, { name: 'c', swarm: 'down' }, { name: 'd', swarm: 'nowhere' })
+      const one = await pruneController(scratch, store, { swarms: { '': near.engine, west: west.engine, down: noAnswer } })
+      await one.round()
+      expect([serviceNames(near), serviceNames(west)]).toEqual([['a_app'], ['b_app']])
+      expect(await one.shown('b')).toMatchObject({ swarm: 'west', clusterId: west.clusterId, sync: 'synced' })
+      expect((await one.shown('c')).error).toMatch(/the Swarm down: .*ECONNREFUSED/)
+      expect((await one.shown('d')).error).toMatch(/the settings know no Swarm "nowhere"/)
+      expect(await one.prune.service.swarms()).toMatchObject([
+        { name: '', clusterId: near.clusterId, error: null, standing: { mode: 'act' } },
+        { name: 'west', clusterId: west.clusterId, error: null },
+        { name: 'down', clusterId: null, error: expect.stringMatching(/ECONNREFUSED/) as string },
+      ])
+      expect((await one.prune.service.applications({ swarm: west.clusterId })).map(({ name }) => name)).toEqual(['b'])
+      // One that moves leaves its copy where it was, which is shown and stays (prune R77).
+      scratch.appSet({ name: 'a', swarm: 'west' }, { name: 'b', swarm: 'west' })
+      await one.later(10_000)
+      await one.later(60_000)
+      expect([serviceNames(near), serviceNames(west)]).toEqual([['a_app'], ['a_app', 'b_app']])
+      const { leftovers } = await one.prune.service.status()
+      expect(leftovers.find(({ swarm }) => swarm === '')?.left).toMatchObject([{ reason: 'moved', release: 'a', application: 'a' }])
+      expect(leftovers.find(({ swarm }) => swarm === 'west')?.left).toEqual([])
+    },
+  )
+
+  it('two names for one Swarm are an error, and neither is written to (prune 7.2)', { timeout: 60_000 }, async () => {
+    const store = await open()
+    await stopClock(store)
+    const fake = new FakeSwarm()
+    scratch.repository('repo').commit({ ...filesOf('a'), ...filesOf('b') })
+    scratch.appSet({ name: 'a' }, { name: 'b', swarm: 'again' })
+    const one = await pruneController(scratch, store, { swarms: { '': fake.engine, again: fake.engine } })
+    await one.round()
+    for (const name of ['a', 'b']) expect((await one.shown(name)).error).toMatch(/"" and "again" are names of one Swarm/)
+    expect(serviceNames(fake)).toEqual([])
+  })
+
+  it(
+    'an id that another installation has is reported with who has it, planned and shown, and nothing is written (prune R74, cases B3, prune 15)',
+    { timeout: 60_000 },
+    async () => {
+      const [first, second] = [await open(), await open()]
+      for (const store of [first, second]) await stopClock(store)
+      const fake = new FakeSwarm()
+      scratch.repository('repo').commit(filesOf('a'))
+      scratch.appSet({ name: 'a' })
+      const one = await pruneController(scratch, first, { swarms: { '': fake.engine } })
+      await one.round()
+      scratch.repository('repo').commit({ ...filesOf('a', 'app:2'), ...filesOf('b') })
+      scratch.appSet({ name: 'b' })
+      const before = fake.calls.length
+      const other = await pruneController(scratch, second, { swarms: { '': fake.engine } })
+      await other.round()
+      expect((await other.prune.service.swarms())[0]?.standing).toMatchObject({ mode: 'report', code: 'another-controller' })
+      expect(await other.shown('b')).toMatchObject({
+        sync: 'out-of-sync',
+        failures: 0,
+        error: expect.stringMatching(/is held by the instance/) as string,
+      })
+      const { request } = await other.prune.service.apply('b', { actor: root })
+      await other.round()
+      expect((await other.shown('b')).ended).toMatchObject({ id: request.id, outcome: 'refused' })
+      expect(writesOn(fake, before)).toEqual([])
+      expect(await toldOf(second, 'default')).toContain('applications.report-only')
+      // What is the first one's is none of the second's.
+      await other.later(60_000)
+      expect((await other.prune.service.status()).leftovers[0]).toMatchObject({
+        left: [],
+        unmanaged: [{ release: 'a', controller: 'default' }],
+      })
+      // The first goes on.
+      scratch.appSet({ name: 'a' })
+      await one.later(180_000)
+      expect(imagesOn(fake)).toEqual(['a_app app:2'])
+    },
+  )
+
+  it(
+    'one process of an installation works; any other shows, takes what is asked for, and takes over (decisions 10)',
+    { timeout: 60_000 },
+    async () => {
+      const db = await database()
+      const [first, second] = [await db.open(), await db.open()]
+      await stopClock(first)
+      const fake = new FakeSwarm()
+      scratch.repository('repo').commit(filesOf('a'))
+      scratch.appSet({ name: 'a', automated: false })
+      const clock = { ms: 1_000_000 }
+      const one = await pruneController(scratch, first, { swarms: { '': fake.engine }, clock })
+      const two = await pruneController(scratch, second, { swarms: { '': fake.engine }, clock })
+      await one.round()
+      await two.round()
+      expect([one.prune.holds(), two.prune.holds()]).toEqual([true, false])
+      expect(await two.shown('a')).toMatchObject({ sync: 'out-of-sync', waitsForPerson: true })
+      const [answer] = await two.prune.service.plan('a')
+      if (answer?.kind !== 'plan') throw new Error('no plan')
+      await two.prune.service.apply('a', { approve: answer.plan.hash, actor: ann })
+      await two.round()
+      expect(serviceNames(fake)).toEqual([])
+      await one.round()
+      expect(serviceNames(fake)).toEqual(['a_app'])
+      expect((await two.shown('a')).ended).toMatchObject({ by: 'ann', outcome: 'applied' })
+      clock.ms += 2000
+      expect(await two.prune.service.history('a')).toMatchObject({
+        revisions: [{ release: 'a', number: 1, current: true, owner: 'cd/default/a' }],
+      })
+      // The first is silent: 30 s later the second works, and the first says nothing more.
+      scratch.repository('repo').commit(filesOf('a', 'app:2'))
+      await two.later(31_000)
+      expect([one.prune.holds(), two.prune.holds()]).toEqual([false, true])
+      await one.round()
+      expect(one.prune.holds()).toBe(false)
+      await two.prune.service.apply('a', { actor: ann })
+      // Half a life of the lease on the Swarm later at the latest.
+      await two.later(91_000)
+      await two.later(15_000)
+      expect(imagesOn(fake)).toEqual(['a_app app:2'])
+      // At a clean end nobody waits.
+      await two.prune.stop()
+      await one.round()
+      expect(one.prune.holds()).toBe(true)
+    },
+  )
+})

@@ -1,0 +1,53 @@
+/** Class D: a create whose answer was lost, in an account where the tags of something else can't be read. */
+import { afterEach, expect, it } from 'vitest'
+import { forPerson, openFindingsByCode } from '../../../src/engine/admin/attention.ts'
+import { createLease } from '../../../src/engine/leases/index.ts'
+import { ann } from '../../support/engine.ts'
+import { eachStore } from '../../support/stores.ts'
+import { long, openCases, requestKey, type Case } from './support.ts'
+
+eachStore('an uncertain create beside unreadable tags', (open) => {
+  const cases = openCases()
+  afterEach(() => cases.close())
+  const stranger = 'their-token'
+  const world = async (): Promise<{ one: Case; theirs: string }> => {
+    const one = await cases.open(await open())
+    const { resources } = one.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'theirs', tags: {}, token: stranger }])
+    const theirs = resources[0]?.id ?? ''
+    one.cloud.setTags(theirs, null)
+    return { one, theirs }
+  }
+  const create = async (one: Case, more: { createAttemptID?: string } = {}): Promise<string> =>
+    (await createLease(one.engine.context, ann, { ...long, ...more })).lease.id
+
+  it('is adopted, or taken back, by its ref and token all the same, and nothing of theirs is touched (leases R8, R9, case D1)', async () => {
+    const { one, theirs } = await world()
+    one.fault('create', 'error-after', { count: 1 })
+    const adopted = await create(one, { createAttemptID: requestKey() })
+    await one.advanceUntil(async () => (await one.leaseView(adopted)).state === 'active', 'it is adopted', 5)
+    one.fault('create', 'error-after', { count: 1 })
+    const interrupted = await create(one)
+    await one.advanceUntil(async () => (await one.leaseView(interrupted)).cleanup.state === 'gone', 'it is taken back', 5)
+    expect((await one.leaseView(interrupted)).failureCode).toBe('create_interrupted')
+    expect(new Set(one.running())).toEqual(new Set([theirs, (await one.leaseView(adopted)).cloudID]))
+    expect((await one.open()).filter((row) => row.code === 'stuck')).toEqual([])
+  })
+
+  it('of which nothing is found is told at once, with what can not be read; once that is readable it goes on (I5, orphans R53)', async () => {
+    const { one, theirs } = await world()
+    one.fault('create', 'error-before', { count: 1 })
+    const id = await create(one, { createAttemptID: requestKey() })
+    const told = async () => (await one.open()).filter((row) => row.code === 'stuck')
+    await one.advanceUntil(async () => (await told()).length === 1, 'it is told', 5)
+    expect((await told())[0]?.message).toContain(`the tags of machine ${theirs} in sim-a can not be read`)
+    await one.advance(120)
+    expect((await one.leaseView(id)).state).toBe('provisioning')
+    expect(one.count('create')).toBe(1)
+    // What `status` and `doctor` name as needing a person.
+    expect(forPerson(await one.store.read((session) => openFindingsByCode(session, null)))).toEqual([['stuck', 1]])
+    one.cloud.setTags(theirs, {})
+    await one.advanceUntil(async () => (await one.leaseView(id)).state === 'active', 'it goes on', 30)
+    expect(await told()).toEqual([])
+    expect(one.count('create')).toBe(2)
+  })
+})

@@ -1,0 +1,220 @@
+/** What was told of and is not listed as ours any more: only an exact not-found ends it, for nobody else would ever tell of it again. */
+import { afterEach, expect, it } from 'vitest'
+import { addBackend } from '../../../src/engine/admin/index.ts'
+import { explainKey } from '../../../src/engine/explain/index.ts'
+import { createLease } from '../../../src/engine/leases/index.ts'
+import { insertProject } from '../../../src/store/projects.ts'
+import { root } from '../../support/engine.ts'
+import { eachStore } from '../../support/stores.ts'
+import { until } from '../../support/until.ts'
+import { vanish } from '../removals/support.ts'
+import { graceSeconds, long, openCases, type Case } from './support.ts'
+
+eachStore('told, and not listed as ours any more', (open) => {
+  const cases = openCases()
+  afterEach(() => cases.close())
+
+  const tagsOf = (one: Case, id: string): Record<string, string> => ({ ...one.cloud.get(id)?.tags })
+  const without = (tags: Record<string, string>, ...keys: string[]): Record<string, string> =>
+    Object.fromEntries(Object.entries(tags).filter(([key]) => !keys.includes(key)))
+  const finding = async (one: Case) => (await one.open()).find((row) => row.code === 'orphan')
+  const stays = async (one: Case, id: string): Promise<void> => {
+    for (let i = 0; i < 3; i++) await one.sweep(graceSeconds + 60)
+    expect(await one.told()).toContain(`orphan ${id}`)
+    expect([one.isRunning(id), one.count('remove')]).toEqual([true, 0])
+  }
+
+  it('an orphan that lost its ref tag stays told, until it is not found by its id (leases R57)', async () => {
+    const one = await cases.open(await open())
+    const { cloudID: id } = await one.orphan()
+    await one.sweep()
+    const tags = tagsOf(one, id)
+    one.cloud.setTags(id, without(tags, 'leasehold_ref'))
+    await stays(one, id)
+    expect(await finding(one)).toMatchObject({
+      message: `machine ${id} is not listed as ours any more; an exact read finds it without its ref tag`,
+      complete_sightings: 0,
+    })
+    // A change is told once.
+    expect(await one.events('finding.changed')).toHaveLength(1)
+    const told = await explainKey(one.engine.context, root, `simulated/sim-a/${id}`, new AbortController().signal)
+    expect(JSON.stringify(told.tree)).toContain('an exact read finds it without its ref tag')
+    // The twin: somebody ends it by hand.
+    one.cloud.end(id)
+    await one.sweep()
+    expect(await one.told()).toEqual([])
+  })
+
+  it('an id that a live box has in another place is another’s: what lost its ref tag stays told (orphans U9)', async () => {
+    const one = await cases.open(await open(), { mode: 'report' })
+    await one.configure({ locations: ['sim-a'] })
+    const live = await one.lease()
+    await one.configure({ locations: ['sim-b'] })
+    const { cloudID: id } = await one.orphan()
+    await one.configure({ locations: ['sim-a', 'sim-b'] })
+    await one.sweep(graceSeconds + 60)
+    expect(await one.told()).toEqual([`orphan ${id}`])
+    const own = await one.store.read(({ db }) =>
+      db.selectFrom('attempts').select('immutable_id').where('native_id', '=', id).executeTakeFirstOrThrow(),
+    )
+    await one.store.write((tx) =>
+      tx.db.updateTable('attempts').set({ immutable_id: own.immutable_id }).where('native_id', '=', live.cloudID).execute(),
+    )
+    one.cloud.setTags(id, without(tagsOf(one, id), 'leasehold_ref'))
+    await stays(one, id)
+  })
+
+  it('with its tags again its quarantine begins anew, and then it goes (leases R59)', async () => {
+    const one = await cases.open(await open())
+    const { cloudID: id } = await one.orphan()
+    await one.sweep()
+    const tags = tagsOf(one, id)
+    one.cloud.setTags(id, without(tags, 'leasehold_ref'))
+    await one.sweep(graceSeconds + 60)
+    one.cloud.setTags(id, tags)
+    await one.sweep(60)
+    expect(one.isRunning(id)).toBe(true)
+    expect(await finding(one)).toMatchObject({ complete_sightings: 1 })
+    await one.sweep(graceSeconds + 60)
+    await one.gone(id)
+  })
+
+  it('with a ref that nobody issued, and no other tag of ours, it stays told (orphans R50, leases R57)', async () => {
+    const one = await cases.open(await open())
+    const { cloudID: id } = await one.orphan()
+    await one.sweep()
+    one.cloud.setTags(id, { ...without(tagsOf(one, id), 'leasehold_mac', 'leasehold_installation'), leasehold_ref: 'raaaaaaaaaaa' })
+    await stays(one, id)
+    expect((await finding(one))?.message).toContain('with the ref raaaaaaaaaaa, which is not its own')
+  })
+
+  it('with the tags of another project of ours it stays told in its own (decisions 9)', async () => {
+    const one = await cases.open(await open())
+    await one.store.write((tx) => insertProject(tx, 'other'))
+    const config = { path: one.cloud.path, group: 'machine' }
+    await addBackend(one.engine.context, root, { name: 'theirs', project: 'other', provider: 'simulated', config })
+    const eve = { name: 'eve', role: 'user', project: 'other', onlyLease: null } as const
+    const { lease } = await createLease(one.engine.context, eve, { ...long, backend: 'theirs' })
+    const theirs = await until(async () => (await one.leaseView(lease.id)).cloudID ?? undefined, 'the other has its machine')
+    const { cloudID: id } = await one.orphan()
+    await one.sweep()
+    one.cloud.setTags(id, tagsOf(one, theirs))
+    await stays(one, id)
+  })
+
+  it('a list that does not show what an exact read finds is not clean, and resolves nothing (case I5)', async () => {
+    const one = await cases.open(await open())
+    const { cloudID: id } = await one.orphan()
+    await one.sweep()
+    one.fault('list', 'lag', { lengthMs: 400 * 86_400_000 })
+    const view = await one.sweep(300)
+    expect(view).toMatchObject({ outcome: 'unsettled', why: [expect.stringContaining('no read says that')] })
+    await stays(one, id)
+    // Nor does one where the read has no answer.
+    one.hooks.read = async () => ({ kind: 'unknown', error: '503' })
+    await stays(one, id)
+    expect((await finding(one))?.message).toContain('can not be read: 503')
+    // The twin: listed again, it goes.
+    one.hooks.read = undefined
+    one.cloud.clearFaults()
+    await one.sweep()
+    await one.sweep(graceSeconds + 60)
+    await one.gone(id)
+  })
+
+  it('a copy of our tags, which nothing of ours names, is over when it is not listed any more', async () => {
+    const one = await cases.open(await open())
+    const lease = await one.lease()
+    const copy = await one.launch(lease, 'machine', { token: 'a-stranger' })
+    await one.sweep()
+    expect(await one.told()).toEqual([`contradiction ${copy.id}`])
+    one.cloud.setTags(copy.id, {})
+    await one.sweep()
+    expect([await one.told(), one.isRunning(copy.id)]).toEqual([[], true])
+  })
+
+  /** An orphan whose every member is told: one of four, which is not whole without its disk, or a machine with a disk that it may lack. */
+  const told = async (mode: 'report' | 'delete', what: 'part' | 'extra') => {
+    const one = await cases.open(await open(), { mode, config: { group: what === 'part' ? 'full' : 'machine' } })
+    const lease = await one.orphan()
+    const { cloudID: machine } = lease
+    if (what === 'extra') await one.launch(lease, 'disk')
+    const member = one.cloud.all().find((resource) => resource.kind === 'disk')?.id ?? ''
+    await one.sweep()
+    const first = await finding(one)
+    expect(membersIn(first)).toHaveLength(what === 'part' ? 4 : 2)
+    return { one, machine, member, first }
+  }
+  const membersIn = (row: { evidence: string } | undefined): string[] =>
+    (JSON.parse(row?.evidence ?? '{"members":[]}') as { members: { nativeId: string }[] }).members
+      .map(({ nativeId }) => nativeId)
+      .toSorted()
+  const hide = (one: Case, id: string): void => {
+    one.hooks.list = (items) =>
+      items.map((item) =>
+        item.type === 'page' ? { ...item, resources: item.resources.filter(({ resource }) => resource.nativeId !== id) } : item,
+      )
+  }
+
+  it.each(['part', 'extra'] as const)(
+    'a member (%s) that a complete listing hides while its leader is listed stays told, and the quarantine neither counts nor begins anew by that (I5, leases R59)',
+    async (what) => {
+      const { one, machine, member, first } = await told('delete', what)
+      hide(one, member)
+      for (let i = 0; i < 3; i++) {
+        const view = await one.sweep(graceSeconds + 60)
+        expect(view.outcome).toBe('unsettled')
+        expect(view.why.join()).toContain('no read says that')
+      }
+      const row = await finding(one)
+      expect(row).toMatchObject({ id: first?.id, fingerprint: first?.fingerprint, complete_sightings: 1 })
+      expect(membersIn(row)).toEqual(membersIn(first))
+      expect(row?.evidence).toContain(`disk ${member} is not listed as ours any more; an exact read finds it with its own ref`)
+      expect(await one.events('finding.changed')).toEqual([])
+      expect([one.isRunning(machine), one.isRunning(member), one.count('remove')]).toEqual([true, true, 0])
+      expect((await one.dryRun()).plan?.removals ?? []).toEqual([])
+      // A read that has no answer is no other.
+      one.hooks.read = async () => ({ kind: 'unknown', error: '503' })
+      await one.sweep(60)
+      expect(membersIn(await finding(one))).toEqual(membersIn(first))
+      // Shown again it is the same as before: its second sighting ends the quarantine, and all of it goes.
+      one.hooks.read = undefined
+      one.hooks.list = undefined
+      await one.sweep(60)
+      await one.gone(machine)
+      await until(() => !one.isRunning(member), 'it goes with its machine')
+    },
+  )
+
+  it('the twin: one that an exact read does not find either is no member any more, and the quarantine begins anew (leases R59)', async () => {
+    const { one, member, first } = await told('report', 'extra')
+    vanish(one, member)
+    await one.sweep(60)
+    const row = await finding(one)
+    expect(row).toMatchObject({ id: first?.id, complete_sightings: 1 })
+    expect(row?.fingerprint).not.toBe(first?.fingerprint)
+    expect(membersIn(row)).toHaveLength(1)
+    expect(await one.events('finding.changed')).toHaveLength(1)
+    // And what is not whole without it is told as that.
+    const other = await told('report', 'part')
+    vanish(other.one, other.member)
+    await other.one.sweep(60)
+    expect(await other.one.told()).toEqual([`protected ${other.machine}`])
+    expect(membersIn((await other.one.open())[0])).toHaveLength(3)
+  })
+
+  it.each(['part', 'extra'] as const)(
+    'a member (%s) that lost its ref tag stays told under its leader, which is judged without it (leases R57)',
+    async (what) => {
+      const { one, machine, member, first } = await told('report', what)
+      one.cloud.setTags(member, without(tagsOf(one, member), 'leasehold_ref'))
+      for (let i = 0; i < 3; i++) await one.sweep(60)
+      expect(await one.told()).toEqual([`${what === 'part' ? 'protected' : 'orphan'} ${machine}`])
+      const [row] = await one.open()
+      expect(membersIn(row)).toEqual(membersIn(first))
+      expect(row?.evidence).toContain(`disk ${member} is not listed as ours any more; an exact read finds it without its ref tag`)
+      // A change is told once.
+      expect((await one.events('finding.changed')).length).toBe(what === 'part' ? 0 : 1)
+    },
+  )
+})

@@ -1,0 +1,139 @@
+/** What a sweep began and something stops half way: the rest is told for as long as it stands, and a person may end its removal. */
+import { afterEach, expect, it } from 'vitest'
+import { addHold, closeRemoval, getRemoval } from '../../../src/engine/admin/index.ts'
+import { explainKey } from '../../../src/engine/explain/index.ts'
+import { root } from '../../support/engine.ts'
+import { eachStore } from '../../support/stores.ts'
+import { until } from '../../support/until.ts'
+import { graceSeconds, openCases, type Case } from '../cases/support.ts'
+import { approver, findings, groupOn, removalOf, removals, removalWhen, type Ids } from './support.ts'
+
+eachStore('a found removal that is stopped half way', (open) => {
+  const cases = openCases()
+  afterEach(() => cases.close())
+  const explain = (one: Case, key: string) => explainKey(one.engine.context, root, key, new AbortController().signal)
+  const key = (id: string): string => `simulated/sim-a/${id}`
+
+  /** Machine and nic are gone when the rest is protected by `stop`. */
+  const halfWay = async (stop: (one: Case, ids: Ids) => Promise<void> | void): Promise<{ one: Case; ids: Ids }> => {
+    const one = await cases.open(await open(), { config: { group: 'full' } })
+    const { lease, ids } = await groupOn(one)
+    one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
+    await one.deregister(lease)
+    one.hooks.remove = async (resource, real) => {
+      const answer = await real()
+      if (resource.kind === 'nic') await stop(one, ids)
+      return answer
+    }
+    await one.sweep()
+    await one.sweep(graceSeconds + 60)
+    await removalWhen(one, 'it is stopped', (row) => row.held_by !== null && row.lock_owner === null)
+    one.hooks.remove = undefined
+    return { one, ids }
+  }
+  const keep = (one: Case, { ip }: Ids): void => one.cloud.setTags(ip, { ...one.cloud.get(ip)?.tags, keep: 'yes' })
+  const hold = async (one: Case, { ip }: Ids): Promise<void> =>
+    void (await addHold(one.engine.context, root, { targetType: 'resource', targetID: key(ip), reason: 'mine' }))
+
+  const sweepsUntilGone = async (one: Case): Promise<void> => {
+    const isOver = async (): Promise<boolean> => {
+      await one.sweep(graceSeconds)
+      // A clock that leaps while a worker is at it takes its lock away, between an answer and its record too.
+      await until(async () => {
+        const now = await one.store.now()
+        return (await removals(one)).every((row) => row.lock_owner === null && (row.due_at === null || row.due_at > now))
+      }, 'nobody is at work, and nothing is due')
+      return (await removals(one)).at(-1)?.state === 'gone'
+    }
+    await until(isOver, 'the rest is gone', 60_000)
+  }
+
+  for (const [what, stop, left, by] of [
+    // What is held is not even read, so that the nic is gone and not proved so.
+    ['hold', hold, ['nic', 'ip', 'disk'], /rest is held by hold hd_.*; 1 of 4 that it binds are proved gone$/],
+    ['keep label', keep, ['ip', 'disk'], /rest is held by ip ip-[0-9a-f]+: label keep=yes; 2 of 4 that it binds are proved gone$/],
+  ] as const)
+    it(`by a ${what} stays told of with who holds its rest, also after a new start, and each name of it says that it stands (orphans U6, R84)`, async () => {
+      const { one, ids } = await halfWay(stop)
+      expect(one.running().toSorted()).toEqual([ids.disk, ids.ip].toSorted())
+      await one.restart()
+      await one.sweep()
+      const [told, ...others] = await one.open()
+      expect(others).toEqual([])
+      expect(told?.code).toBe('protected')
+      expect(told?.message).toMatch(by)
+      for (const id of [ids.machine, ids.ip]) {
+        const said = await explain(one, key(id))
+        expect(said.verdict).toBe('held')
+        expect(said.tree.fact).toContain(
+          `half way: ${4 - left.length} of 4 are proved gone, and not ${left.map((kind) => `${kind} ${ids[kind]} in sim-a`).join(', ')}`,
+        )
+        expect(said.change).toContain(`leasehold removal close ${(await removalOf(one)).id}`)
+      }
+    })
+
+  it('goes on once that is over, and nothing is told of it any more (the twin)', async () => {
+    const { one, ids } = await halfWay(keep)
+    await one.sweep()
+    expect(await findings(one)).toEqual(['protected'])
+    one.cloud.setTags(ids.ip, { ...one.cloud.get(ids.ip)?.tags, keep: 'no' })
+    await one.advance(60)
+    // What changed is judged afresh, by a quarantine of its own (leases R59).
+    await removalWhen(one, 'it is dropped', (row) => row.state === 'gave-up')
+    await sweepsUntilGone(one)
+    expect(await findings(one)).toEqual([])
+    expect(one.running()).toEqual([])
+    expect((await explain(one, key(ids.ip))).verdict).toBe('gone')
+  })
+
+  it('is ended by a person, who is told what is left; the rest stays told of, and goes by a removal of its own where nothing protects it (orphans R91)', async () => {
+    const { one, ids } = await halfWay(keep)
+    const row = await removalOf(one)
+    expect((await getRemoval(one.engine.context, root, row.id)).nextStep).toMatch(
+      /^the end of what holds it: ip ip-[0-9a-f]+: label keep=yes; or leasehold removal close rm_/,
+    )
+    const closed = await closeRemoval(one.engine.context, approver, row.id, { reason: 'we keep the ip' })
+    expect(closed).toMatchObject({ state: 'closed', closedBy: 'pat', left: [`ip ${ids.ip} in sim-a`, `disk ${ids.disk} in sim-a`] })
+    for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
+    expect(await findings(one)).toEqual(['protected'])
+    expect((await explain(one, key(ids.disk))).verdict).toBe('protected')
+    expect(one.running().toSorted()).toEqual([ids.disk, ids.ip].toSorted())
+    one.cloud.setTags(ids.ip, { ...one.cloud.get(ids.ip)?.tags, keep: 'no' })
+    await sweepsUntilGone(one)
+    expect((await removals(one)).map((some) => some.state)).toEqual(['closed', 'gone'])
+    expect(one.running()).toEqual([])
+    expect(await findings(one)).toEqual([])
+  })
+
+  it('of which no call was made yet is ended by a person, and its orphan is counted from the beginning (orphans R91, leases R59)', async () => {
+    const one = await cases.open(await open(), { config: { group: 'full' } })
+    const { lease, ids } = await groupOn(one)
+    one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
+    await one.deregister(lease)
+    one.hooks.read = async () => ({ kind: 'unknown', error: 'socket closed' })
+    await one.sweep()
+    await one.sweep(graceSeconds + 60)
+    const row = await removalWhen(one, 'it failed', (some) => some.failures === 1 && some.lock_owner === null)
+    expect(row.started_at).toBeNull()
+    const closed = await closeRemoval(one.engine.context, approver, row.id, { reason: 'not this one' })
+    expect(closed.left).toContain(`machine ${ids.machine} in sim-a`)
+    one.hooks.read = undefined
+    await one.sweep(60)
+    expect((await one.open()).map((some) => [some.code, some.complete_sightings])).toEqual([['orphan', 1]])
+    expect(one.count('remove')).toBe(0)
+    await sweepsUntilGone(one)
+    expect((await removals(one)).map((some) => some.state)).toEqual(['closed', 'gone'])
+  })
+
+  it('is not ended by anybody while its calls are made (the twin)', async () => {
+    const one = await cases.open(await open(), { config: { group: 'full' } })
+    const { lease } = await groupOn(one)
+    one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
+    await one.deregister(lease)
+    one.hooks.remove = async () => ({ kind: 'denied', permission: 'all' })
+    await one.sweep()
+    await one.sweep(graceSeconds + 60)
+    const row = await removalWhen(one, 'it failed', (some) => some.failures === 1 && some.lock_owner === null)
+    await expect(closeRemoval(one.engine.context, approver, row.id, { reason: 'no' })).rejects.toThrow(/is still tried by itself/)
+  })
+})
