@@ -13,7 +13,7 @@ const plain = (key: string): string =>
     .replace(/[^a-z0-9]/g, '')
 
 /** leases R95: everything else protects, also what nobody can read as a yes. */
-const denying: ReadonlySet<string> = new Set(['false', '0', 'no', 'n', 'off'])
+export const denyingWords: ReadonlySet<string> = new Set(['false', '0', 'no', 'n', 'off'])
 
 /** A key in a namespace of its own (`team/keep`, `x.keep`) says the same. */
 const lastPart = (key: string): string => plain(key.split(/[./:]/).at(-1) ?? key)
@@ -56,7 +56,7 @@ const protects = (key: string): boolean => {
 /** A bare `keep` says nothing (leases R95); that there is a `do-not-delete` at all says it. */
 const denies = (key: string, value: string): boolean => {
   const said = value.trim().toLowerCase()
-  return denying.has(said) || (said === '' && lastPart(key) === 'keep')
+  return denyingWords.has(said) || (said === '' && lastPart(key) === 'keep')
 }
 
 const isKeeper = /^(janitor|sweeper|cleaner|reaper|nuke|gc)$/
@@ -66,7 +66,7 @@ const keptSaid = /^(keep|kept|retain(ed)?|preserved?|protect(ed)?|permanent|fore
 /** A word of ending, and that it is not to be: `allow_delete=false`, `cleanup=never`, `aws-nuke=exempt`. What was `deleted` is none. */
 const deniesEnd = (key: string, value: string): boolean => {
   const said = value.trim().toLowerCase()
-  if (isWrittenByUs(key) || (!denying.has(said) && !neverSaid.test(said))) return false
+  if (isWrittenByUs(key) || (!denyingWords.has(said) && !neverSaid.test(said))) return false
   return wordsOf(key).some((word) => isKeeper.test(word) || (isEnd.test(word) && !word.endsWith('ed')))
 }
 

@@ -14,6 +14,9 @@ export const labelValue = (text: string): string => {
   return value === '' ? 'unknown' : value
 }
 
+/** A time as labels hold it: unix seconds. */
+export const labelTime = (ms: number): string => String(Math.floor(ms / 1000))
+
 const isReserved = (key: string): boolean => {
   const plain = key
     .trim()
@@ -63,7 +66,6 @@ export interface LabelFacts {
 
 /** The labels of a brokered resource: written once, never moved (leases 2.3). Times are unix seconds. */
 export const brokeredLabels = (facts: LabelFacts, user: Record<string, string>): Record<string, string> => {
-  const seconds = (ms: number): string => String(Math.floor(ms / 1000))
   return {
     ...user,
     leasehold: 'true',
@@ -74,11 +76,11 @@ export const brokeredLabels = (facts: LabelFacts, user: Record<string, string>):
     owner: labelValue(facts.owner),
     provider: labelValue(facts.provider),
     state: 'leased',
-    created_at: seconds(facts.createdAtMs),
-    last_touched_at: seconds(facts.createdAtMs),
+    created_at: labelTime(facts.createdAtMs),
+    last_touched_at: labelTime(facts.createdAtMs),
     ttl_secs: String(facts.ttlSeconds),
     idle_timeout_secs: String(facts.idleSeconds),
-    expires_at: seconds(facts.expiresAtMs),
+    expires_at: labelTime(facts.expiresAtMs),
   }
 }
 
@@ -93,7 +95,7 @@ export const fleetLabels = (
   fleet: labelValue(facts.fleet),
   provider: labelValue(facts.provider),
   state: 'ready',
-  created_at: String(Math.floor(facts.createdAtMs / 1000)),
+  created_at: labelTime(facts.createdAtMs),
 })
 
 /** On all that we make, whoever holds it. */

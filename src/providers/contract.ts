@@ -6,6 +6,8 @@
  * Every call takes a `CallContext`: its signal ends at the deadline, or when the worker lost its lock.
  */
 import type { RateReport } from '../model/budget.ts'
+import type { MovingLabels } from '../model/direct-labels.ts'
+import type { GuardState } from '../model/guard-files.ts'
 import type { InstallationId, LeaseId, Ref, ScopeId } from '../model/ids.ts'
 import type { Topology } from '../model/topology.ts'
 import type { Access, DoctorCheck } from '../model/wire.ts'
@@ -64,9 +66,37 @@ export interface CreateRequest {
   secretEnvironment: Record<string, string>
   /** The dead-man clock: the box ends itself this long after creation, also when no coordinator is left. */
   maximumLifetimeSeconds: number
+  /**
+   * Makes it a direct box: its labels can move, and the guard takes the place of the dead-man clock, so that neither `maximumLifetimeSeconds` nor `rearm` ends
+   * what the decision table keeps. Never given for a brokered box (leases R95).
+   */
+  direct?: DirectRequest
   /** The backend's configuration, validated by `parseConfig`. */
   config: Record<string, unknown>
 }
+
+export interface DirectRequest {
+  /** `guardScript` of `guard/script.ts`. */
+  guard: string
+  /** The time by the clock that the labels were made with; the guard counts on from it. */
+  nowMs: number
+}
+
+export interface RelabelRequest extends Pick<DirectRequest, 'nowMs'> {
+  labels: MovingLabels
+}
+
+export type RelabelOutcome = Rated &
+  (
+    | /** Reads show the new labels, and the guard will not end the box by the old ones. */
+      { kind: 'moved' }
+    /** The box is gone, has stopped, or is being ended by its guard. No label revives it. This is no proof of absence. */
+    | { kind: 'ended'; why: string }
+    /** What is there is not the direct box that the identity names: nothing was written. */
+    | { kind: 'replaced'; why: string }
+    /** The labels are either all old or all new. */
+    | { kind: 'unknown'; error: string }
+  )
 
 export type CreateOutcome = Rated &
   (
@@ -87,6 +117,8 @@ export interface FoundResource {
   existence: 'exists' | 'going' | 'gone'
   /** As in a listing, where a read shows them too; missing: it does not. What a sweep found is looked at once more before it is taken back. */
   labels?: Record<string, string> | null
+  /** Of a direct box only. Every read of one also shows its `labels` as they are now, even after it has stopped. */
+  guard?: GuardState
   reportOnly?: string | null
   name?: string
   attachedTo?: string[]
@@ -288,6 +320,16 @@ export interface Provider {
    * late, it would give the box of the next holder the clock of the last.
    */
   rearm?(resource: ResourceIdentity, lifetimeSeconds: number, config: Record<string, unknown>, context: RearmContext): Promise<void>
+  /**
+   * Moves the labels of a direct box, all in one step (leases R98). Must compare the immutable id itself. The last write wins, so the caller holds the claim's
+   * lock. Missing: this provider has no direct boxes.
+   */
+  relabel?(
+    resource: ResourceIdentity,
+    request: RelabelRequest,
+    config: Record<string, unknown>,
+    context: CallContext,
+  ): Promise<RelabelOutcome>
   /** Missing: what a lease had is never given to another. */
   readonly wipe?: Wipe
   /**

@@ -120,11 +120,17 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
       (rearm): NonNullable<Provider['rearm']> =>
       (resource, ...rest) =>
         call(inScope(resource.scope), 'read', 'rearm', () => rearm(resource, ...rest)),
+    relabel:
+      (relabel): NonNullable<Provider['relabel']> =>
+      (resource, ...rest) =>
+        change(inScope(resource.scope), 'read', 'relabel', () => relabel(resource, ...rest)),
     refreshAccess:
       (refresh): NonNullable<Provider['refreshAccess']> =>
       (resource, ...rest) =>
         call(inScope(resource.scope), 'read', 'refreshAccess', () => refresh(resource, ...rest)),
-  } satisfies { [Name in 'inspect' | 'list' | 'mayList' | 'rearm' | 'refreshAccess']: (own: NonNullable<Provider[Name]>) => Provider[Name] }
+  } satisfies {
+    [Name in 'inspect' | 'list' | 'mayList' | 'rearm' | 'relabel' | 'refreshAccess']: (own: NonNullable<Provider[Name]>) => Provider[Name]
+  }
 
   return new Proxy(provider, {
     get(target, key) {

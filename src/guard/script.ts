@@ -1,0 +1,85 @@
+/**
+ * The guard of a direct box: it ends the box by the decision table when nobody is left to do so (leases R103, R104). It is shell text that a provider is handed
+ * at creation and runs in the box's first process, in place of the dead-man clock. Its files are described in `model/guard-files.ts`.
+ *
+ * It never reads the wall clock. It counts on from the time of whoever last wrote the labels, so a host whose clock is wrong ends nothing early.
+ *
+ * Not in here: how a box waits and how it ends, which each provider knows; and removing what a stopped box leaves, which takes a claim and is `cleanup`'s job.
+ */
+import { directTable } from '../model/direct-table.ts'
+import { guardFiles } from '../model/guard-files.ts'
+import { anyCase, renderTable } from './table.ts'
+
+/** A sleep stands still while the machine is suspended, and labels that are edited by hand wake nobody. */
+const longestWaitSeconds = 60
+
+/**
+ * Defines `lh_guard FOLDER PROVIDER`, which takes one look. It succeeds if the box stays, with the seconds until the next look in `lh_wait`, and fails if the box
+ * must end now. `lh_say STATUS` reports a status: to the folder, and as one line on standard output when it changes.
+ */
+export const guardScript = `${renderTable(directTable)}
+lh_said=''
+lh_say() {
+  [ "$1" = "$lh_said" ] || printf 'leasehold guard: %s\\n' "$1"
+  lh_said=$1
+  [ -f "$lh_folder/${guardFiles.status}" ] && read -r lh_line < "$lh_folder/${guardFiles.status}" && [ "$lh_line" = "$1" ] && return
+  printf '%s\\n' "$1" > "$lh_folder/${guardFiles.status}.new" && mv -f "$lh_folder/${guardFiles.status}.new" "$lh_folder/${guardFiles.status}"
+}
+# Fails unless its input is a whole file of labels.
+lh_read() {
+  lh_forget
+  lh_ours='' lh_provider=$lh_here
+  read -r lh_line lh_boot lh_offset && [ "$lh_line" = clock ] || return 1
+  while IFS= read -r lh_line; do
+    case $lh_line in
+      leasehold=*) lh_ours=\${lh_line#*=} ;;
+      provider=*) lh_provider=\${lh_line#*=} ;;
+      *=*) ;;
+      end)
+        ! IFS= read -r lh_line && [ -z "$lh_line" ]
+        return
+        ;;
+      *) return 1 ;;
+    esac
+    lh_label "\${lh_line%%=*}" "\${lh_line#*=}"
+  done
+  return 1
+}
+# Succeeds only if the table says delete. Each status stands if the check below it fails.
+lh_due() {
+  lh_answer labels_unreadable
+  lh_status="unarmed $lh_why"
+  [ -f "$lh_folder/${guardFiles.labels}" ] && [ ! -h "$lh_folder/${guardFiles.labels}" ] && lh_read < "$lh_folder/${guardFiles.labels}" || return 1
+  lh_status='unarmed its labels do not say leasehold=true'
+  case $lh_ours in
+    ${anyCase(['true'])}) ;;
+    *) return 1 ;;
+  esac
+  lh_status='unarmed its labels name another provider'
+  [ "$lh_provider" = "$lh_here" ] || return 1
+  lh_status='unarmed its guard does not know the time until the lease is touched again'
+  case \${lh_offset#-} in
+    '' | 0?* | *[!0-9]* | ?????????????*) return 1 ;;
+  esac
+  read -r lh_line < /proc/sys/kernel/random/boot_id && [ "$lh_line" = "$lh_boot" ] && read -r lh_up _ < /proc/uptime || return 1
+  lh_decide $((\${lh_up%.*} + lh_offset))
+  lh_status=armed
+  [ "$lh_reason" != expiry_missing ] || lh_status="unarmed $lh_why"
+  [ "$lh_action" = delete ]
+}
+lh_guard() {
+  lh_folder=$1 lh_here=$2
+  if lh_due; then
+    # Announce, then look again: a touch either is seen here, or sees the announcement and does not report success.
+    true > "$lh_folder/${guardFiles.ending}"
+    if lh_due; then
+      lh_say "ended $lh_why"
+      return 1
+    fi
+  fi
+  [ ! -e "$lh_folder/${guardFiles.ending}" ] || rm -f "$lh_folder/${guardFiles.ending}"
+  lh_say "$lh_status"
+  lh_wait=\${lh_left:-${longestWaitSeconds}}
+  [ "$lh_wait" -le ${longestWaitSeconds} ] || lh_wait=${longestWaitSeconds}
+}
+`
