@@ -19,11 +19,11 @@ const textOf = (key: string, make: () => string): string => {
   return known
 }
 
-/** The rows of the JSON parameter as a relation `v` with these columns. */
+/** The rows of the JSON parameter as a relation `v` with these columns. As `json`, PostgreSQL would parse a row anew for each column. */
 const relation = (dialect: DialectName, columns: readonly (readonly [string, CellType])[]): string =>
   dialect === 'sqlite'
     ? `(select ${columns.map(([name], i) => `json_extract(value, '$[${i}]') as ${name}`).join(', ')} from json_each(?)) as v`
-    : `(select ${columns.map(([name, type], i) => `(value->>${i})::${type} as ${name}`).join(', ')} from json_array_elements($1::json)) as v`
+    : `(select ${columns.map(([name, type], i) => `(value->>${i})::${type} as ${name}`).join(', ')} from jsonb_array_elements($1::jsonb)) as v`
 
 const assigned = (names: readonly string[]): string => names.map((name) => `${name} = ?`).join(', ')
 
@@ -121,7 +121,11 @@ export const insertEach = async <T extends keyof Schema & string>(session: Sessi
         : `select ${list} from json_populate_recordset(null::${table}, $1::json)`
     return `insert into ${table} (${list}) ${source}`
   })
-  const stored = rows.map((row) => Object.fromEntries(Object.entries(row).map(([name, value]) => [name, storable(value)])))
+  const stored = rows.map((row) => {
+    const copy: Record<string, unknown> = { ...row }
+    for (const name in copy) copy[name] = storable(copy[name])
+    return copy
+  })
   await session.db.executeQuery(CompiledQuery.raw(text, [JSON.stringify(stored)]))
 }
 

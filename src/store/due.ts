@@ -26,16 +26,19 @@ const pairs = (session: Session, held: readonly Locked[]) => {
     : sql`(select value->>0, (value->>1)::bigint from json_array_elements(${json}::json))`
 }
 
+/** Locks what is selected in the order of its ids: two who lock rows as they meet them wait for each other until the server ends one. */
+const inOrder = (tx: Tx) => (tx.dialect === 'postgresql' ? sql`order by id for update` : sql``)
+
 /** Is anything due? Costs one index look-up, whatever the table's size. */
 export const anyDue = async (session: Session, table: QueueTable, now: number): Promise<boolean> => {
-  const query = sql`select 1 as one from ${sql.table(table)} where due_at <= ${now} limit 1`
+  const query = sql`select 1 as one from ${sql.table(table)} where due_at <= ${now} order by due_at limit 1`
   return (await query.execute(session.db)).rows.length > 0
 }
 
 /** Projects of which something is due. Costs one index look-up for each project that there is, however much is due. */
 export const dueProjects = async (session: Session, table: QueueTable, now: number): Promise<string[]> => {
   const query = sql<{ name: string }>`select name from projects
-    where exists (select 1 from ${sql.table(table)} as due where due.project = projects.name and due.due_at <= ${now})`
+    where (select min(due_at) from ${sql.table(table)} as due where due.project = projects.name and due.due_at is not null) <= ${now}`
   return (await query.execute(session.db)).rows.map((row) => row.name)
 }
 
@@ -86,7 +89,8 @@ export const extendLocks = async (
   if (held.length === 0) return new Set()
   const until = tx.now + lockMs
   const query = sql<{ id: string }>`update ${sql.table(table)} set lock_until = ${until}, due_at = ${until}
-    where (id, lock_fence) in ${pairs(tx, held)} and lock_owner = ${owner} returning id`
+    where id in (select id from ${sql.table(table)} where (id, lock_fence) in ${pairs(tx, held)} and lock_owner = ${owner} ${inOrder(tx)})
+    returning id`
   return new Set((await query.execute(tx.db)).rows.map((row) => row.id))
 }
 
@@ -96,10 +100,9 @@ export const extendLocks = async (
  */
 export const stillHeld = async (tx: Tx, table: QueueTable, held: readonly Locked[]): Promise<Set<string>> => {
   if (held.length === 0) return new Set()
-  const lock = tx.dialect === 'postgresql' ? sql`order by id for update` : sql``
   const query = sql<{
     id: string
-  }>`select id from ${sql.table(table)} where (id, lock_fence) in ${pairs(tx, held)} and lock_owner is not null ${lock}`
+  }>`select id from ${sql.table(table)} where (id, lock_fence) in ${pairs(tx, held)} and lock_owner is not null ${inOrder(tx)}`
   return new Set((await query.execute(tx.db)).rows.map((row) => row.id))
 }
 

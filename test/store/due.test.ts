@@ -15,6 +15,7 @@ import {
 } from '../../src/store/due.ts'
 import type { Db, Store, Tx } from '../../src/store/store.ts'
 import { eachStore, setClock } from '../support/stores.ts'
+import { until } from '../support/until.ts'
 import { insertRows } from './rows.ts'
 
 const t0 = 1_780_000_000_000
@@ -168,6 +169,31 @@ eachStore('the queue in a table', (open, database) => {
         fences.set(id, fence)
       }
     }
+  })
+
+  it('a renewal and an apply never wait for each other: both take rows in the order of their ids (orphans R37)', async () => {
+    const store = await filled(5_000)
+    const held = (await lock(store, 'a', 5_000)).slice(0, 50).toSorted((a, b) => a.id.localeCompare(b.id))
+    // With so many locks of one owner the server goes by the list that it is given, and not by an index.
+    await store.write((tx) => sql`analyze leases`.execute(tx.db))
+    const waiting = sql`select 1 from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
+    const renewals: Promise<Set<string>>[] = []
+    let tries = 0
+    await store.write(async (tx) => {
+      tries++
+      await stillHeld(tx, 'leases', held.slice(0, 1))
+      const renew = (other: Tx) => {
+        tries++
+        return extendLocks(other, 'leases', held.toReversed(), 'a', lockMs)
+      }
+      renewals.push(store.write(renew))
+      if (store.dialect === 'postgresql')
+        await until(async () => (await store.read(({ db }) => waiting.execute(db))).rows.length > 0, 'the renewal waits')
+      await stillHeld(tx, 'leases', held)
+    })
+    expect((await Promise.all(renewals)).map((kept) => kept.size)).toEqual([50])
+    // Whoever is ended for a deadlock runs once more.
+    expect(tries).toBe(2)
   })
 
   it('what it costs to look and to lock does not grow with the rows that are not due: the index on due_at carries both', async () => {

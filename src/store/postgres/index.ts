@@ -79,7 +79,10 @@ class PostgresStore implements Store {
       application_name: 'leasehold',
       // A stalled holder of a row lock must not stop everybody: it is thrown out before those who wait for the row give up. By the default cost of a page, made
       // for disks that turn, a batch of a hundred rows reads a whole table of ten thousand rather than a hundred entries of its index.
-      options: '-c idle_in_transaction_session_timeout=10000 -c lock_timeout=15000 -c random_page_cost=1.1',
+      // It does so too by the statistics of a table that was empty a minute ago, which is how a queue fills: hence no scans where there is an index. Where there is
+      // none, the price that this puts on a scan would have the statement compiled.
+      options:
+        '-c idle_in_transaction_session_timeout=10000 -c lock_timeout=15000 -c random_page_cost=1.1 -c enable_seqscan=off -c jit=off',
     }
     this.#pool = new pg.Pool({ ...this.#config, max: connections, query_timeout: unansweredMs })
     this.news = postgresNews(url, (text, values) => this.#track(() => this.#pool.query(text, values)))
@@ -100,6 +103,7 @@ class PostgresStore implements Store {
       await client.query('begin')
       // Whoever comes second waits as long as the first one's migrations take.
       await client.query('set local lock_timeout = 0')
+      await client.query('set local enable_seqscan = on')
       await client.query(`select pg_advisory_xact_lock(${migrationLock})`)
       await migrateWithin(this.#db(client), 'postgresql', migrations)
       await client.query('commit')
