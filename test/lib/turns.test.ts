@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { giveWay, inHaste } from '../../src/lib/turns.ts'
 
 /** Turns of the loop that pass while `work` is under way. */
@@ -33,6 +33,22 @@ describe('long work that gives way', () => {
     expect(await turnsOf(giveWay())).toBeLessThanOrEqual(12)
     end.resolve()
     await asked
+  })
+
+  it('rests beside a crowd, however many turns pass, and then goes on all the same', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const end = Promise.withResolvers<void>()
+    const asked = Array.from({ length: 64 }, () => inHaste(() => end.promise))
+    let wentOn = false
+    void giveWay().then(() => (wentOn = true))
+    for (let turn = 0; turn < 20; turn++) await nextTurn()
+    expect(wentOn).toBe(false)
+    await vi.advanceTimersByTimeAsync(25)
+    expect(wentOn).toBe(true)
+    end.resolve()
+    await Promise.all(asked)
+    expect(await turnsOf(giveWay())).toBeLessThanOrEqual(2)
   })
 
   it('does not wait for one whose asking failed', async () => {
