@@ -25,7 +25,9 @@ describe('generated worlds find out who', () => {
 describe('a world', () => {
   it('is the same whenever it is played, so that a seed is enough to find a fault again', { timeout: 60_000 }, async () => {
     for (const seed of [3, 17, 29]) {
-      const [first, second] = [await playWorld(database, seed), await playWorld(database, seed)]
+      const play = async () => ({ ...(await playWorld(database, seed)), leases: database.rows('select id from leases order by id') })
+      const [first, second] = [await play(), await play()]
+      expect(second.leases).toEqual(first.leases)
       expect(second.counts).toEqual(first.counts)
       expect(second.story).toEqual(first.story)
       expect(first.story.length).toBeGreaterThan(5)

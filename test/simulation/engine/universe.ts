@@ -6,6 +6,7 @@
 import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import timersPromises from 'node:timers/promises'
+import { hex } from '../../../src/lib/ids.ts'
 import { chanceOf } from './random.ts'
 
 interface Timer {
@@ -17,6 +18,9 @@ interface Timer {
 const realImmediate = globalThis.setImmediate
 /** The wall clock is wrong by so much. */
 const wallIsAheadMs = 500 * 86_400_000
+
+/** Ids are made of bytes that were drawn ahead: none of them may come into a world, or out of it. */
+const useUpDrawnBytes = (): void => void hex(4096)
 
 export interface Universe {
   /** ms since the world began. */
@@ -74,9 +78,10 @@ export const openUniverse = (
   const dateNow = Date.now
   const performanceNow = Reflect.get(performance, 'now') as () => number
   const mathRandom = Math.random
-  const { randomBytes, randomInt } = crypto
+  const { randomBytes, randomFillSync, randomInt } = crypto
   const promised = timersPromises.setImmediate
 
+  useUpDrawnBytes()
   Object.assign(globalThis, {
     setTimeout: (run: (...args: unknown[]) => void, ms = 0, ...args: unknown[]) => start(() => run(...args), ms, false),
     setInterval: (run: (...args: unknown[]) => void, ms = 0, ...args: unknown[]) => start(() => run(...args), ms, true),
@@ -89,6 +94,7 @@ export const openUniverse = (
   Math.random = ids.next
   Object.assign(crypto, {
     randomBytes: (size: number) => Buffer.from(Array.from({ length: size }, () => ids.pick(256))),
+    randomFillSync: (bytes: Buffer) => bytes.set(bytes.map(() => ids.pick(256))),
     randomInt: (options: number) => ids.pick(options),
   })
   Object.assign(timersPromises, { setImmediate: (value?: unknown) => new Promise((resolve) => immediate(() => resolve(value))) })
@@ -126,7 +132,8 @@ export const openUniverse = (
       Date.now = dateNow
       performance.now = performanceNow
       Math.random = mathRandom
-      Object.assign(crypto, { randomBytes, randomInt })
+      useUpDrawnBytes()
+      Object.assign(crypto, { randomBytes, randomFillSync, randomInt })
       Object.assign(timersPromises, { setImmediate: promised })
       syncBuiltinESMExports()
     },
