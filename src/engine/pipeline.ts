@@ -3,6 +3,7 @@
  * result is applied only under the fence of its lock. One slow row delays no other: every row is worked on by itself.
  */
 import { fairShares, shareAlone } from '../model/fair.ts'
+import { longestTickMs, pollInMs } from '../model/poll.ts'
 import { anyDue, dueProjects, extendLocks, lockDue, putOffForRate, takeDue, type Locked, type QueueTable } from '../store/due.ts'
 import type { Tx } from '../store/store.ts'
 import { sql } from 'kysely'
@@ -14,7 +15,6 @@ import type { PipelineName } from './signals.ts'
 /** decisions, Defaults: a lock stands 30 s and is renewed while its row is worked on. */
 export const lockMs = 30_000
 const renewMs = 10_000
-const longestTickMs = 1_000
 const batch = 100
 
 /** A row being worked on. `signal` ends when the lock is lost: the next call to a provider then does not happen (I3). */
@@ -78,6 +78,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   let crowded = false
   let lastServed = ''
   let roused = false
+  let emptyFetches = 0
 
   const work = (lock: Locked, standsUntil: number, process = (one: Held): Promise<void> => spec.process(one)): void => {
     // Our own lock on it had ended before it could be renewed: who still works under that one has lost it.
@@ -166,13 +167,14 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     return crowded && taken === 0 ? fetchFairly(free, now) : taken
   }
 
-  const msToNext = async (): Promise<number> => {
+  const msToNext = async (fetchedAt: number): Promise<number> => {
     // Whatever is due while it is crowded waits for a place: a row that is done rouses.
     if (spec.patient === true || crowded || inWork.size >= spec.capacity) return longestTickMs
     const now = await store.now()
     const query = sql<{ at: number | null }>`select min(due_at) as at from ${sql.table(spec.table)} where due_at is not null`
     const at = (await store.read((session) => query.execute(session.db))).rows[0]?.at
-    return at == null ? longestTickMs : Math.min(longestTickMs, Math.max(1, at - now))
+    emptyFetches = at != null && at <= fetchedAt ? emptyFetches + 1 : 0
+    return pollInMs(at == null ? null : at - now, emptyFetches, Math.random())
   }
 
   const wait = (ms: number): Promise<void> =>
@@ -198,8 +200,8 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
         const standing = paused(now)
         const taken = standing ? 0 : await fetch(now)
         failures = 0
-        if (taken > 0) continue
-        await wait(standing ? longestTickMs : await msToNext())
+        if (taken > 0) emptyFetches = 0
+        else await wait(standing ? longestTickMs : await msToNext(now))
       } catch (error) {
         failures++
         log.error({ pipeline: spec.name, error: errorText(error) }, 'the database did not answer; trying again')
