@@ -263,7 +263,7 @@ const defineFaultAdd = (command: Command, cli: Cli): void => {
   command
     .summary('make calls fail, hang or lie')
     .description('Makes calls of the provider fail, hang, come late or lie, until it is cleared or has struck often enough.')
-    .option('--op <operation>', 'create, list, get, delete or wipe')
+    .option('--op <operation>', 'create, list, get, delete, wipe or tag')
     .option(
       '--effect <effect>',
       'error-before, error-after, hang, slow, lag, ignore, denied, not-found, fail-page, empty-page, repeat-page or throttle',

@@ -18,7 +18,7 @@ const longestWaitSeconds = 60
  * must end now. `lh_say STATUS` reports a status: to the folder, and as one line on standard output when it changes.
  */
 export const guardScript = `${renderTable(directTable)}
-lh_said=''
+lh_said='' lh_whole=''
 lh_say() {
   [ "$1" = "$lh_said" ] || printf 'leasehold guard: %s\\n' "$1"
   lh_said=$1
@@ -49,7 +49,12 @@ lh_read() {
 lh_due() {
   lh_answer labels_unreadable
   lh_status="unarmed $lh_why"
-  [ -f "$lh_folder/${guardFiles.labels}" ] && [ ! -h "$lh_folder/${guardFiles.labels}" ] && lh_read < "$lh_folder/${guardFiles.labels}" || return 1
+  # Once the whole folder is gone nobody can move the labels, so those last read are final.
+  if [ -d "$lh_folder" ]; then
+    lh_whole=''
+    [ -f "$lh_folder/${guardFiles.labels}" ] && [ ! -h "$lh_folder/${guardFiles.labels}" ] && lh_read < "$lh_folder/${guardFiles.labels}" && lh_whole=1
+  fi
+  [ -n "$lh_whole" ] || return 1
   lh_status='unarmed its labels do not say leasehold=true'
   case $lh_ours in
     ${anyCase(['true'])}) ;;

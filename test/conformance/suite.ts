@@ -7,6 +7,7 @@ import { letterFirst } from '../../src/lib/ids.ts'
 import type { Ref } from '../../src/model/ids.ts'
 import type { CreateRequest, FoundResource, Provider, ResourceIdentity } from '../../src/providers/contract.ts'
 import { shapeOf } from '../../src/model/topology.ts'
+import { directConformance } from './direct.ts'
 import { listingConformance } from './listing.ts'
 import { wipeConformance } from './wiping.ts'
 import { context, createRequest, created } from './request.ts'
@@ -53,6 +54,7 @@ export interface ConformanceTraits {
 export const providerConformance = (name: string, setup: () => Promise<ConformanceWorld>, traits: ConformanceTraits = {}): void => {
   listingConformance(name, setup, traits)
   wipeConformance(name, setup, traits)
+  directConformance(name, setup)
   describe(`${name} keeps the provider contract`, () => {
     let world: ConformanceWorld
     let provider: Provider

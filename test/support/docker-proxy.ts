@@ -38,7 +38,9 @@ export const madeBy = (call: string, answer: string): string[] => {
   if (kind === undefined) return []
   const { Id: id, Name: name } = JSON.parse(answer) as { Id?: string; Name?: string }
   const own = kind === 'volumes' ? name : id
-  return own === undefined ? [] : [`/${kind}/${own}`]
+  if (own === undefined) return []
+  // The second volume of a direct box is made with its container, by no call of its own.
+  return kind === 'volumes' ? [`/volumes/${own}`, `/volumes/${own}.guard`] : [`/${kind}/${own}`]
 }
 
 /** @param target `unix:///…` */

@@ -66,7 +66,7 @@ const numberOr = <T extends number | null>(given: Given, key: keyof DockerConfig
 
 const folderOf = (given: Given): string => {
   const folder = textOr(given, 'folder', defaults.folder)
-  const taken = /^\/(\.leasehold|proc|sys|dev|etc)?(\/|$)/.test(folder)
+  const taken = /^\/(\.leasehold(-guard)?|proc|sys|dev|etc)?(\/|$)/.test(folder)
   if (!isAbsolute(folder) || normalize(folder) !== folder || folder.endsWith('/') || folder.includes(':') || taken)
     throw new ConfigError("folder must be the whole path of a folder in a box, such as /work, and none of the system's own")
   return folder

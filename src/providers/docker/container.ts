@@ -1,10 +1,13 @@
 /** The container of a box, as it is asked for. */
+import { labelLines } from '../../model/guard-files.ts'
+import { labelTime } from '../../model/labels.ts'
 import type { CreateRequest } from '../contract.ts'
 import type { Image } from './api.ts'
 import type { DockerConfig } from './config.ts'
-import { labelsOf, partName } from './identity.ts'
+import { guardedScript } from './direct-scripts.ts'
+import { guardVolumeOf, labelsOf, partName } from './identity.ts'
 import { clockScript } from './scripts.ts'
-import { privateFolder } from './words.ts'
+import { guardFolder, privateFolder } from './words.ts'
 
 const bytes = 2 ** 20
 
@@ -21,6 +24,9 @@ export interface ContainerPlan {
 /** What the Engine is asked for. */
 export const containerBody = ({ request, config, user, image, network }: ContainerPlan): unknown => {
   const lifetime = Math.max(1, Math.ceil(request.maximumLifetimeSeconds))
+  const grace = String(Math.ceil(config.graceSeconds))
+  const labels = labelsOf(request, { network, folder: config.folder, user })
+  const { direct } = request
   const memory = { [privateFolder]: 'rw,nosuid,nodev,noexec,size=1m,mode=1777' }
   const loose = 'rw,nosuid,nodev,exec,mode=1777'
   return {
@@ -28,7 +34,10 @@ export const containerBody = ({ request, config, user, image, network }: Contain
     Hostname: request.name.replaceAll(/[^A-Za-z0-9-]/g, '-').slice(0, 63),
     // The clock is root's, whoever commands run as.
     User: '0:0',
-    Entrypoint: ['/bin/sh', '-c', clockScript, 'leasehold', String(lifetime), String(Math.ceil(config.graceSeconds))],
+    Entrypoint: direct
+      ? ['/bin/sh', '-c', guardedScript(direct.guard), 'leasehold', labelTime(direct.nowMs), grace, labelLines(request.labels)]
+      : ['/bin/sh', '-c', clockScript, 'leasehold', String(lifetime), grace],
+    ...(direct ? { OpenStdin: true } : {}),
     Cmd: [],
     WorkingDir: config.folder,
     StopSignal: 'SIGTERM',
@@ -40,10 +49,23 @@ export const containerBody = ({ request, config, user, image, network }: Contain
       `LEASEHOLD_ATTEMPT=${request.attemptToken}`,
       ...(request.leaseId === null ? [] : [`LEASEHOLD_LEASE_ID=${request.leaseId}`]),
     ],
-    Labels: labelsOf(request, { network, folder: config.folder, user }),
+    Labels: labels,
     HostConfig: {
       NetworkMode: network,
-      Mounts: [{ Type: 'volume', Source: partName(request), Target: config.folder, VolumeOptions: { NoCopy: true } }],
+      Mounts: [
+        { Type: 'volume', Source: partName(request), Target: config.folder, VolumeOptions: { NoCopy: true } },
+        // The Engine makes this one with the container, and with these labels.
+        ...(direct
+          ? [
+              {
+                Type: 'volume',
+                Source: guardVolumeOf(partName(request)),
+                Target: guardFolder,
+                VolumeOptions: { NoCopy: true, Labels: labels },
+              },
+            ]
+          : []),
+      ],
       Tmpfs: config.root === 'readonly' ? { ...memory, '/tmp': loose, '/run': loose, '/var/tmp': loose } : memory,
       ReadonlyRootfs: config.root === 'readonly',
       RestartPolicy: { Name: 'no' },

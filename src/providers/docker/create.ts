@@ -6,14 +6,16 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isStatus } from '../../lib/docker/errors.ts'
+import { runExec } from '../../lib/docker/exec.ts'
 import { exportLines, unsettable } from '../../lib/shell-variables.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import type { Api, Container, Image } from './api.ts'
 import type { DockerConfig } from './config.ts'
 import { containerBody } from './container.ts'
+import { reportedScript } from './direct-scripts.ts'
 import { furnish } from './furnish.ts'
-import { isEngineId, labelsOf, nativeIdOf, partName } from './identity.ts'
+import { guardVolumeOf, isEngineId, labelsOf, nativeIdOf, partName } from './identity.ts'
 import { type Box, lookAt, madeWith, resourceOf } from './look.ts'
 import { errorText, note, tag } from './words.ts'
 
@@ -135,10 +137,19 @@ const makeContainer = async (making: Making, network: string): Promise<string> =
 
 const startContainer = async (making: Making, container: string): Promise<void> => {
   const { api, request, config, user } = making
-  const needs = 'an image for boxes needs /bin/sh, sleep, mv and chmod'
+  const needs = `an image for boxes needs /bin/sh, sleep, mv${request.direct ? ', rm' : ''} and chmod`
   try {
     await api.post(`/containers/${container}/start`, undefined, step())
     await furnish(api, container, { env: exportLines(request.secretEnvironment), folder: config.folder, user }, step())
+    if (request.direct) {
+      const { status } = await runExec(
+        api.client,
+        container,
+        { command: ['/bin/sh', '-c', reportedScript], user: '0:0', folder: '/' },
+        step(),
+      )
+      if (status !== 0) throw new Error('its guard did not report')
+    }
   } catch (error) {
     if (making.made.container === null) throw error
     throw new Refusal('box_start_failed', `the box did not start: ${errorText(error)}; ${needs}`)
@@ -154,6 +165,7 @@ const takeBack = async ({ api, request, made }: Making, scope: ScopeId, why: Ref
   try {
     if (made.container !== null) await api.delete(`/containers/${made.container}`, step(), { force: true, v: true })
     for (const network of made.networks) await api.delete(`/networks/${network}`, step())
+    if (made.volume !== null && request.direct) await api.delete(`/volumes/${guardVolumeOf(made.volume)}`, step())
     if (made.volume !== null) await api.delete(`/volumes/${made.volume}`, step())
     box = await ownBox({ api, request })
     if (box === undefined) return { kind: 'rejected', code: why instanceof Refusal ? why.code : 'engine_error', message }

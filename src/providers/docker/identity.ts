@@ -9,7 +9,7 @@
 import type { ScopeId } from '../../model/ids.ts'
 import type { CreateRequest, ResourceIdentity } from '../contract.ts'
 import type { Labels } from './api.ts'
-import { engineLocation, note, ownerKind, tag } from './words.ts'
+import { engineLocation, guardFolder, note, ownerKind, tag } from './words.ts'
 
 /** `leasehold-<ref>-<attempt number>`: the container's name, and the box's. */
 export const nativeIdOf = (ref: string, attemptNumber: number | string): string => `leasehold-${ref}-${attemptNumber}`
@@ -17,6 +17,12 @@ export const nativeIdOf = (ref: string, attemptNumber: number | string): string 
 /** Of network and volume. */
 export const partName = (request: Pick<CreateRequest, 'ref' | 'attemptNumber' | 'attemptToken'>): string =>
   `${nativeIdOf(request.ref, request.attemptNumber)}-${request.attemptToken}`
+
+const guardSuffix = '.guard'
+/** The second volume of a direct box is named after its first. */
+export const guardVolumeOf = (volume: string): string => `${volume}${guardSuffix}`
+/** The name of a box's first volume, from that of either. */
+export const firstVolumeOf = (volume: string): string => (volume.endsWith(guardSuffix) ? volume.slice(0, -guardSuffix.length) : volume)
 
 export interface PartName {
   nativeId: string
@@ -41,6 +47,8 @@ export const isEngineId = (text: string): boolean => /^[0-9a-f]{64}$/.test(text)
 export interface BoxFacts {
   token: string
   volume: string
+  /** Null: it is no direct box. */
+  guardVolume: string | null
   /** Null: it was never seen, or is gone. */
   container: string | null
   folder: string | null
@@ -56,6 +64,7 @@ export const identityOf = (scope: ScopeId, nativeId: string, network: string, fa
   facts: {
     attemptToken: facts.token,
     volume: facts.volume,
+    ...(facts.guardVolume === null ? {} : { guardVolume: facts.guardVolume }),
     ...(facts.container === null ? {} : { container: facts.container }),
     ...(facts.folder === null ? {} : { folder: facts.folder }),
     ...(facts.user === null ? {} : { user: facts.user }),
@@ -75,6 +84,7 @@ export const labelsOf = (
   [note.name]: request.name,
   [note.folder]: made.folder,
   [note.user]: made.user,
+  ...(request.direct ? { [note.guard]: guardFolder } : {}),
   ...(made.network === null ? {} : { [note.network]: made.network }),
 })
 

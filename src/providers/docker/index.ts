@@ -1,6 +1,6 @@
 /**
  * Boxes as containers. A **box** is a container with a volume and a network of its own, and one member to the engine (leases R80): it goes whole, in a call
- * that may be repeated. Its first process is a shell script that is also its dead-man clock.
+ * that may be repeated. Its first process is a shell script that is also its dead-man clock; in a direct box it is the guard instead (`direct.ts`).
  *
  * - The network is made first, and its id is the box's; volume and container carry it. See `identity.ts`.
  * - Labels are the tags. They nominate, and never decide: what has them and was not made with network and volume of a box is reported and left alone.
@@ -18,6 +18,7 @@ import { type Api, createApis } from './api.ts'
 import { moveClock } from './clock.ts'
 import { type DockerConfig, addressOf, parseDockerConfig } from './config.ts'
 import { createBox } from './create.ts'
+import { directSight, relabelBox } from './direct.ts'
 import { checkEngine } from './doctor.ts'
 import { findBoxes, listBoxes } from './list.ts'
 import { type Located, locate } from './locate.ts'
@@ -51,7 +52,7 @@ const manualRemoval = ({ immutableId, facts }: ResourceIdentity, config: DockerC
   return [
     ...(facts['container'] === undefined ? [] : [`${docker} rm --force --volumes ${facts['container']}`]),
     `${docker} network rm ${immutableId}`,
-    ...(facts['volume'] === undefined ? [] : [`${docker} volume rm ${facts['volume']}`]),
+    ...[facts['guardVolume'], facts['volume']].flatMap((volume) => (volume === undefined ? [] : [`${docker} volume rm ${volume}`])),
   ].join('; ')
 }
 
@@ -113,9 +114,10 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
     },
     async read(resource, given, { signal }) {
       try {
-        const located = await locate(open(given).api, resource, signal)
+        const { api } = open(given)
+        const located = await locate(api, resource, signal)
         if (located.kind !== 'box') return located
-        const found = foundOf(located.box, resource.scope)
+        const found = { ...foundOf(located.box, resource.scope), ...(await directSight(api, located.box, signal)) }
         // Under the identity that was asked for: what has lost its container is known by what was recorded of it.
         return {
           kind: 'present',
@@ -145,6 +147,16 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
       const located = await locate(api, resource, rearming.signal)
       if (located.kind !== 'box') throw new Error(`the clock of ${resource.nativeId} can't be moved: ${notThere(located)}`)
       await moveClock(api, located.box, lifetimeSeconds, rearming)
+    },
+    async relabel(resource, request, given, { signal }) {
+      try {
+        const { api } = open(given)
+        const located = await locate(api, resource, signal)
+        if (located.kind === 'absent') return { kind: 'ended', why: located.proof }
+        return located.kind === 'box' ? await relabelBox(api, located.box, request, signal) : located
+      } catch (error) {
+        return { kind: 'unknown', error: errorText(error) }
+      }
     },
     wipe: {
       async clear(resource, given, wiping) {

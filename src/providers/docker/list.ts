@@ -2,6 +2,7 @@
 import { type ScopeId, isInstallationId } from '../../model/ids.ts'
 import type { Coverage, FindOutcome, ListingItem } from '../contract.ts'
 import type { Api } from './api.ts'
+import { directSight } from './direct.ts'
 import { type Look, type Stray, contradictionOf, foundOf, listedOf, lookAt } from './look.ts'
 import { scopeNow } from './scope.ts'
 import { engineLocation, errorText, ownerKind, tag } from './words.ts'
@@ -32,7 +33,9 @@ export async function* listBoxes(api: Api, installation: string | undefined, sig
   let items: ListingItem[]
   try {
     const { look, scope } = await lookWhole(api, null, signal)
-    const resources = look.boxes.map((box) => listedOf(box, scope))
+    const resources = await Promise.all(
+      look.boxes.map(async (box) => ({ ...listedOf(box, scope), ...(await directSight(api, box, signal)) })),
+    )
     items = look.strays
       .filter((stray) => !isForeign(stray, installation))
       .map((stray) => ({ type: 'contradiction', contradiction: contradictionOf(stray) }))
@@ -51,7 +54,7 @@ export const findBoxes = async (api: Api, ref: string, signal: AbortSignal): Pro
   const { look, scope } = await lookWhole(api, ref, signal)
   return {
     kind: 'complete',
-    found: look.boxes.map((box) => foundOf(box, scope)),
+    found: await Promise.all(look.boxes.map(async (box) => ({ ...foundOf(box, scope), ...(await directSight(api, box, signal)) }))),
     contradictions: look.strays.map(contradictionOf),
   }
 }

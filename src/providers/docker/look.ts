@@ -5,7 +5,7 @@
 import type { ScopeId } from '../../model/ids.ts'
 import type { Contradiction, FoundResource, ListedResource, OwnershipTags } from '../contract.ts'
 import type { Api, Labels, ListedContainer, Network, Volume } from './api.ts'
-import { type PartName, agree, identityOf, isEngineId, parsePartName } from './identity.ts'
+import { type PartName, agree, firstVolumeOf, guardVolumeOf, identityOf, isEngineId, parsePartName } from './identity.ts'
 import { type BoxState, engineLocation, isBoxState, note, states, tag } from './words.ts'
 
 export interface Box {
@@ -17,6 +17,8 @@ export interface Box {
   /** Those of its name that are there: one, or more where a create was interrupted in a race. */
   networks: Network[]
   volume: Volume | null
+  /** Of a direct box: the volume with its current labels. */
+  guardVolume: Volume | null
   volumeName: string
   container: ListedContainer | null
 }
@@ -55,12 +57,13 @@ interface Parts {
   volumeName: string
   networks: Network[]
   volume: Volume | null
+  guardVolume: Volume | null
   containers: ListedContainer[]
 }
 
 /** Which network makes the box: what its volume says, which only one create can have made; else its container; else the only one that there is. */
-const anchorOf = ({ volume, containers, networks }: Parts): string | null => {
-  const said = volume?.Labels?.[note.network] ?? containers[0]?.Labels?.[note.network]
+const anchorOf = ({ volume, guardVolume, containers, networks }: Parts): string | null => {
+  const said = (volume ?? guardVolume)?.Labels?.[note.network] ?? containers[0]?.Labels?.[note.network]
   return said ?? networks.map((one) => one.Id).toSorted()[0] ?? null
 }
 
@@ -78,7 +81,7 @@ export const assemble = (
   const strays: Stray[] = []
   const partsOf = (name: PartName): Parts => {
     const volumeName = `${name.nativeId}-${name.token}`
-    const own = parts.get(volumeName) ?? { name, volumeName, networks: [], volume: null, containers: [] }
+    const own = parts.get(volumeName) ?? { name, volumeName, networks: [], volume: null, guardVolume: null, containers: [] }
     parts.set(volumeName, own)
     return own
   }
@@ -88,8 +91,10 @@ export const assemble = (
     else strays.push({ nativeId: `network:${idText(one.Id)}`, what: `network ${one.Name}`, labels: one.Labels ?? {} })
   }
   for (const one of listed.volumes) {
-    const name = parsePartName(one.Name)
-    if (name && agree(name, one.Labels) && isEngineId(one.Labels?.[note.network] ?? '')) partsOf(name).volume = one
+    const first = firstVolumeOf(one.Name)
+    const name = parsePartName(first)
+    if (name && agree(name, one.Labels) && isEngineId(one.Labels?.[note.network] ?? ''))
+      partsOf(name)[first === one.Name ? 'volume' : 'guardVolume'] = one
     else strays.push({ nativeId: `volume:${one.Name}`, what: `volume ${one.Name}`, labels: one.Labels ?? {} })
   }
   // The oldest first: a copy of a container, made with its network and volume, came after it.
@@ -104,8 +109,8 @@ export const assemble = (
     const fitting = own.containers.filter((one) => one.Labels?.[note.network] === network)
     const container = fitting.find((one) => known.includes(one.Id)) ?? fitting[0] ?? null
     strays.push(...own.containers.filter((one) => one !== container).map(strayContainer))
-    const { name, volumeName, networks, volume } = own
-    return [{ ...name, network, networks, volume, volumeName, container }]
+    const { name, volumeName, networks, volume, guardVolume } = own
+    return [{ ...name, network, networks, volume, guardVolume, volumeName, container }]
   })
   return { boxes, strays }
 }
@@ -125,7 +130,9 @@ export const lookAt = async (api: Api, ref: string | null, signal: AbortSignal, 
   return assemble({ containers, networks, volumes }, known)
 }
 
-const labelsIn = (box: Box): Labels => box.container?.Labels ?? box.volume?.Labels ?? box.networks[0]?.Labels ?? {}
+/** The labels that it was created with. */
+export const labelsIn = (box: Box): Labels =>
+  box.container?.Labels ?? box.volume?.Labels ?? box.networks[0]?.Labels ?? box.guardVolume?.Labels ?? {}
 
 /** @throws for a word that no table of ours has: a failed read */
 export const stateOf = ({ container }: Box): BoxState => {
@@ -147,6 +154,7 @@ export const resourceOf = (box: Box, scope: ScopeId) => {
   return identityOf(scope, box.nativeId, box.network, {
     token: box.token,
     volume: box.volumeName,
+    guardVolume: labels[note.guard] === undefined ? null : guardVolumeOf(box.volumeName),
     container: box.container?.Id ?? null,
     folder: labels[note.folder] ?? null,
     user: labels[note.user] ?? null,

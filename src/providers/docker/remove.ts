@@ -2,7 +2,7 @@
 import { EngineError, isStatus } from '../../lib/docker/errors.ts'
 import type { RemoveOutcome } from '../contract.ts'
 import { type Api, orNull } from './api.ts'
-import { agree, parsePartName } from './identity.ts'
+import { agree, firstVolumeOf, parsePartName } from './identity.ts'
 import { type Box, madeWith } from './look.ts'
 import { errorText, note } from './words.ts'
 
@@ -12,7 +12,7 @@ type Ended = RemoveOutcome | null
 const usersOf = async (api: Api, box: Box, signal: AbortSignal): Promise<string[]> => {
   const asked = await Promise.all([
     ...box.networks.map((one) => api.containers({ network: [one.Id] }, signal)),
-    ...(box.volume === null ? [] : [api.containers({ volume: [box.volumeName] }, signal)]),
+    ...[box.volume, box.guardVolume].flatMap((one) => (one === null ? [] : [api.containers({ volume: [one.Name] }, signal)])),
   ])
   const others = asked.flat().filter((one) => one.Id !== box.container?.Id)
   return [...new Set(others.map((one) => `container ${one.Names?.[0]?.replace(/^\//, '') ?? one.Id.slice(0, 12)}`))].toSorted()
@@ -59,14 +59,14 @@ const removeNetwork = async (api: Api, box: Box, id: string, signal: AbortSignal
   }
 }
 
-const removeVolume = async (api: Api, box: Box, signal: AbortSignal): Promise<Ended> => {
-  const now = await api.volume(box.volumeName, signal)
+const removeVolume = async (api: Api, box: Box, volume: string, signal: AbortSignal): Promise<Ended> => {
+  const now = await api.volume(volume, signal)
   if (now === null) return null
-  const name = parsePartName(now.Name)
+  const name = parsePartName(firstVolumeOf(now.Name))
   if (name?.token !== box.token || !agree(name, now.Labels) || now.Labels?.[note.network] !== box.network)
     return blocked(`volume ${now.Name}, which is not of ${box.nativeId}`)
   try {
-    await api.delete(`/volumes/${encodeURIComponent(box.volumeName)}`, signal)
+    await api.delete(`/volumes/${encodeURIComponent(volume)}`, signal)
     return null
   } catch (error) {
     if (isStatus(error, 409)) return blocked(`what uses its volume: ${error.answer}`)
@@ -81,8 +81,9 @@ export const removeBox = async (api: Api, box: Box, graceSeconds: number, signal
     if (user !== undefined) return blocked(`${user}, which uses its network or volume`)
     const failed =
       (await removeContainer(api, box, graceSeconds, signal)) ??
+      (box.guardVolume && (await removeVolume(api, box, box.guardVolume.Name, signal))) ??
       (await removeNetworks(api, box, signal)) ??
-      (await removeVolume(api, box, signal))
+      (await removeVolume(api, box, box.volumeName, signal))
     return failed ?? { kind: 'gone', requestId: null }
   } catch (error) {
     if (signal.aborted)

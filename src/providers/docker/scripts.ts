@@ -6,11 +6,10 @@ import { lookUpCommand } from '../../lib/shell-lookup.ts'
 import { privateFolder } from './words.ts'
 
 /**
- * First process of a box, and its dead-man clock. `$1`: how long it may live, in seconds; `$2`: the seconds between TERM and its end. As pid 1 nothing
- * inside can kill it, and when it goes, the kernel kills all the rest. A file says when the deadline moved, in seconds since the machine's boot, and HUP
- * that it did.
+ * First process of a box, which ends the box when `wait` is over. `$2`: the seconds between TERM and its end. As pid 1 nothing inside can kill it, and when it
+ * goes, the kernel kills all the rest.
  */
-export const clockScript = `
+export const firstProcess = (wait: string): string => `
 ending=
 trap : HUP INT QUIT USR1 USR2 ALRM
 trap 'ending=1' TERM
@@ -19,7 +18,22 @@ look() {
   read -r up _ < /proc/uptime
   now=\${up%.*}
 }
+${wait}kill -TERM -1
+kill -CONT -1
 look
+end=$((now + $2))
+while [ "$now" -lt "$end" ] && kill -0 -1; do
+  sleep 0.1 || sleep 1
+  look
+done
+exit 0
+`
+
+/**
+ * First process of a brokered box, and its dead-man clock. `$1`: how long it may live, in seconds. A file says when the deadline moved, in seconds since the
+ * machine's boot, and HUP that it did.
+ */
+export const clockScript = firstProcess(`look
 deadline=$((now + $1))
 while :; do
   if read -r written < ${privateFolder}/deadline; then
@@ -43,16 +57,7 @@ while :; do
     *) kill "$sleeper" ;;
   esac
 done
-kill -TERM -1
-kill -CONT -1
-look
-end=$((now + $2))
-while [ "$now" -lt "$end" ] && kill -0 -1; do
-  sleep 0.1 || sleep 1
-  look
-done
-exit 0
-`
+`)
 
 /**
  * Once, after the start, as root: what a command finds set, from the input, and a volume that its user may write. `$1`: the volume's folder, `$2`: the user,

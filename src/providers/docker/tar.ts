@@ -1,4 +1,4 @@
-/** The names in a tar stream, as an Engine sends a folder. */
+/** The entries of a tar stream, as an Engine sends a folder. */
 
 const block = 512
 
@@ -14,8 +14,14 @@ const sizeAt = (header: Buffer): number => {
   return Number.parseInt(textAt(header, 124, 12).trim() || '0', 8)
 }
 
+export interface TarEntry {
+  name: string
+  /** Null for all but a regular file of at most `mostBytes`. */
+  text: string | null
+}
+
 /** Headers of long names (x, g, L, K) are no entries; what follows has at least a short one. Ends early when whoever asks has seen enough. @throws when it is cut short */
-export async function* tarNames(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
+export async function* tarEntries(chunks: AsyncIterable<Buffer>, mostBytes = 0): AsyncGenerator<TarEntry> {
   let held: Buffer = Buffer.alloc(0)
   let skip = 0
   for await (const chunk of chunks) {
@@ -26,13 +32,14 @@ export async function* tarNames(chunks: AsyncIterable<Buffer>): AsyncGenerator<s
       held = held.subarray(skipped)
       if (skip > 0 || held.length < block) break
       const header = held.subarray(0, block)
-      held = held.subarray(block)
       if (header.every((byte) => byte === 0)) return
       const size = sizeAt(header)
       if (!Number.isFinite(size)) throw new Error('the listing of a folder is no tar')
-      skip = Math.ceil(size / block) * block
       const type = String.fromCharCode(header[156] ?? 0)
-      if (!'xgLK'.includes(type)) yield textAt(header, 0, 100)
+      const wanted = type === '0' && size <= mostBytes
+      if (wanted && held.length < block + size) break
+      skip = block + Math.ceil(size / block) * block
+      if (!'xgLK'.includes(type)) yield { name: textAt(header, 0, 100), text: wanted ? held.toString('utf8', block, block + size) : null }
     }
   }
   throw new Error('the listing of a folder was cut short')

@@ -12,7 +12,7 @@ import type { Api, Container } from './api.ts'
 import { furnish } from './furnish.ts'
 import type { Box } from './look.ts'
 import { emptyScript, memoryScript } from './scripts.ts'
-import { tarNames } from './tar.ts'
+import { tarEntries } from './tar.ts'
 import { errorText, note, privateFolder } from './words.ts'
 
 const mostShown = 20
@@ -93,7 +93,7 @@ const contentsOf = async (api: Api, container: Container, folder: string, signal
   })
   const names: string[] = []
   try {
-    for await (const name of tarNames(answer as AsyncIterable<Buffer>)) {
+    for await (const { name } of tarEntries(answer as AsyncIterable<Buffer>)) {
       const plain = name.replace(/^\.?\/+|\/+$/g, '')
       if (plain !== '' && plain !== '.') names.push(`${folder}/${plain}`)
       if (names.length >= mostShown) break

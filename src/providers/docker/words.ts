@@ -24,10 +24,15 @@ export const note = {
   folder: 'leasehold.folder',
   /** The user that commands run as; empty: the image says none, so root. */
   user: 'leasehold.user',
+  /** Of a direct box only: where its current labels are. Those that the Engine shows are the ones it was created with. */
+  guard: 'leasehold.guard',
 } as const
 
 /** In memory, and gone with the container: what a commit or an export of the container must not hold. */
 export const privateFolder = '/.leasehold'
+
+/** Where a direct box has the volume with its guard's files. */
+export const guardFolder = '/.leasehold-guard'
 
 /** The Engine's words for the state of a container, and one of ours for a box without one (orphans U10). */
 export const states = {

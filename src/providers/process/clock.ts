@@ -1,10 +1,10 @@
 /** The dead-man clock of a box, as a file that its first process reads; and beside it under which number it was set last. */
 import { randomBytes } from 'node:crypto'
-import { closeSync, constants, fstatSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { RearmContext } from '../contract.ts'
 import { deadlineText } from './create.ts'
-import type { Box } from './folder.ts'
+import { type Box, readSmallFile } from './folder.ts'
 
 /** Missing on a box whose clock was not moved since it was made or wiped. */
 export const orderFile = 'deadline.order'
@@ -12,19 +12,8 @@ const longestOrder = 20
 
 /** 0 where it can't be read as one: what a command in the box put there bars nobody, and is never waited for. */
 const orderOf = (folder: string): number => {
-  let file: number
-  try {
-    file = openSync(join(folder, orderFile), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
-  } catch {
-    return 0
-  }
-  try {
-    const stat = fstatSync(file)
-    const order = stat.isFile() && stat.size <= longestOrder ? Number(readFileSync(file, 'utf8')) : 0
-    return Number.isSafeInteger(order) ? order : 0
-  } finally {
-    closeSync(file)
-  }
+  const order = Number(readSmallFile(join(folder, orderFile), longestOrder))
+  return Number.isSafeInteger(order) ? order : 0
 }
 
 const put = (folder: string, name: string, text: string): void => {

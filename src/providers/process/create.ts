@@ -8,9 +8,11 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { bootId, pidNamespaceInode, uptimeSeconds } from '../../lib/host.ts'
 import { exportLines, unsettable } from '../../lib/shell-variables.ts'
+import { guardFiles } from '../../model/guard-files.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import { type ModeChoice, searchPath, unshareOptions } from './capability.ts'
+import { labelsText } from './direct.ts'
 import {
   type Box,
   type BoxRecord,
@@ -24,7 +26,7 @@ import {
   writeDurably,
 } from './folder.ts'
 import { initStateOf, inspectAll, resourceOf } from './inspect.ts'
-import { enterScript, initScript } from './scripts.ts'
+import { enterScript, guardedScript, initScript } from './scripts.ts'
 import { errorText, tag } from './words.ts'
 
 export interface CreateSetting {
@@ -46,8 +48,10 @@ const tagsOf = (request: CreateRequest): Record<string, string> => ({
   ...(request.leaseId === null ? {} : { [tag.lease]: request.leaseId }),
 })
 
-const build = async (request: CreateRequest, setting: CreateSetting): Promise<boolean> => {
+const build = async (request: CreateRequest, nativeId: string, setting: CreateSetting): Promise<boolean> => {
   const { mode, userNamespace } = setting.choice
+  const { direct } = request
+  const labels = direct ? labelsText(request.labels, direct.nowMs) : null
   const observer = pidNamespaceInode('self')
   const record: BoxRecord = {
     version: 1,
@@ -65,6 +69,7 @@ const build = async (request: CreateRequest, setting: CreateSetting): Promise<bo
     userNamespace,
     bootID: bootId() ?? '',
     ...(observer === null ? {} : { observer }),
+    ...(direct ? { guardFolder: boxFolder(setting.dataFolder, nativeId) } : {}),
   }
   const scratch = await makeScratch(setting.dataFolder, request.ref, randomBytes(4).toString('hex'))
   try {
@@ -72,14 +77,16 @@ const build = async (request: CreateRequest, setting: CreateSetting): Promise<bo
     await Promise.all([
       writeDurably(join(scratch, 'box.json'), `${JSON.stringify(record, null, 2)}\n`),
       write('env', exportLines({ ...request.secretEnvironment, ...tagsOf(request) })),
-      write('init.sh', initScript),
+      write('init.sh', direct ? guardedScript(direct.guard) : initScript),
       write('enter.sh', enterScript),
       write('init.log', ''),
-      write('deadline', deadlineText(request.maximumLifetimeSeconds)),
+      labels === null
+        ? write('deadline', deadlineText(request.maximumLifetimeSeconds))
+        : writeDurably(join(scratch, guardFiles.labels), labels),
       mkdir(join(scratch, 'home'), { mode: 0o700 }),
       ...(mode === 'session' ? [mkdir(join(scratch, 'sessions'), { mode: 0o700 })] : []),
     ])
-    if (await publish(setting.dataFolder, scratch, `${request.ref}-${request.attemptNumber}`)) return true
+    if (await publish(setting.dataFolder, scratch, nativeId)) return true
   } catch (error) {
     await rm(scratch, { recursive: true, force: true })
     throw error
@@ -194,7 +201,7 @@ export const createBox = async (request: CreateRequest, setting: CreateSetting, 
   let stored = await readBox(setting.dataFolder, nativeId)
   if (stored.kind === 'none') {
     try {
-      await build(request, setting)
+      await build(request, nativeId, setting)
     } catch (error) {
       // Nothing is started before the folder has its name, and its scratch is deleted.
       return rejected('folder_failed', `the folder of the box can't be made: ${errorText(error)}`)

@@ -3,7 +3,7 @@
  * there whole or not at all; and before it is deleted it is renamed to `.removing-…`, which says that nothing in it lives any more.
  */
 import { execFile } from 'node:child_process'
-import { constants } from 'node:fs'
+import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs'
 import { lstat, mkdir, open, readFile, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -30,6 +30,8 @@ export interface BoxRecord {
   bootID: string
   /** Inode of the PID namespace of the coordinator that made it. */
   observer?: string
+  /** Of a direct box only: the folder that its guard reads. */
+  guardFolder?: string
 }
 
 export interface Box {
@@ -66,6 +68,22 @@ const readText = async (path: string): Promise<string | null> => {
   } catch (error) {
     if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ENOTDIR') return null
     throw error
+  }
+}
+
+/** A file that a command in the box may have replaced: a link is not followed, and a pipe is not waited for. Null unless it is a regular file that fits. */
+export const readSmallFile = (path: string, mostBytes: number): string | null => {
+  let file: number
+  try {
+    file = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+  } catch {
+    return null
+  }
+  try {
+    const stat = fstatSync(file)
+    return stat.isFile() && stat.size <= mostBytes ? readFileSync(file, 'utf8') : null
+  } finally {
+    closeSync(file)
   }
 }
 

@@ -2,6 +2,7 @@
  * Real boxes on this machine. A **box** is a PID namespace with a folder of its own: what runs inside can't leave it, whatever it does to
  * its session, its parent or its environment, and when its first process goes, the kernel kills all of it. That first process is a
  * shell script that is also the box's dead-man clock, so a box ends at its maximum lifetime when nobody is left to end it.
+ * In a direct box it runs the guard instead (`direct.ts`).
  *
  * - The facts fixed at creation are the boot, the namespace's inode, and pid and start time of the first process, with the attempt's token
  *   in `box.json`. The environment variables are the tags: they nominate, and never decide.
@@ -19,6 +20,7 @@ import { chooseMode, createNamespaceProbe, unsupportedHere } from './capability.
 import { type ProcessConfig, parseProcessConfig } from './config.ts'
 import { moveClock } from './clock.ts'
 import { createBox } from './create.ts'
+import { relabelBox } from './direct.ts'
 import { checkHost } from './doctor.ts'
 import { boxFolder } from './folder.ts'
 import { parseImmutableId } from './identity.ts'
@@ -133,6 +135,19 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
       moveClock(located.box, lifetimeSeconds, context)
       // The clock looks again; without this it would do so within a minute.
       if (initStateOf(located.box) === 'alive') process.kill(located.box.init.pid, 'SIGHUP')
+    },
+    async relabel(resource, request, _config, { signal }) {
+      try {
+        const located = await locate(dataFolder, { scope: scopeHere() }, resource)
+        if (located.kind === 'absent') return { kind: 'ended', why: located.proof }
+        if (located.kind !== 'box') return located
+        const { box } = located
+        if (!located.folder) return { kind: 'unknown', error: `the folder of ${box.nativeId} is gone, and its labels with it` }
+        if (box.record.guardFolder === undefined) return { kind: 'replaced', why: `${box.nativeId} is not a direct box` }
+        return await relabelBox(box, request, () => initStateOf(box) === 'alive', signal)
+      } catch (error) {
+        return { kind: 'unknown', error: errorText(error) }
+      }
     },
     wipe: {
       async clear(resource, config, wiping) {

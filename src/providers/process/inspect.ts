@@ -2,8 +2,10 @@
 import { readFile, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { bootId, innermostPid, processEnvironment } from '../../lib/host.ts'
+import { bootId, innermostPid, processEnvironment, processStat } from '../../lib/host.ts'
+import type { GuardSight } from '../../model/guard-files.ts'
 import type { Contradiction, FoundResource, OwnershipTags, ResourceIdentity } from '../contract.ts'
+import { directSight } from './direct.ts'
 import { type Box, readInit } from './folder.ts'
 import { type BoxIdentity, type InitState, factsOf, immutableIdOf, initState, unstartedId } from './identity.ts'
 import { type ProcessTable, type RecordedSession, type SessionLook, lookAtSessions, namespaceMembers, readTable } from './table.ts'
@@ -135,12 +137,18 @@ const tagsOf = ({ box, init }: Inspection): OwnershipTags => {
   return { ref, installation, attempt: attemptToken, mac: mac ?? null }
 }
 
+const guardProcess = ({ box, init, tenants }: Inspection): GuardSight['process'] => {
+  if (box.init !== null && init === 'alive') return processStat(box.init.pid)?.state === 'T' ? 'paused' : 'running'
+  return box.record.mode === 'session' && tenants.length > 0 ? 'lost' : 'stopped'
+}
+
 export const foundOf = (inspection: Inspection, scope: ResourceIdentity['scope']): FoundResource => ({
   resource: resourceOf(inspection.box, scope),
   tags: tagsOf(inspection),
   fixedAttemptToken: inspection.box.record.attemptToken,
   providerState: inspection.state,
   existence: inspection.state === 'running' || inspection.state === 'starting' || inspection.tenants.length > 0 ? 'exists' : 'going',
+  ...(inspection.box.record.guardFolder === undefined ? {} : directSight(inspection.box, guardProcess(inspection))),
 })
 
 /** Living processes that carry the ref and are in no box of it: copies of a tag, or what has left its session. */

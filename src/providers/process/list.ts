@@ -69,7 +69,8 @@ const listedOf = ({ box }: Inspection, found: FoundResource): ListedResource => 
     ...found,
     name: box.record.name,
     createdAt: Number.isNaN(createdAt) ? null : createdAt,
-    labels: { ...box.record.labels, ...Object.fromEntries(tags) },
+    // Those of a direct box are shown by a read too, and the two must agree.
+    labels: found.labels !== undefined ? found.labels : { ...box.record.labels, ...Object.fromEntries(tags) },
     attachedTo: [],
     reportOnly: null,
   }

@@ -3,15 +3,16 @@
  * shell and not Node, because each box has one for as long as it lives: under 1 MB instead of 40.
  */
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
+import { providerName } from './words.ts'
 
 /**
- * First process of a box, and its dead-man clock. `$1` is `namespace` or `session`.
+ * First process of a box. `$1` is `namespace` or `session`. It runs `prepare` before it reports, and ends the box when `wait` is over.
  *
  * In a namespace it is pid 1: nothing inside can kill it, and when it goes, the kernel kills all the rest. `/proc` is the
  * host's, so `/proc/self/stat`, opened by the shell itself, holds its pid as the host counts it. It claims the box before it
  * does anything else: whoever removes a box takes the claim first, so that a late start finds it taken.
  */
-export const initScript = `#!/bin/sh
+const firstProcess = (prepare: string, wait: string): string => `#!/bin/sh
 mode=$1
 folder=\${0%/*}
 cd "$folder" || exit 1
@@ -41,45 +42,13 @@ if [ "$mode" = namespace ]; then
   inode=\${inode#'pid:['}
   inode=\${inode%']'}
 fi
-deadline=0
-# Sets left to the hundredths of a second until the deadline. One that can't be read leaves the last one standing.
-remaining() {
-  read -r written < "$folder/deadline" && case $written in
-    '' | *[!0-9]*) ;;
-    *) deadline=$written ;;
-  esac
-  read -r uptime _ < /proc/uptime
-  left=$((deadline - \${uptime%.*}\${uptime#*.}))
-  [ "$left" -gt 0 ]
-}
-
-# The clock knows its deadline before anybody knows of the box.
-remaining
+${prepare}
 # Who can't report must not run: nobody would ever know of it. In a namespace its end is the end of all.
 printf '%s %s %s %s\\n' "$boot" "$inode" "$pid" "$start" > init.new || exit 1
 mv init.new init || exit 1
 cd /
 
-while remaining; do
-  # At most a minute: the deadline is on a clock that goes on while the machine is suspended, and a sleep does not.
-  if [ "$left" -ge 6000 ]; then
-    sleep 60 &
-  elif [ "$left" -ge 100 ]; then
-    sleep $((left / 100)) &
-  elif [ "$left" -ge 10 ]; then
-    sleep "0.$left" &
-  else
-    sleep "0.0$left" &
-  fi
-  sleeper=$!
-  wait "$sleeper"
-  case $? in
-    0) ;;
-    # A sleep that knows no fractions fails; then a second it is.
-    [1-9] | [1-9][0-9] | 1[01]? | 12[0-7]) sleep 1 ;;
-    *) kill "$sleeper" ;;
-  esac
-done
+${wait}
 
 # Succeeds for two seconds from the first call after grace was emptied.
 within_grace() {
@@ -139,6 +108,64 @@ for name in TERM KILL; do
 done
 exit 0
 `
+
+/** First process of a brokered box, and its dead-man clock. */
+export const initScript = firstProcess(
+  `deadline=0
+# Sets left to the hundredths of a second until the deadline. One that can't be read leaves the last one standing.
+remaining() {
+  read -r written < "$folder/deadline" && case $written in
+    '' | *[!0-9]*) ;;
+    *) deadline=$written ;;
+  esac
+  read -r uptime _ < /proc/uptime
+  left=$((deadline - \${uptime%.*}\${uptime#*.}))
+  [ "$left" -gt 0 ]
+}
+
+# The clock knows its deadline before anybody knows of the box.
+remaining`,
+  `while remaining; do
+  # At most a minute: the deadline is on a clock that goes on while the machine is suspended, and a sleep does not.
+  if [ "$left" -ge 6000 ]; then
+    sleep 60 &
+  elif [ "$left" -ge 100 ]; then
+    sleep $((left / 100)) &
+  elif [ "$left" -ge 10 ]; then
+    sleep "0.$left" &
+  else
+    sleep "0.0$left" &
+  fi
+  sleeper=$!
+  wait "$sleeper"
+  case $? in
+    0) ;;
+    # A sleep that knows no fractions fails; then a second it is.
+    [1-9] | [1-9][0-9] | 1[01]? | 12[0-7]) sleep 1 ;;
+    *) kill "$sleeper" ;;
+  esac
+done`,
+)
+
+/** First process of a direct box: the guard in place of the dead-man clock. It has taken its first look before anybody knows of the box. */
+export const guardedScript = (guard: string): string =>
+  firstProcess(
+    `${guard}
+trap 'woken=1' HUP
+woken='' stays=1
+lh_guard "$folder" ${providerName} || stays=''`,
+    `while [ -n "$stays" ]; do
+  sleep "$lh_wait" &
+  sleeper=$!
+  [ -z "$woken" ] && wait "$sleeper"
+  case $? in
+    0 | 126 | 127) ;;
+    *) kill -KILL "$sleeper" && wait "$sleeper" ;;
+  esac
+  woken=''
+  lh_guard "$folder" ${providerName} || stays=''
+done`,
+  )
 
 /**
  * What a command goes through on its way into a box: it takes the tags and secrets from the folder (never from an argument

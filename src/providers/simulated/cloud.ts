@@ -102,6 +102,8 @@ export interface Cloud {
   requestId(): string
   attach(edge: Attach): void
   setTags(id: string, tags: Record<string, string> | null): void
+  /** Writes these labels and leaves every other tag as it is, in one step. @throws NotFoundError */
+  addTags(id: string, labels: Record<string, string>): void
   /** Moves the deadline; false when it does not run. */
   rearm(id: string, lifetimeMs: number): boolean
   stop(id: string): void
@@ -311,10 +313,20 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
           existing(id, at).seq,
         )
       }),
+    addTags: (id, labels) =>
+      call((at) => {
+        database.run(
+          'update resources set tags = json_patch(tags, ?), version = version + 1 where seq = ?',
+          JSON.stringify(labels),
+          existing(id, at).seq,
+        )
+      }),
     rearm: (id, lifetimeMs) =>
       call((at) => {
         const found = byId(id, at)
         if (found === undefined || found.ending_at !== null || found.stopped_at !== null) return false
+        // What was made without a deadline never gets one.
+        if (found.deadline_at === null) return true
         database.run('update resources set deadline_at = ?, due_at = ? where seq = ?', at + lifetimeMs, at + lifetimeMs, found.seq)
         return true
       }),

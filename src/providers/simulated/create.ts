@@ -63,7 +63,7 @@ export const createGroup = async (
           kind: ownerKind,
           name: request.name,
           startMs: config.startSeconds * 1000,
-          lifetimeMs: request.maximumLifetimeSeconds * 1000,
+          lifetimeMs: request.direct ? null : request.maximumLifetimeSeconds * 1000,
           atDeadline: config.atDeadline,
         }
         const rest =

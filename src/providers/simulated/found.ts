@@ -1,4 +1,5 @@
 /** From what the cloud says to what the engine reads. */
+import { isDirect } from '../../model/direct-labels.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { FoundResource, ListedResource, OwnershipTags, ResourceIdentity } from '../contract.ts'
 import type { Listed, Neighbour } from './cloud.ts'
@@ -27,6 +28,8 @@ const tagsOf = ({ tags }: Resource): OwnershipTags => ({
   mac: tags?.[tag.mac] ?? null,
 })
 
+const noGuard = { kind: 'none', why: 'nothing runs on a simulated machine, so only "leasehold cleanup" ends it' } as const
+
 export const foundOf = (resource: Resource, scope: ScopeId): FoundResource => ({
   resource: identityOf(resource, scope),
   tags: tagsOf(resource),
@@ -35,6 +38,7 @@ export const foundOf = (resource: Resource, scope: ScopeId): FoundResource => ({
   existence: states[resource.state],
   labels: resource.tags,
   version: String(resource.version),
+  ...(resource.tags !== null && isDirect(resource.tags) ? { guard: noGuard } : {}),
 })
 
 /** Made by the same attempt, as far as ref and token tell. */

@@ -15,6 +15,7 @@ import type { Provider } from '../contract.ts'
 import { type Client, type Sleep, realSleep } from './api.ts'
 import { type SimulatedConfig, parseSimulatedConfig, storedSimulatedConfig } from './config.ts'
 import { createGroup } from './create.ts'
+import { relabelMachine } from './direct.ts'
 import { checkCloud } from './doctor.ts'
 import { scopeOf } from './found.ts'
 import { inspectGroup, topologyOf } from './inspect.ts'
@@ -137,6 +138,14 @@ export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: 
       if (!stands()) throw new Error(`the clock of ${resource.nativeId} was not moved: whoever asked may have lost it meanwhile`)
       if (resource.scope !== scope || !client.cloud.rearm(resource.immutableId, lifetimeSeconds * 1000))
         throw new Error(`the clock of ${resource.nativeId} can't be moved: the machine does not run`)
+    },
+    async relabel(resource, request, given, { signal }) {
+      try {
+        const { client, scope } = open(given)
+        return await relabelMachine(client, scope, resource, request, signal)
+      } catch (error) {
+        return { kind: 'unknown', error: errorText(error) }
+      }
     },
     wipe: {
       async clear(resource, given, wiping) {

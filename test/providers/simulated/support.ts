@@ -122,7 +122,7 @@ export const simulatedWorld = async (config: Record<string, unknown>): Promise<C
       return async () => void cloud.clearFaults()
     },
     async loseAccount() {
-      for (const operation of ['get', 'list', 'delete'] as const) account.fault(operation, 'not-found', {})
+      for (const operation of ['get', 'list', 'delete', 'tag'] as const) account.fault(operation, 'not-found', {})
       return async () => void cloud.clearFaults()
     },
     touch: async (resource) => cloud.setTags(resource.nativeId, { ...cloud.get(resource.nativeId)?.tags, touched: 'yes' }),

@@ -1,0 +1,68 @@
+/** The shell scripts of a direct box. What `scripts.ts` says of its own holds for these too. */
+import { guardFiles } from '../../model/guard-files.ts'
+import { firstProcess } from './scripts.ts'
+import { guardFolder, providerName } from './words.ts'
+
+const labels = `${guardFolder}/${guardFiles.labels}`
+const status = `${guardFolder}/${guardFiles.status}`
+
+/** `put_labels NOW LINES`. The first line is that of `clockLine`, made in the box because only the box knows its host's uptime. */
+const putLabels = `
+put_labels() {
+  read -r boot < /proc/sys/kernel/random/boot_id && read -r up _ < /proc/uptime || return 1
+  umask 022
+  printf 'clock %s %s\\n%s' "$boot" $(($1 - \${up%.*} - 1)) "$2" > "${labels}.$$" && mv -f "${labels}.$$" ${labels}
+}`
+
+/**
+ * First process of a direct box. `$1`: the time in unix seconds; `$2`: the seconds between TERM and its end; `$3`: its first labels. It writes them itself, so that
+ * the guard is armed even if the box's creator dies right after the start. A container that is started again keeps the labels that it had.
+ */
+export const guardedScript = (guard: string): string =>
+  firstProcess(`${guard}${putLabels}
+if [ ! -e ${labels} ] && [ ! -e ${status} ]; then
+  put_labels "$1" "$3" && sleep 0 && command -v rm > /dev/null || exit 1
+fi
+trap 'woken=1' HUP
+while woken='' && [ -z "$ending" ] && lh_guard ${guardFolder} ${providerName}; do
+  sleep "$lh_wait" &
+  sleeper=$!
+  [ -z "$woken$ending" ] && wait "$sleeper"
+  case $? in
+    0) ;;
+    126 | 127)
+      lh_say 'unarmed its guard cannot run sleep'
+      # Its input is open and never written: this waits for a signal without any program.
+      read -r _
+      ;;
+    *) kill -KILL "$sleeper" && wait "$sleeper" ;;
+  esac
+done
+`)
+
+/** Waits for the guard's first report, so that a box is never handed out before it. */
+export const reportedScript = `
+until [ -s ${status} ]; do
+  sleep 0.05 || sleep 1 || exit 1
+done
+`
+
+/** The exit status of `relabelScript` for a box that its guard is ending. */
+export const endingStatus = 9
+
+/** Moves the labels and wakes the guard. `$1`: the time in unix seconds; `$2`: the labels. */
+export const relabelScript = `${putLabels}
+stays() {
+  tries=0
+  while [ -e ${guardFolder}/${guardFiles.ending} ]; do
+    read -r word _ < ${status} && [ "$word" = ended ] && exit ${endingStatus}
+    tries=$((tries + 1))
+    [ "$tries" -le 100 ] || exit 1
+    sleep 0.05 || sleep 1
+  done
+}
+stays
+put_labels "$1" "$2" || exit 1
+stays
+kill -HUP 1
+`

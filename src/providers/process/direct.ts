@@ -1,0 +1,64 @@
+/** The labels and the guard of a direct box. Their files (`model/guard-files.ts`) are in the box's folder, so they can still be read when the box has stopped. */
+import { randomBytes } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { rename, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { bootId, uptimeSeconds } from '../../lib/host.ts'
+import { type GuardSight, clockLine, currentLabels, guardFiles, guardState, labelLines, largestGuardFile } from '../../model/guard-files.ts'
+import type { FoundResource, RelabelOutcome, RelabelRequest } from '../contract.ts'
+import { type Box, readSmallFile, writeDurably } from './folder.ts'
+import { errorCode } from './words.ts'
+
+const pollMs = 10
+
+/** The text of the `labels` file. @throws where this machine does not say how long it has been up */
+export const labelsText = (labels: Record<string, string>, nowMs: number): string => {
+  const [boot, uptime] = [bootId(), uptimeSeconds()]
+  if (boot === null || uptime === null) throw new Error("this machine's boot id or uptime can't be read, and a guard needs both")
+  return clockLine(boot, nowMs, uptime) + labelLines(labels)
+}
+
+const fileOf = (box: Box, name: string): string | null => readSmallFile(join(box.folder, name), largestGuardFile)
+
+/** What a read of a direct box shows besides its identity. */
+export const directSight = (box: Box, process: GuardSight['process']): Pick<FoundResource, 'labels' | 'guard'> => {
+  // A folder that is being deleted loses its files one by one: there is nothing left for them to protect.
+  const labels = currentLabels(box.record.labels, fileOf(box, guardFiles.labels)) ?? (box.removing ? box.record.labels : null)
+  return { labels, guard: guardState({ process, labels, status: fileOf(box, guardFiles.status) }) }
+}
+
+/**
+ * leases R98. @param runs whether the box's first process is alive at this moment
+ * @throws where the file can't be written, and when the signal ends
+ */
+export const relabelBox = async (box: Box, request: RelabelRequest, runs: () => boolean, signal: AbortSignal): Promise<RelabelOutcome> => {
+  const ended: RelabelOutcome = { kind: 'ended', why: `${box.nativeId} does not run any more` }
+  /** Waits while the guard is taking its last look. */
+  const stays = async (): Promise<boolean> => {
+    while (runs() && existsSync(join(box.folder, guardFiles.ending))) await pause(pollMs, undefined, { signal })
+    return runs()
+  }
+  if (box.init === null || !(await stays())) return ended
+  // Under another path the guard would never see what is written.
+  if (!existsSync(box.record.guardFolder ?? ''))
+    return { kind: 'unknown', error: `the folder of ${box.nativeId} was moved, and its guard still reads ${box.record.guardFolder}` }
+  const path = join(box.folder, guardFiles.labels)
+  const fresh = `${path}.${randomBytes(4).toString('hex')}`
+  try {
+    await writeDurably(fresh, labelsText({ ...box.record.labels, ...request.labels }, request.nowMs))
+    signal.throwIfAborted()
+    await rename(fresh, path)
+  } catch (error) {
+    await rm(fresh, { force: true })
+    throw error
+  }
+  if (!(await stays())) return ended
+  try {
+    process.kill(box.init.pid, 'SIGHUP')
+  } catch (error) {
+    if (errorCode(error) !== 'ESRCH') throw error
+    return ended
+  }
+  return { kind: 'moved' }
+}

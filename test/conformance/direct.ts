@@ -1,0 +1,58 @@
+/** The part of the conformance suite about direct boxes: labels that move, and that every way of reading shows alike. */
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { type DirectBoxes, bornMs, directBoxes } from '../support/direct-boxes.ts'
+import { listAll } from './listing.ts'
+import { context, createRequest } from './request.ts'
+import type { ConformanceWorld } from './suite.ts'
+
+export const directConformance = (name: string, setup: () => Promise<ConformanceWorld>): void => {
+  describe(`${name} keeps the contract for direct boxes`, () => {
+    let world: ConformanceWorld
+    let direct: DirectBoxes
+    beforeEach(async () => {
+      world = await setup()
+      direct = directBoxes(world)
+    })
+    afterEach(() => world.dispose())
+
+    it('writes the labels at creation, moves them, and shows the same by read, find and list (leases R97, R98)', async () => {
+      const { provider, config } = world
+      const request = direct.request({ state: 'provisioning' })
+      const resource = await direct.make(request)
+      const before = await direct.read(resource)
+      expect(before.labels).toMatchObject(request.labels)
+      expect(before.guard?.kind).toBe(provider.access(resource, config).kind === 'none' ? 'none' : 'armed')
+
+      expect(await direct.move(resource, { state: 'running', lastTouchedAt: bornMs + 5000 })).toEqual({ kind: 'moved' })
+      // A create that is repeated does not bring the first labels back.
+      expect(await direct.make(request)).toEqual(resource)
+      const labels = { ...before.labels, state: 'running', last_touched_at: '1500000005', expires_at: '1500000605' }
+      expect(await direct.read(resource)).toMatchObject({ labels, tags: before.tags, guard: before.guard })
+      expect(await provider.find(request.ref, config, context())).toMatchObject({ found: [{ labels }], contradictions: [] })
+      const listed = (await listAll(provider, config)).resources.find((one) => one.resource.immutableId === resource.immutableId)
+      expect([listed?.labels, listed?.guard]).toEqual([labels, before.guard])
+
+      await world.kill(resource)
+      expect(await direct.move(resource, { keep: true })).toMatchObject({ kind: 'ended' })
+    })
+
+    it('moves nothing for a wrong identity, for a call that was ended, or in an account that is not found', async () => {
+      const [resource, other] = [await direct.make(), await direct.make()]
+      for (const [what, lie] of world.lies(resource, other))
+        expect([what, (await direct.move(lie, { keep: true })).kind]).not.toEqual([what, 'moved'])
+      expect(await direct.move(resource, { keep: true }, bornMs, { signal: AbortSignal.abort() })).toMatchObject({ kind: 'unknown' })
+      const mend = await world.loseAccount()
+      const lost = await direct.move(resource, { keep: true })
+      await mend()
+      expect(lost).toMatchObject({ kind: 'unknown' })
+      for (const one of [resource, other]) expect((await direct.read(one)).labels).toMatchObject({ keep: 'false' })
+    })
+
+    it('gives a brokered box no guard, and never moves its labels (leases R95)', async () => {
+      const resource = await direct.make(createRequest(world.provider, world.config))
+      expect(await direct.move(resource, { state: 'released' })).toMatchObject({ kind: 'replaced' })
+      const found = await direct.read(resource)
+      expect([found.existence, found.guard, found.labels?.['state']]).toEqual(['exists', undefined, undefined])
+    })
+  })
+}
