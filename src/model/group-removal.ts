@@ -145,8 +145,7 @@ export const memberChange = (
   const { labelsHash } = read
   const isAsBound = labelsHash === undefined || member.labelsHash === null || labelsHash === member.labelsHash
   if (!isAsBound && !gotItsTags(member, labelsHash, facts)) return `the labels of ${named(member)} have changed`
-  const nameOf = nameIn(facts)
-  const goneIds = new Set(facts.members.filter((one) => facts.progress.includes(nameOf(one))).map((one) => one.nativeId))
+  const isGone = (id: string): boolean => facts.members.some((one) => one.nativeId === id && facts.progress.includes(nameIn(facts)(one)))
   for (const [now, then, word] of [
     [read.attachedTo, member.attachedTo, 'attached to'],
     [read.takesAlong, member.takesAlong, 'deleted together with'],
@@ -154,7 +153,7 @@ export const memberChange = (
     if (now === undefined || then === null) continue
     const added = now.find((id) => !then.includes(id))
     if (added !== undefined) return `${named(member)} is now ${word} ${added}`
-    const lost = then.find((id) => !now.includes(id) && !goneIds.has(id))
+    const lost = then.find((id) => !now.includes(id) && !isGone(id))
     if (lost !== undefined && word === 'attached to') return `${named(member)} is no longer ${word} ${lost}`
   }
   return null
