@@ -6,7 +6,8 @@ import { sql } from 'kysely'
 import type { Session, Store, Tx } from '../../../src/store/store.ts'
 import type { Gate } from './database.ts'
 
-const forever = new Promise<never>(() => {})
+/** A new one each time: one for all would keep everybody who ever waited for it, and with them their worlds. */
+const forever = (): Promise<never> => new Promise(() => {})
 
 export class Life {
   #dead = false
@@ -59,12 +60,12 @@ export class Life {
   async beforeCall(): Promise<void> {
     this.steps++
     if (this.#fuse?.burnt === 'dies' && --this.#fuse.steps < 0) this.kill()
-    if (this.#dead) return forever
+    if (this.#dead) return forever()
   }
   /** Goes on only while it lives. */
   async pass(): Promise<void> {
     while (this.#stalled !== null && !this.#dead) await this.#stalled.promise
-    if (this.#dead) return forever
+    if (this.#dead) return forever()
   }
   /** For what has reached the database already: a dead process commits nothing. */
   mustLive(): void {
