@@ -79,3 +79,9 @@ export const createAuthenticator = (context: EngineContext): Authenticator => {
     },
   }
 }
+
+/** Lets in one token and no other: for a command that asks the routes inside its own process. */
+export const onlyToken = (token: string, actor: Actor): Authenticator => ({
+  identify: (header) => (hashOfToken(tokenIn(header)) === hashOfToken(token) ? actor : unauthorized("the token is not this command's")),
+  forget() {},
+})

@@ -9,7 +9,7 @@ import type { EngineContext, Log } from '../engine/context.ts'
 import { hex } from '../lib/ids.ts'
 import { LeaseholdError } from '../model/errors.ts'
 import type { Api, EngineState, PruneDoor, SchemaTypes, Wiring } from './app.ts'
-import { createAuthenticator } from './authenticate.ts'
+import { createAuthenticator, type Authenticator } from './authenticate.ts'
 import { createErrorHandler, largestBody, rawBadRequest } from './errors.ts'
 import { createHostCheck } from './host-check.ts'
 import { describeApi } from './openapi.ts'
@@ -54,6 +54,8 @@ export interface ApiOptions {
   dataFolder?: string
   /** Missing or null: no app set is named in the settings. */
   prune?: PruneDoor | null
+  /** Default: by the tokens in the database. */
+  authenticator?: Authenticator
 }
 
 const routeNotFound = (request: FastifyRequest): LeaseholdError =>
@@ -78,8 +80,7 @@ const addFirstLook = (app: Api, host: string): void => {
   })
 }
 
-const addSignIn = (app: Api, context: EngineContext): (() => void) => {
-  const authenticator = createAuthenticator(context)
+const addSignIn = (app: Api, authenticator: Authenticator): (() => void) => {
   const failures = createSignInFailures()
   app.decorateRequest('actor', null as unknown as Actor)
 
@@ -194,7 +195,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
   ])
     app.addSchema(schema)
   addFirstLook(app, host)
-  const forgetTokens = addSignIn(app, context)
+  const forgetTokens = addSignIn(app, options.authenticator ?? createAuthenticator(context))
   addBodies(app)
   addLog(app, log)
   app.addHook('preClose', (done) => {

@@ -1,10 +1,13 @@
-/** `leasehold claims list`: the local claim files; takes no locks, asks nobody (leases R115). */
+/** `leasehold claims`: the local claim files. `list` and `show` take no locks and ask nobody (leases R115). */
 import type { Command } from 'commander'
-import { openClaims } from '../store/claims.ts'
+import { sharedSlug, type Claim } from '../model/claim.ts'
+import { isLeaseId } from '../model/ids.ts'
+import { openClaims, type ClaimStore } from '../store/claims.ts'
+import { defineAdopt } from './claims-adopt.ts'
 import { act, type Cli } from './support/cli.ts'
-import { exitCodes } from './support/errors.ts'
+import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { relative } from './support/text.ts'
+import { labelsText, relative } from './support/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   const list = command
@@ -40,5 +43,44 @@ export const define = (command: Command, cli: Cli): void => {
     )
     for (const { file, problem } of problems) cli.warn(`${file} ${problem}`)
     if (problemsOmitted > 0) cli.warn(`and ${problemsOmitted} more files that can't be used`)
+  })
+  defineShow(command.command('show'), cli)
+  defineAdopt(command.command('adopt'), cli)
+}
+
+/** leases R116: an id is never looked for as a slug, and a slug must name one claim. */
+const findClaim = (store: ClaimStore, key: string): Claim | undefined => {
+  if (isLeaseId(key)) {
+    const read = store.read(key)
+    if (read.kind === 'bad') throw usageError(`${store.folder}/${key}.json ${read.problem}`)
+    return read.kind === 'claim' ? read.claim : undefined
+  }
+  const named = store.list().claims.filter((claim) => claim.slug === key)
+  if (named.length > 1) throw usageError(sharedSlug(key, named))
+  return named[0]
+}
+
+const defineShow = (command: Command, cli: Cli): void => {
+  command.summary('show one claim').description('Shows one claim as its file has it.').argument('<id|slug>')
+  withJson(withConnection(command))
+  examples(command, 'claims show brave-otter', 'claims show lh_0123456789ab --json')
+  act(command, async (flags, key = '') => {
+    const claim = findClaim(openClaims((await cli.settings(flags)).data.value), key)
+    if (!claim) throw new CliError(`there is no claim "${key}" on this machine; "leasehold claims list" shows all`, exitCodes.notFound)
+    cli.show(flags, claim, () =>
+      cli.fields([
+        ['lease', `${claim.leaseID} (${claim.slug})`],
+        ['coordinator', claim.coordinator],
+        ['provider', claim.provider],
+        ['account', claim.providerScope],
+        ['resource', claim.cloudID],
+        ['identity', claim.cloudImmutableID],
+        ['repository', claim.repoRoot],
+        ['claimed', claim.claimedAt],
+        ['last used', claim.lastUsedAt],
+        ['labels', labelsText(claim.labels)],
+        ['revision', claim.revision],
+      ]),
+    )
   })
 }

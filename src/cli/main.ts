@@ -37,7 +37,14 @@ const entries: readonly Entry[] = [
     load: () => import('./stop.ts'),
   },
   { name: 'lease', summary: 'create, list, get, heartbeat, release', group: leases, load: () => import('./lease.ts') },
-  { name: 'claims', summary: 'list the local claims of this machine', group: leases, load: () => import('./claims.ts') },
+  { name: 'claims', summary: 'list, show or adopt the local claims of this machine', group: leases, load: () => import('./claims.ts') },
+  {
+    name: 'cleanup',
+    summary: 'without a coordinator: take back boxes whose time is up',
+    group: leases,
+    load: () => import('./cleanup.ts'),
+  },
+  { name: 'machine', summary: '"machine cleanup" is another name for cleanup', group: leases, load: () => import('./machine.ts') },
   { name: 'instances', summary: 'list instances, or show one', group: watching, load: () => import('./instances.ts') },
   { name: 'events', summary: 'list events, or follow them', group: watching, load: () => import('./events.ts') },
   { name: 'findings', summary: 'list what needs time or a person', group: watching, load: () => import('./findings.ts') },
@@ -96,6 +103,9 @@ const entries: readonly Entry[] = [
   { name: 'audit', summary: 'list audit records, or verify their chain', group: operating, load: () => import('./audit.ts') },
   { name: 'admin', summary: "lease audit, and others' leases", group: operating, load: () => import('./admin.ts') },
 ]
+
+/** Beside the lease commands, these work on the direct door's database when there is no coordinator. */
+const alsoDirect = new Set('instances events findings receipt removals removal hold freeze unfreeze installation backend audit'.split(' '))
 
 const isHelp = (word: string): boolean => word === '--help' || word === '-h'
 
@@ -170,7 +180,10 @@ const build = async (argv: readonly string[], cli: Cli): Promise<Command> => {
     program.commandsGroup(entry.group)
     const command = program.command(entry.name).summary(entry.summary).description(sentence(entry.summary))
     if (entry.alias) command.alias(entry.alias)
-    if (called !== undefined && (called === entry.name || called === entry.alias)) (await entry.load()).define(command, cli)
+    if (called === undefined || (called !== entry.name && called !== entry.alias)) continue
+    cli.worksDirect = entry.group === leases || alsoDirect.has(entry.name)
+    const { define } = await entry.load()
+    define(command, cli)
   }
   return program.addHelpText('after', '\nleasehold <command> --help explains a command. In a hurry: leasehold run -- make test\n')
 }
@@ -201,5 +214,7 @@ export const runCli = async (words: readonly string[], io: Io = processIo()): Pr
     }
     io.err(`leasehold: ${printable(error.message)}\n`)
     return error.exitCode
+  } finally {
+    for (const close of cli.atEnd.toReversed()) await close().catch((error: unknown) => cli.warn(messageOf(error)))
   }
 }

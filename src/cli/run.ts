@@ -11,7 +11,7 @@ import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { ApiError, NoAnswer } from './support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus, type Interrupts } from './support/interrupts.ts'
 import { explainEnd } from './support/lease-end.ts'
-import { hasEnded } from './support/lease-text.ts'
+import { hasEnded, named } from './support/lease-text.ts'
 import { getLease, leasePath } from './support/leases.ts'
 import { examples, withConnection } from './support/options.ts'
 import { releaseAfterRun } from './support/release-after-run.ts'
@@ -63,9 +63,11 @@ const run = async (cli: Cli, flags: Flags, words: string[]): Promise<number> => 
     } catch (error) {
       if (!reused && !flags['keep']) await releaseAfterRun({ cli, session, keeper, lease, interrupts, wait: false, quiet: true })
       return ownFailure(error)
+    } finally {
+      if (reused || flags['keep']) await markReady(cli, session, lease)
     }
-    if (reused) say(cli, flags, `lease ${lease.id} (${lease.slug}) goes on; end it with "leasehold stop ${lease.slug}"`)
-    else if (flags['keep']) say(cli, flags, keptText(lease))
+    if (reused) say(cli, flags, `lease ${lease.id} (${lease.slug}) goes on; end it with "leasehold stop ${named(flags, lease)}"`)
+    else if (flags['keep']) say(cli, flags, keptText(session, lease, named(flags, lease)))
     else await releaseAfterRun({ cli, session, keeper, lease, interrupts, wait: flags['wait'] !== false, quiet: flags['quiet'] === true })
     return status
   } catch (error) {
@@ -80,9 +82,14 @@ const say = (cli: Cli, flags: Flags, text: string): void => {
   if (!flags['quiet']) cli.say(text)
 }
 
-const keptText = (lease: LeaseView): string =>
-  `kept ${lease.id}: use it with "leasehold run --id ${lease.slug} -- COMMAND", end it with "leasehold stop ${lease.slug}"; ` +
-  `without a heartbeat it ends at ${lease.expiresAt}`
+const keptText = ({ direct }: Session, lease: LeaseView, name: string): string =>
+  `kept ${lease.id}: use it with "leasehold run --id ${name} -- COMMAND", end it with "leasehold stop ${name}"; ` +
+  (direct ? 'nothing else ends it' : `without a heartbeat it ends at ${lease.expiresAt}`)
+
+/** A direct box that stays is idle from now on (leases R98). Never throws: the command's status stands. */
+const markReady = async (cli: Cli, { direct }: Session, lease: LeaseView): Promise<void> => {
+  await direct?.touch(lease.id, { state: 'ready' }).catch((error: unknown) => cli.warn(messageOf(error)))
+}
 
 /** 125 for what is not the command's fault nor bad input's, so that it can't be taken for the command's own status. */
 const ownFailure = (error: unknown): never => {
@@ -105,12 +112,12 @@ const refuseContradictions = (flags: Flags): void => {
 
 const create = async (cli: Cli, session: Session, keeper: ClaimKeeper, flags: Flags, interrupts: Interrupts): Promise<LeaseView> => {
   const request = leaseRequest(flags, session.settings)
-  const { lease } = await createLease({ cli, client: session.client, keeper, request, fixedID: null, signal: interrupts.abortOnNext() })
+  const { lease } = await createLease({ cli, ...session, keeper, request, fixedID: null, signal: interrupts.abortOnNext() })
   say(cli, flags, `lease ${lease.id} (${lease.slug})`)
   return lease
 }
 
-const reuse = async (cli: Cli, { client }: Session, keeper: ClaimKeeper, flags: Flags): Promise<LeaseView> => {
+const reuse = async (cli: Cli, { client, direct }: Session, keeper: ClaimKeeper, flags: Flags): Promise<LeaseView> => {
   const lease = await getLease(client, flags['id'] as string, keeper.store)
   if (hasEnded(lease)) {
     await keeper.settle(lease)
@@ -118,16 +125,18 @@ const reuse = async (cli: Cli, { client }: Session, keeper: ClaimKeeper, flags: 
   }
   if (lease.state === 'provisioning')
     throw new CliError(`lease ${lease.id} is not ready yet; wait with "leasehold status ${lease.id} --wait"`)
-  await keeper.use(lease, flags['reclaim'] ? 'reclaim' : 'use')
+  const intent = flags['reclaim'] ? 'reclaim' : 'use'
   const idle = idleSeconds(flags)
-  const touched = await beat(client, lease.id, idle === undefined ? {} : { idleTimeoutSeconds: idle })
+  const body = idle === undefined ? {} : { idleTimeoutSeconds: idle }
+  if (!direct) await keeper.use(lease, intent)
+  const touched = await (direct ? direct.touch(lease.id, { ...body, intent }) : beat(client, lease.id, body))
   say(cli, flags, `lease ${touched.id} (${touched.slug}), in use again`)
   return touched
 }
 
 const runInside = async (
   cli: Cli,
-  { client }: Session,
+  { client, direct }: Session,
   lease: LeaseView,
   words: string[],
   interrupts: Interrupts,
@@ -140,6 +149,7 @@ const runInside = async (
   if (access.kind === 'none')
     throw new CliError(`no command can run in lease ${lease.id} (${lease.slug}): ${access.why}`, exitCodes.runFailed)
   const door = await cli.io.door(access)
+  await direct?.touch(lease.id, { state: 'running' })
   early.throwIfAborted()
   const child = enter(cli, door, answer, lease, words, flags['id'] !== undefined)
   let told: Promise<void> | null = null

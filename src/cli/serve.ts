@@ -8,6 +8,8 @@ import { createEngine, type Engine } from '../engine/engine.ts'
 import { installationOf } from '../engine/installation.ts'
 import { secret } from '../lib/ids.ts'
 import { tryFileLock } from '../store/claim-lock.ts'
+import { isDirectClaim } from '../model/claim.ts'
+import { openClaims } from '../store/claims.ts'
 import { openStore } from '../store/open.ts'
 import type { Store } from '../store/store.ts'
 import { createLog, type Logger } from '../telemetry/log.ts'
@@ -17,7 +19,7 @@ import { openPrune, startPrune, type ServedPrune } from './serve-prune.ts'
 import { packageVersion } from './support/version.ts'
 import { CliError, exitCodes, messageOf } from './support/errors.ts'
 import type { ServeOptions } from './support/serve-options.ts'
-import type { SweepSettings } from '../model/sweep-settings.ts'
+import { sweepsOff } from '../model/sweep-settings.ts'
 
 const stopGraceMs = 10_000
 const dayMs = 86_400_000
@@ -77,10 +79,17 @@ const withdrawUrl = (file: string, url: string): void => {
   }
 }
 
-/** A database may name a provider that this program does not have: nothing of it is ever swept. */
-const withoutProvider = (provider: string): SweepSettings => {
-  const of = <T>(value: T) => ({ value, origin: `no provider "${provider}"` })
-  return { mode: of('off'), intervalMs: of(900_000), graceMs: of(900_000), reportEveryMs: of(86_400_000) }
+/** Its admin token turns this user's commands to the coordinator, which knows nothing of direct leases. */
+const warnOfDirect = (data: string, log: Logger): void => {
+  const leases = openClaims(data)
+    .list()
+    .claims.filter(isDirectClaim)
+    .map((claim) => claim.leaseID)
+  if (leases.length === 0) return
+  log.warn(
+    { leases },
+    'this data folder has direct leases, which the coordinator leaves alone: see "leasehold list --direct" and "leasehold cleanup --url none"',
+  )
 }
 
 /** Runs until a signal asks it to stop; calls in flight are let finish and their results recorded. After a fork of its database it begins anew. */
@@ -132,7 +141,8 @@ const serveOnce = async ({ settings, sweeps, rates, prune, work }: ServeOptions,
     fourEyes: settings.fourEyes.value,
     work,
     callsPerSecond: (provider) => rates.get(provider)?.value ?? null,
-    sweepSettings: (provider) => sweeps.get(provider) ?? withoutProvider(provider),
+    // A database may name a provider that this program does not have.
+    sweepSettings: (provider) => sweeps.get(provider) ?? sweepsOff(`no provider "${provider}"`),
   })
   const giveUp = async (served: ServedPrune | null): Promise<void> => {
     await served?.close(0)
@@ -183,6 +193,7 @@ const serveOnce = async ({ settings, sweeps, rates, prune, work }: ServeOptions,
   )
   if (tokenFile !== null)
     log.info({}, `first start: the admin's token is in ${tokenFile}; the commands of this user on this machine find it by themselves`)
+  warnOfDirect(data, log)
   const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
   const asked = Promise.withResolvers<NodeJS.Signals>()
   for (const name of names) process.once(name, asked.resolve)

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
+import { directAddress } from '../model/claim.ts'
 import { circuitText } from '../model/sweep.ts'
 import type { BudgetView, LeaseView, ReplicaView, StatusView, TroubleView } from '../model/wire.ts'
 import { keepClaims, settleAll } from './support/claim-keeper.ts'
@@ -118,7 +119,7 @@ const locksText = ({ locksOf }: ReplicaView, nowMs: number): string =>
 const describeCoordinator = (cli: Cli, url: string, status: StatusView): string => {
   const now = Date.parse(status.now)
   const head = cli.fields([
-    ['coordinator', `${url}, version ${status.version}, installation ${status.installation}`],
+    ['coordinator', `${url === directAddress ? 'none (direct)' : url}, version ${status.version}, installation ${status.installation}`],
     ['database', status.database],
     [
       'clock',
@@ -151,6 +152,7 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
     ['wait for a rate', waitingText(status.waiting)],
     ...status.circuits.map((one): [string, string] => ['circuit', printable(`${one.scope}: ${circuitText(one)}`)]),
   ])
+  if (url === directAddress) return head
   const replicas = cli.table(
     [
       { title: 'REPLICA', cell: (one) => `${one.id}${one.self ? ' *' : ''}` },

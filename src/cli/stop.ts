@@ -7,8 +7,8 @@ import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes } from './support/errors.ts'
 import { ApiError, type Client } from './support/http.ts'
 import { identifierOf } from './support/lease-actions.ts'
-import { describeLease } from './support/lease-text.ts'
-import { getLease, leasePath, waitForRemoval } from './support/leases.ts'
+import { describeLease, directRetry } from './support/lease-text.ts'
+import { getLease, hasFailed, leasePath, waitForRemoval } from './support/leases.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { proofMs } from './support/release-after-run.ts'
 
@@ -20,6 +20,7 @@ export const define = (command: Command, cli: Cli): void => {
     )
     .argument('[id|slug]')
     .option('--id <id|slug>', 'the lease, in place of the argument')
+    .option('--reclaim', 'end a direct lease although another repository has claimed it')
     .option('--no-wait', "don't wait until the box is proved gone")
     .option('--wait-timeout <duration>', 'wait at most so long (default 30s)', positiveDuration)
   withJson(withConnection(command))
@@ -35,13 +36,15 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   const session = await cli.session(flags)
   const { client } = session
   const keeper = keepClaims(cli, session)
+  const body = { delete: true, ...(session.direct && flags['reclaim'] ? { reclaim: true } : {}) }
   let id: string
   let released: LeaseView
   try {
     id = (await getLease(client, identifier, keeper.store)).id
-    released = (await client.call<{ lease: LeaseView }>('POST', `${leasePath(id)}/release`, { body: { delete: true } })).body.lease
+    released = (await client.call<{ lease: LeaseView }>('POST', `${leasePath(id)}/release`, { body })).body.lease
   } catch (error) {
-    if (error instanceof ApiError && error.status === 404 && (await cancelUnborn(cli, client, keeper, identifier))) return
+    if (!session.direct && error instanceof ApiError && error.status === 404 && (await cancelUnborn(cli, client, keeper, identifier)))
+      return
     throw error
   }
   const limitMs = flags['wait'] === false ? 0 : ((flags['waitTimeout'] as number | undefined) ?? proofMs)
@@ -54,18 +57,21 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
     return
   }
   if (lease.cleanup.state === 'closed' && over) throw new CliError(closedText(lease), exitCodes.failure)
-  if (flags['wait'] === false) return
+  const failed = session.direct ? hasFailed(lease) : lease.cleanup.state === 'failed'
+  if (flags['wait'] === false && !(session.direct && failed)) return
   const { removalID, retryAt, state } = lease.cleanup
   // Without a next try nobody but a person makes it go on.
   const look =
     state === 'failed' && retryAt === null
       ? `It waits for a person, and is not tried again by itself: "leasehold removal show ${removalID ?? ''}" says what to do`
-      : `It is tried again; look with "leasehold status ${lease.id}"`
-  if (lease.cleanup.state === 'failed')
+      : session.direct
+        ? directRetry(lease)
+        : `It is tried again; look with "leasehold status ${lease.id}"`
+  if (failed)
     throw new CliError(`the removal of ${lease.id} failed: ${lease.cleanup.error ?? 'no reason given'}. ${look}`, exitCodes.removalFailed)
   if (held)
     throw new CliError(
-      `${lease.id} is ${lease.state}, its box is held back by ${lease.cleanup.heldBy ?? 'someone'}: it is removed once that is lifted ("leasehold hold list", "leasehold freeze --list", "leasehold installation")`,
+      `${lease.id} is ${lease.state}, its box is held back by ${lease.cleanup.heldBy ?? 'someone'}: ${session.direct ? '"leasehold cleanup" removes it' : 'it is removed'} once that is lifted ("leasehold hold list", "leasehold freeze --list", "leasehold installation")`,
       exitCodes.removalFailed,
     )
   throw new CliError(`${lease.id} is ${lease.state}, its removal is not proved within ${limitMs / 1000} s. ${look}`, exitCodes.waitTimeout)

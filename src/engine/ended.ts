@@ -1,6 +1,6 @@
 /** What enters at the removal: whose it is, why it goes, and what that stands on. */
 import type { FleetRemovalCause } from '../model/fleet.ts'
-import type { FoundEvidence, RemovalEvidence } from '../model/removal-evidence.ts'
+import type { DirectEvidence, FoundEvidence, RemovalEvidence } from '../model/removal-evidence.ts'
 import type { ReasonOf } from '../model/verdict-reasons.ts'
 import type { ResourceIdentity } from '../providers/contract.ts'
 import type { AttemptRow } from '../store/attempts.ts'
@@ -32,8 +32,10 @@ export interface Ended {
   members?: ResourceIdentity[]
   /** What a sweep stood on. */
   found?: FoundEvidence
+  /** What `cleanup` stood on. */
+  direct?: DirectEvidence
 }
 
 /** Kept with the removal, for its receipt. */
-export const evidenceOf = ({ actor, found }: Pick<Ended, 'actor' | 'found'>): string =>
-  JSON.stringify({ orderedBy: actor ?? systemActor, ...(found ? { found } : {}) } satisfies RemovalEvidence)
+export const evidenceOf = ({ actor, found, direct }: Pick<Ended, 'actor' | 'found' | 'direct'>): string =>
+  JSON.stringify({ orderedBy: actor ?? systemActor, ...(found ? { found } : {}), ...(direct ? { direct } : {}) } satisfies RemovalEvidence)

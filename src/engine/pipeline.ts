@@ -14,7 +14,7 @@ import type { PipelineName } from './signals.ts'
 
 /** decisions, Defaults: a lock stands 30 s and is renewed while its row is worked on. */
 export const lockMs = 30_000
-const renewMs = 10_000
+export const renewMs = 10_000
 const batch = 100
 
 /** A row being worked on. `signal` ends when the lock is lost: the next call to a provider then does not happen (I3). */

@@ -19,6 +19,8 @@ export interface PlaceholderFor {
   /** The lease that it is made for; null: it is made to be ready. */
   leaseId: LeaseId | null
   fleet: string | null
+  /** Of an adopted box, which has one already. */
+  ref?: Ref
 }
 
 /** Whose it is, as the ledger keeps it for ever (orphans U17). */
@@ -31,7 +33,7 @@ export const insertPlaceholder = async (
   wanted: PlaceholderFor,
 ): Promise<{ id: InstanceId; name: string }> => {
   const id = `in_${uuidv7Hex(tx.now)}` as InstanceId
-  const ref = letterFirst(12) as Ref
+  const ref = wanted.ref ?? (letterFirst(12) as Ref)
   await tx.db
     .insertInto('instances')
     .values({

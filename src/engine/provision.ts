@@ -111,7 +111,10 @@ const lookUp = async (provider: Provider, work: ProvisionWork, held: Held): Prom
 /** What a step asks of the provider, where it asks anything. */
 const callOf: Partial<Record<ReturnType<typeof nextStep>['kind'], OperationClass>> = { call: 'create', 'look-up': 'read', poll: 'read' }
 
-export const provisionPipeline = (context: EngineContext): PipelineSpec => {
+/** Changes what is asked of the provider: a direct box gets other labels and a guard. */
+export type Furnish = (request: CreateRequest, work: ProvisionWork, now: number) => CreateRequest
+
+export const provisionPipeline = (context: EngineContext, furnish: Furnish = (request) => request): PipelineSpec => {
   const { store, signals } = context
   const reach = createReach(context)
 
@@ -134,7 +137,8 @@ export const provisionPipeline = (context: EngineContext): PipelineSpec => {
     // Not ours any more, or no longer wanted: the provider is not called. Nothing is waited for between this and the call: whoever stood still there would call for an
     // attempt that somebody else has closed meanwhile.
     if (begun === null || !work.attempt || !stillStands(held)) return
-    const outcome = await callCreate(context, provider, work, requestOf(context, work, work.attempt, begun.mac, now), deadlineMs, held)
+    const request = furnish(requestOf(context, work, work.attempt, begun.mac, now), work, now)
+    const outcome = await callCreate(context, provider, work, request, deadlineMs, held)
     switch (outcome.kind) {
       case 'created':
         return store.write((tx) => applyCreated(tx, held, work, outcome.resource, outcome.ready))

@@ -2,6 +2,7 @@
  * From reserved to bound: the complete group is read afresh, and its whole identity is committed before the first deletion (leases R76, R77). What is no
  * whole group of its provider's topology is not touched.
  */
+import { adoptedFrom } from '../store/attempts.ts'
 import { sha256 } from '../lib/sha256.ts'
 import { labelsHash } from '../model/fresh-protection.ts'
 import type { Baseline } from '../model/group-removal.ts'
@@ -70,7 +71,8 @@ const notOurs = async (
   found: FoundResource,
 ): Promise<string | null> => {
   const { removal, attempt } = work
-  const { installation } = tools
+  const maker = adoptedFrom(attempt)
+  const installation = maker ?? tools.installation
   // Another account has the same ids (leases R75).
   if (found.resource.scope !== removal.scope) return `it is of account ${found.resource.scope}, and the removal of ${removal.scope}`
   const verdict = preflight(
@@ -79,7 +81,7 @@ const notOurs = async (
     found.existence === 'exists',
   )
   if (verdict.kind === 'contradiction') return verdict.why
-  const forged = await tools.context.keyring.whyNotOurs(found, attempt.mac_key)
+  const forged = maker === null ? await tools.context.keyring.whyNotOurs(found, attempt.mac_key) : null
   if (forged !== null) return forged
   if (known.has(wholeKey(found.resource)) || found.fixedAttemptToken === attempt.token) return null
   return 'nothing that was fixed at its creation says that its attempt made it'

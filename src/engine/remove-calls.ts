@@ -1,4 +1,5 @@
 /** What removals ask of providers, each with its deadline; a provider that throws has answered "unknown". No other file calls `provider.remove`. */
+import { adoptedFrom } from '../store/attempts.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import { errorText } from '../lib/redact.ts'
 import type { InspectOutcome, Precondition, Provider, ReadOutcome, RemoveOutcome, ResourceIdentity } from '../providers/contract.ts'
@@ -21,7 +22,7 @@ export const readMember = async (
       provider.read(identity, work.config, { signal: inner }),
     )
     // Without tags there is no keyed one.
-    const keyed = answer.kind === 'present' && !isStillUntagged(work.removal, answer.found)
+    const keyed = answer.kind === 'present' && !isStillUntagged(work.removal, answer.found) && adoptedFrom(work.attempt) === null
     const why = keyed ? await keyring.whyNotOurs(answer.found, work.attempt.mac_key) : null
     if (why === null) return answer
     return { kind: 'replaced', why: wasUntagged(work.removal, identity) ? `${gotTags}: ${why}` : why }

@@ -1,4 +1,6 @@
 /** What a fresh read, or an answer, says of one resource of a removal. */
+import { decideDirect } from '../model/direct-table.ts'
+import { adoptedFrom } from '../store/attempts.ts'
 import { sha256 } from '../lib/sha256.ts'
 import { changedSince, labelsHash, protectedNow } from '../model/fresh-protection.ts'
 import { tooYoung } from '../model/absence.ts'
@@ -37,6 +39,15 @@ const changedOf = ({ removal }: RemovalWork, identity: ResourceIdentity, found: 
   return then ? changedSince(then, found, sha256) : null
 }
 
+/** Where `cleanup` ordered the removal, the table is asked once more on the last read before the call (leases R96). */
+const keptByLabels = ({ removal, attempt }: RemovalWork, found: FoundResource): string | null => {
+  if (removal.cause !== 'expired' || removal.evidence === null || found.existence !== 'exists') return null
+  const { direct } = JSON.parse(removal.evidence) as RemovalEvidence
+  if (!direct || found.resource.kind !== attempt.kind) return null
+  const { action, why } = decideDirect(found.labels ?? null, direct.at)
+  return action === 'skip' ? `its labels (${why})` : null
+}
+
 export const judge = (work: RemovalWork, identity: ResourceIdentity, read: ReadOutcome, installation: string): Judged => {
   switch (read.kind) {
     case 'absent':
@@ -47,7 +58,12 @@ export const judge = (work: RemovalWork, identity: ResourceIdentity, read: ReadO
       return { kind: 'failed', error: `what stands under its name is not what was made: ${read.why}`, contradiction: true }
     case 'present': {
       const { found } = read
-      const bound = { resource: identity, ref: work.removal.ref, installation, attemptToken: work.attempt.token }
+      const bound = {
+        resource: identity,
+        ref: work.removal.ref,
+        installation: adoptedFrom(work.attempt) ?? installation,
+        attemptToken: work.attempt.token,
+      }
       const tagged = found.existence === 'exists' && !isStillUntagged(work.removal, found)
       const verdict = preflight(bound, found, tagged)
       if (verdict.kind === 'contradiction') {
@@ -65,7 +81,7 @@ export const judge = (work: RemovalWork, identity: ResourceIdentity, read: ReadO
           state: found.providerState,
           ...(found.version === undefined ? {} : { version: found.version }),
         },
-        protectedBy: isFound(work.removal.cause) ? protectedNow(found) : null,
+        protectedBy: isFound(work.removal.cause) ? protectedNow(found) : keptByLabels(work, found),
         changed: changedOf(work, identity, found),
       }
     }

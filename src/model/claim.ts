@@ -23,13 +23,19 @@ export interface Claim {
   idleTimeoutSeconds: number
   /** `state` is `provisioning` (recovery authority only, leases R112) or `ready`. */
   labels: Record<string, string>
-  /** Address of the coordinator that holds the lease. */
+  /** Address of the coordinator that holds the lease, or `direct`. */
   coordinator: string
   /** Request key of the create, so that one whose answer was lost can be cancelled; null for a lease of other making. */
   createAttemptID: string | null
 }
 
 export type ClaimCheck = { ok: true; claim: Claim } | { ok: false; problem: string }
+
+export type ClaimRead = { kind: 'claim'; claim: Claim } | { kind: 'none' } | { kind: 'bad'; problem: string }
+
+/** Stands in place of a coordinator's address for a lease that has none. */
+export const directAddress = 'direct'
+export const isDirectClaim = (claim: Claim): boolean => claim.coordinator === directAddress
 
 export const isReady = (claim: Claim): boolean => claim.labels['state'] === 'ready'
 
@@ -89,3 +95,11 @@ export const claimUse = (claim: Claim, repoRoot: string, intent: 'use' | 'reclai
   if (claim.repoRoot === repoRoot) return { kind: 'ours' }
   return intent === 'reclaim' ? { kind: 'move', from: claim.repoRoot } : { kind: 'refused', owner: claim.repoRoot }
 }
+
+/** What to tell somebody whose use of another repository's lease is refused. */
+export const claimRefusal = (leaseID: string, owner: string): string =>
+  `lease ${leaseID} is claimed from ${owner}. Use it from there, or move the claim here with "leasehold run --id ${leaseID} --reclaim -- COMMAND"`
+
+/** leases R116: a slug that several claims have names none of them. */
+export const sharedSlug = (slug: string, claims: readonly Claim[]): string =>
+  `the slug "${slug}" is claimed by ${claims.map((claim) => `${claim.leaseID} on ${claim.provider}`).join(' and ')}: name the lease by its id`

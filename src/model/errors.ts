@@ -22,6 +22,7 @@ export const errorCodes = {
   removal_changed: { status: 409, text: 'The removal changed meanwhile; nothing was done.' },
   records_changed: { status: 409, text: 'The records on the Swarm changed since they were looked at; look at them again.' },
   removal_not_stopped: { status: 409, text: 'The removal does not wait for a person.' },
+  claim_refused: { status: 409, text: 'The local claim of a direct lease is missing, unusable, in use, or from another repository.' },
   in_use: { status: 409, text: 'It is still in use.' },
   payload_too_large: { status: 413, text: 'The body is larger than is taken.' },
   unsupported_media_type: { status: 415, text: 'The body must be JSON.' },

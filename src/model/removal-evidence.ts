@@ -38,6 +38,14 @@ export interface FoundEvidence {
   facts: readonly { fact: string; source: FactSource; at: number | null }[]
 }
 
+/** Why a direct lease was taken back without its holder asking. */
+export interface DirectEvidence {
+  why: string
+  claimRevision: string
+  /** ms: the time that its labels were judged by. */
+  at: number
+}
+
 /** Who acts where no person does; nobody else can be called so. */
 export const systemActor = 'system'
 
@@ -45,4 +53,5 @@ export interface RemovalEvidence {
   /** A token's name; `system`: a clock, a sweep, or what a crash left. */
   orderedBy: string
   found?: FoundEvidence
+  direct?: DirectEvidence
 }

@@ -160,3 +160,9 @@ export const sweepSettings = (environment: Environment, provider: string, allowZ
     }
   return { ok: true, settings }
 }
+
+/** The settings where nothing is ever swept. @param origin why not */
+export const sweepsOff = (origin: string): SweepSettings => {
+  const of = <T>(value: T) => ({ value, origin })
+  return { mode: of('off'), intervalMs: of(900_000), graceMs: of(900_000), reportEveryMs: of(86_400_000) }
+}

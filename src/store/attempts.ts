@@ -118,3 +118,10 @@ export const identityOf = (attempt: AttemptRow) =>
         immutableId: attempt.immutable_id,
         facts: JSON.parse(attempt.facts ?? '{}') as Record<string, string>,
       }
+
+/** Among the facts of an attempt that `claims adopt` recorded: the installation that made the box, and that its tags go on naming. */
+export const adoptedFact = 'adoptedFromInstallation'
+
+/** Null: this installation made it. The keyed tag of an adopted box can't be checked here; a person answered for it instead. */
+export const adoptedFrom = (attempt: AttemptRow): string | null =>
+  attempt.called_at === null ? (identityOf(attempt)?.facts[adoptedFact] ?? null) : null

@@ -37,7 +37,7 @@ export const tryFileLock = async (file: string): Promise<(() => void) | null> =>
     database.exec('BEGIN IMMEDIATE')
   } catch (error) {
     database.close()
-    if ((error as { errcode?: number }).errcode === 5) return null
+    if ((error as { errcode?: number }).errcode === 5 || inodeOf(file) !== before) return null
     throw error
   }
   // Its last holder may have discarded the file between our opening and our locking: then it excludes nobody.

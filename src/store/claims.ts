@@ -17,14 +17,13 @@ import {
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { hex } from '../lib/ids.ts'
-import { checkClaim, sameClaim, type Claim } from '../model/claim.ts'
+import { checkClaim, sameClaim, type Claim, type ClaimRead } from '../model/claim.ts'
 import { isLeaseId } from '../model/ids.ts'
 import { withClaimLock } from './claim-lock.ts'
 
 export const maximumClaimBytes = 1024 * 1024
 export const maximumProblems = 100
 
-export type ClaimRead = { kind: 'claim'; claim: Claim } | { kind: 'none' } | { kind: 'bad'; problem: string }
 export interface ClaimProblem {
   file: string
   problem: string
@@ -41,6 +40,15 @@ export class ClaimChanged extends Error {
   readonly code = 'claim_changed'
 }
 
+/** One claim while its lock is held. The methods are those of `ClaimStore`. */
+export interface LockedClaim {
+  leaseID: string
+  path: string
+  read(): ClaimRead
+  write(expected: Claim | null, next: Omit<Claim, 'revision'>): Claim
+  remove(expected: Claim): boolean
+}
+
 export interface ClaimStore {
   folder: string
   /** Reads without a lock. */
@@ -53,6 +61,8 @@ export interface ClaimStore {
   write(expected: Claim | null, next: Omit<Claim, 'revision'>): Promise<Claim>
   /** Removes exactly this claim, compared whole (leases R111). False: it was gone already. Throws `ClaimChanged`. */
   remove(expected: Claim): Promise<boolean>
+  /** Holds the claim's lock for all of `work`, which may call a provider (leases R114). Throws `ClaimLockTimeout`. */
+  locked<T>(leaseID: string, work: (file: LockedClaim) => Promise<T> | T, timeoutMs?: number): Promise<T>
 }
 
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code
@@ -74,6 +84,36 @@ export const openClaims = (data: string): ClaimStore => {
     }
     return true
   }
+  const write: LockedClaim['write'] = (expected, next) => {
+    if (!expectUnchanged(next.leaseID, expected)) {
+      throw new ClaimChanged(`the claim of ${next.leaseID} was removed by another process; it was not written again`)
+    }
+    const claim: Claim = { ...next, revision: hex(16) }
+    const check = checkClaim(claim, next.leaseID)
+    if (!check.ok) throw new TypeError(`the claim to be written ${check.problem}`)
+    replaceFile(fileOf(next.leaseID), `${JSON.stringify(claim, null, 2)}\n`)
+    return claim
+  }
+  const remove: LockedClaim['remove'] = (expected) => {
+    if (!expectUnchanged(expected.leaseID, expected)) return false
+    rmSync(fileOf(expected.leaseID))
+    syncFolder(folder)
+    return true
+  }
+  const locked: ClaimStore['locked'] = async (leaseID, work, timeoutMs) => {
+    const path = fileOf(leaseID)
+    return await withClaimLock(
+      lockOf(leaseID),
+      async (lock) => {
+        try {
+          return await work({ leaseID, path, read: () => read(leaseID), write, remove })
+        } finally {
+          if (read(leaseID).kind === 'none') lock.discard()
+        }
+      },
+      timeoutMs,
+    )
+  }
   return {
     folder,
     read,
@@ -82,28 +122,9 @@ export const openClaims = (data: string): ClaimStore => {
       namesIn(folder)
         .filter((name) => name.endsWith('.json') && isLeaseId(name.slice(0, -5)))
         .map((name) => name.slice(0, -5)),
-    write: (expected, next) =>
-      withClaimLock(lockOf(next.leaseID), () => {
-        if (!expectUnchanged(next.leaseID, expected)) {
-          throw new ClaimChanged(`the claim of ${next.leaseID} was removed by another process; it was not written again`)
-        }
-        const claim: Claim = { ...next, revision: hex(16) }
-        const check = checkClaim(claim, next.leaseID)
-        if (!check.ok) throw new TypeError(`the claim to be written ${check.problem}`)
-        replaceFile(fileOf(next.leaseID), `${JSON.stringify(claim, null, 2)}\n`)
-        return claim
-      }),
-    remove: (expected) =>
-      withClaimLock(lockOf(expected.leaseID), (lock) => {
-        if (!expectUnchanged(expected.leaseID, expected)) {
-          lock.discard()
-          return false
-        }
-        rmSync(fileOf(expected.leaseID))
-        syncFolder(folder)
-        lock.discard()
-        return true
-      }),
+    locked,
+    write: (expected, next) => locked(next.leaseID, (file) => file.write(expected, next)),
+    remove: (expected) => locked(expected.leaseID, (file) => file.remove(expected)),
   }
 }
 

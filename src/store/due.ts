@@ -66,6 +66,15 @@ export const lockDue = async (
   return (await query.execute(tx.db)).rows
 }
 
+/** Locks one row, due or not, and fences off whoever had it. For a caller that excludes other workers by a lock of its own. */
+export const lockRow = async (tx: Tx, table: QueueTable, id: string, owner: string, lockMs: number): Promise<Locked | undefined> => {
+  const until = tx.now + lockMs
+  const query = sql<Locked>`update ${sql.table(table)}
+    set lock_fence = lock_fence + 1, lock_owner = ${owner}, lock_until = ${until}, due_at = ${until}
+    where id = ${id} returning id, lock_fence as fence, project`
+  return (await query.execute(tx.db)).rows[0]
+}
+
 /**
  * The same rows, held by this transaction alone: no lock outlasts it. Whoever writes one raises its fence to the one given here, so that a worker whose lock has
  * run out writes nothing any more.

@@ -28,15 +28,15 @@ const rows = (out: string): Record<string, { value: unknown; origin: string }> =
   )
 
 describe('which coordinator and which token', () => {
-  it('none is configured: says what to run', async () => {
-    const { status, err } = await box.run(['list'], { environment: {} })
+  it('none is configured: a command that needs one says what to run', async () => {
+    const { status, err } = await box.run(['sweep'], { environment: {} })
     expect(status).toBe(1)
     expect(err).toMatch(/^leasehold: no coordinator: neither .* holds no admin\.token\. Start one with "npm start" or "leasehold serve"/)
   })
 
   it('LEASEHOLD_URL=none means that there is none, whatever the data folder holds (leases R2)', async () => {
     withAdminToken()
-    const { status, err } = await box.run(['list'], { environment: { LEASEHOLD_URL: 'none', LEASEHOLD_DATA: box.data } })
+    const { status, err } = await box.run(['sweep'], { environment: { LEASEHOLD_URL: 'none', LEASEHOLD_DATA: box.data } })
     expect(status).toBe(1)
     expect(err).toContain('url is "none" (from environment LEASEHOLD_URL)')
   })

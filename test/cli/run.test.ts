@@ -113,8 +113,7 @@ describe('run', () => {
     expect([status, out]).toEqual([exit, ''])
   })
 
-  it('is 125 when no coordinator is configured or answers', async () => {
-    expect((await box.run(['run', '--', 'true'], { environment: {} })).status).toBe(125)
+  it('is 125 when the configured coordinator does not answer, and never goes direct instead', async () => {
     await coordinator.close()
     expect((await box.run(['run', '--', 'true'])).status).toBe(125)
   })

@@ -1,4 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { directAddress } from '../../model/claim.ts'
+import { hardEnd } from '../../model/clocks.ts'
 import type { LeaseView } from '../../model/wire.ts'
 import { ApiError, type Client } from './http.ts'
 import { leasePath } from './leases.ts'
@@ -14,7 +16,7 @@ const budgetMs = 20_000
 export const beat = async (
   client: Client,
   leaseID: string,
-  body: { idleTimeoutSeconds?: number; expectedProvider?: string } = {},
+  body: { idleTimeoutSeconds?: number; expectedProvider?: string; state?: 'running' } = {},
   signal?: AbortSignal,
 ): Promise<LeaseView> => {
   const options = { body, deadlineMs: budgetMs, ...(signal ? { signal } : {}) }
@@ -25,12 +27,17 @@ export const beat = async (
 export const keepBeating = (client: Client, lease: LeaseView, ended: (why: string) => void): { stop: () => void } => {
   const controller = new AbortController()
   const { signal } = controller
+  const direct = client.url === directAddress
+  const end = hardEnd({ createdAt: Date.parse(lease.createdAt), ttlSeconds: lease.ttlSeconds })
+  /** Without a coordinator it is a beat that ends a lease at its maximum lifetime, so one comes right then. */
+  const pauseMs = (seconds: number): number =>
+    direct && Date.now() < end ? Math.min(seconds * 1000, end - Date.now() + 50) : seconds * 1000
   const loop = async (): Promise<void> => {
     let seconds = beatSeconds(lease.idleTimeoutSeconds)
     for (;;) {
-      await sleep(seconds * 1000, undefined, { signal })
+      await sleep(pauseMs(seconds), undefined, { signal })
       try {
-        seconds = beatSeconds((await beat(client, lease.id, {}, signal)).idleTimeoutSeconds)
+        seconds = beatSeconds((await beat(client, lease.id, direct ? { state: 'running' } : {}, signal)).idleTimeoutSeconds)
       } catch (error) {
         if (signal.aborted) return
         if (error instanceof ApiError && (error.status === 409 || error.status === 404 || error.status === 403)) return ended(error.message)

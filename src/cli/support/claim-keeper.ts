@@ -1,6 +1,6 @@
 /** When the CLI writes, moves and drops claims. The files themselves are `store/claims.ts`, the decisions `model/claim.ts`. */
 import { repositoryRoot } from '../../lib/git-root.ts'
-import { claimTime, claimUse, type Claim } from '../../model/claim.ts'
+import { claimRefusal, claimTime, claimUse, isDirectClaim, type Claim } from '../../model/claim.ts'
 import type { LeaseView } from '../../model/wire.ts'
 import { ClaimChanged, openClaims, type ClaimStore } from '../../store/claims.ts'
 import type { Cli } from './cli.ts'
@@ -31,10 +31,7 @@ export interface Begun {
   created: boolean
 }
 
-const refusal = (leaseID: string, owner: string): string =>
-  `lease ${leaseID} is claimed from ${owner}. Use it from there, or move the claim here with "leasehold run --id ${leaseID} --reclaim -- COMMAND"`
-
-export const keepClaims = (cli: Cli, { settings, client }: Session): ClaimKeeper => {
+export const keepClaims = (cli: Cli, { settings, client, direct }: Session): ClaimKeeper => {
   const store = openClaims(settings.data.value)
   const here = repositoryRoot(cli.io.folder)
   const now = (): string => claimTime(cli.io.now())
@@ -42,6 +39,7 @@ export const keepClaims = (cli: Cli, { settings, client }: Session): ClaimKeeper
   const read = (leaseID: string): Claim | null => {
     const found = store.read(leaseID)
     if (found.kind === 'bad') throw usageError(`the claim file of ${leaseID} ${found.problem}; look at ${store.folder}/${leaseID}.json`)
+    if (found.kind === 'claim' && isDirectClaim(found.claim)) throw usageError(`${leaseID} is a direct lease: add --direct`)
     return found.kind === 'claim' ? found.claim : null
   }
   const write = async (expected: Claim | null, next: Omit<Claim, 'revision'>): Promise<Claim> => {
@@ -81,7 +79,7 @@ export const keepClaims = (cli: Cli, { settings, client }: Session): ClaimKeeper
       const existing = read(leaseID)
       if (existing) {
         const use = claimUse(existing, here, 'use')
-        if (use.kind === 'refused') throw usageError(refusal(leaseID, use.owner))
+        if (use.kind === 'refused') throw usageError(claimRefusal(leaseID, use.owner))
         return { claim: existing, created: false }
       }
       const claim = await write(null, {
@@ -112,12 +110,14 @@ export const keepClaims = (cli: Cli, { settings, client }: Session): ClaimKeeper
       const existing = read(lease.id)
       if (!existing) return await write(null, { ...factsOf(lease), repoRoot: here, claimedAt: now(), lastUsedAt: now() })
       const use = claimUse(existing, here, intent)
-      if (use.kind === 'refused') throw usageError(refusal(lease.id, use.owner))
+      if (use.kind === 'refused') throw usageError(claimRefusal(lease.id, use.owner))
       const place = use.kind === 'move' ? { repoRoot: here, claimedAt: now() } : {}
       return await write(existing, { ...existing, ...factsOf(lease), ...place, lastUsedAt: now() })
     },
     async settle(lease) {
       if (!(await removalIsFinal(client, lease))) return false
+      // The direct door removes its claims itself, under the lock of the removal.
+      if (direct) return true
       const found = store.read(lease.id)
       // A claim on another coordinator's lease is not this one's to drop.
       if (found.kind === 'claim' && found.claim.coordinator === client.url) await drop(found.claim)

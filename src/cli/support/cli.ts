@@ -1,6 +1,8 @@
 /** What a command gets to work with, and the shape of a command's file. */
 import type { Command } from 'commander'
 import type { Settings } from '../../model/config.ts'
+import type { DirectSession } from './direct.ts'
+import { usageError } from './errors.ts'
 import type { Io } from './io.ts'
 import type { Session, SettingFlags } from './session.ts'
 import { renderFields, renderTable, type Column } from './table.ts'
@@ -12,8 +14,14 @@ export type Flags = Record<string, unknown> & { json?: boolean; url?: string; da
 export interface Cli {
   io: Io
   settings(flags: Flags): Promise<Settings>
-  /** Settings, and the coordinator that they name. */
+  /** Settings, and the coordinator that they name; or the direct door, if the command can work without one (leases R2). */
   session(flags: Flags): Promise<Session>
+  /** The direct door, whatever is configured. */
+  direct(settings: Settings): Promise<DirectSession>
+  /** Can the called command work without a coordinator? */
+  worksDirect: boolean
+  /** Run when the command has ended, the last one first. */
+  atEnd: (() => Promise<void>)[]
   /** One object: as JSON, or however it is shown to people. */
   show<T>(flags: Flags, value: T, forPeople: (value: T) => string): void
   /** A list: one JSON array, or a table; an empty one says so on stderr. */
@@ -58,12 +66,18 @@ export const createCli = (io: Io): Cli => {
   const cli: Cli = {
     io,
     exitCode: 0,
+    worksDirect: false,
+    atEnd: [],
     // Loaded when first needed: the help of a command needs neither files nor network.
     settings: async (flags) => await (await import('./session.ts')).loadSettings(settingFlags(flags), io),
     session: async (flags) => {
-      const { connect, loadSettings } = await import('./session.ts')
-      return connect(await loadSettings(settingFlags(flags), io))
+      const { connect, findCoordinator } = await import('./session.ts')
+      const settings = await cli.settings(flags)
+      if (cli.worksDirect && (flags['direct'] || findCoordinator(settings) === null)) return cli.direct(settings)
+      if (flags['direct']) throw usageError('this command needs a coordinator: leave out --direct')
+      return connect(settings)
     },
+    direct: async (settings) => (await import('../serve-direct.ts')).openDirect(cli, settings),
     show: (flags, value, forPeople) => io.out(flags.json ? `${JSON.stringify(value, null, 2)}\n` : forPeople(value)),
     list: (flags, rows, columns, empty) => {
       if (flags.json) io.out(`${JSON.stringify(rows, null, 2)}\n`)

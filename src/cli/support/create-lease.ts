@@ -9,6 +9,7 @@ import { slugify } from '../../model/slug.ts'
 import type { LeaseAnswer, LeaseView } from '../../model/wire.ts'
 import type { ClaimKeeper } from './claim-keeper.ts'
 import type { Cli } from './cli.ts'
+import type { Direct } from './direct.ts'
 import { CliError, messageOf } from './errors.ts'
 import { ApiError, NoAnswer, type Client } from './http.ts'
 import { Interrupted } from './interrupts.ts'
@@ -28,11 +29,11 @@ export interface LeaseRequest {
 export interface Created {
   lease: LeaseView
   leaseToken: string | null
-  claim: Claim
 }
 export interface CreateOptions {
   cli: Cli
   client: Client
+  direct?: Direct
   keeper: ClaimKeeper
   request: LeaseRequest
   /** The caller's own lease id: the create is then repeatable by that id (leases R11). */
@@ -56,18 +57,18 @@ const replayMs = 60_000
 
 /** Answers an active lease. Throws `Interrupted`, or a `CliError` that says what is left and how to look at it. */
 export const createLease = async (options: CreateOptions): Promise<Created> => {
-  const { cli, keeper, request, fixedID, signal } = options
+  const { direct, keeper, request, fixedID, signal } = options
+  if (direct) return await createDirectly(direct, options)
   const id = fixedID ?? `lh_${hex(6)}`
   const key = fixedID === null ? `cat_${hex(16)}` : null
   const { claim, created } = await keeper.begin(id, key, request)
   const sent: Sent = { anything: false, lost: false, accepted: false }
   try {
     const answer = await send(options, id, key, sent)
-    for (const warning of answer.warnings ?? []) cli.warn(asTyped(warning))
-    const rewritten = slugRewritten(request.slug, answer.lease.slug)
-    if (rewritten !== null) cli.warn(rewritten)
+    warnOfChanges(options, answer)
     const lease = await untilActive(options, answer.lease)
-    return { lease, leaseToken: answer.leaseToken ?? null, claim: await keeper.ready(claim, lease) }
+    await keeper.ready(claim, lease)
+    return { lease, leaseToken: answer.leaseToken ?? null }
   } catch (error) {
     if (error instanceof Interrupted || signal.aborted) {
       await cancel(options, id, key, claim)
@@ -82,6 +83,26 @@ export const createLease = async (options: CreateOptions): Promise<Created> => {
       )
     }
     throw error
+  }
+}
+
+const warnOfChanges = ({ cli, request }: CreateOptions, answer: LeaseAnswer): void => {
+  for (const warning of answer.warnings ?? []) cli.warn(asTyped(warning))
+  const rewritten = slugRewritten(request.slug, answer.lease.slug)
+  if (rewritten !== null) cli.warn(rewritten)
+}
+
+/** No answer can be lost here, and the direct door writes the claim itself. */
+const createDirectly = async (direct: Direct, options: CreateOptions): Promise<Created> => {
+  const { cli, request, fixedID, signal } = options
+  try {
+    const answer = await direct.create({ ...request, ...(fixedID === null ? {} : { leaseID: fixedID }) }, signal)
+    warnOfChanges(options, answer)
+    return { lease: answer.lease, leaseToken: null }
+  } catch (error) {
+    if (!signal.aborted) throw error
+    cli.say(messageOf(error))
+    throw signal.reason
   }
 }
 

@@ -10,7 +10,10 @@ export class ApiError extends CliError {
   readonly answer: ErrorAnswer
 
   constructor(status: number, answer: ErrorAnswer) {
-    super(`${printable(answer.message)} (${printable(answer.error)})`, exitCodeOf(status))
+    super(
+      `${printable(answer.message)} (${printable(answer.error)})`,
+      answer.error === 'claim_refused' ? exitCodes.usage : exitCodeOf(status),
+    )
     this.status = status
     this.code = answer.error
     this.answer = answer

@@ -1,5 +1,6 @@
 import type { ChildProcess } from 'node:child_process'
 import { homedir } from 'node:os'
+import { isatty } from 'node:tty'
 import type { Access } from '../../model/wire.ts'
 import { CliError } from './errors.ts'
 
@@ -25,9 +26,20 @@ export interface Io {
   colours: boolean
   /** Is stderr a terminal, where a line may be written over? */
   terminal?: boolean
+  /** Asks a question and answers the line that was typed. Missing: there is no terminal to ask on. */
+  ask?: (question: string) => Promise<string>
   /** Wall clock in milliseconds, for ages in tables only. */
   now: () => number
   door: (access: Access) => Promise<BoxDoor>
+}
+
+const ask = async (question: string): Promise<string> => {
+  const { createInterface } = await import('node:readline')
+  process.stderr.write(question)
+  const lines = createInterface({ input: process.stdin })
+  const first = await lines[Symbol.asyncIterator]().next()
+  lines.close()
+  return first.done === true ? '' : first.value
 }
 
 /** The process's own streams. A reader that went away (`… | head`) ends the program quietly. */
@@ -52,6 +64,7 @@ export const processIo = (): Io => {
     home: homedir(),
     colours: process.stdout.isTTY === true && (noColour === undefined || noColour === '') && terminal !== 'dumb',
     terminal: process.stderr.isTTY === true && terminal !== 'dumb',
+    ...(isatty(0) && isatty(2) ? { ask } : {}),
     now: Date.now,
     door: async ({ kind }) =>
       kind === 'docker' ? await import('../../providers/docker/enter.ts') : await import('../../providers/process/enter.ts'),

@@ -1,5 +1,6 @@
 /** What `lease …` and the short commands do alike. */
 import type { Command } from 'commander'
+import { isDirectClaim } from '../../model/claim.ts'
 import type { LeaseView } from '../../model/wire.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { leaseStates } from '../../model/wire.ts'
@@ -9,7 +10,7 @@ import { act, type Cli } from './cli.ts'
 import { createLease } from './create-lease.ts'
 import { usageError } from './errors.ts'
 import { catchInterrupts, Interrupted, signalStatus } from './interrupts.ts'
-import { describeLease, isHistory, isLeftToOther, leaseColumns } from './lease-text.ts'
+import { describeLease, isHistory, isLeftToOther, leaseColumns, named } from './lease-text.ts'
 import { getLease } from './leases.ts'
 import { alsoKnownAs, wholeNumber, wholeSeconds, withConnection, withJson } from './options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from './report-options.ts'
@@ -31,7 +32,7 @@ export const defineCreate = (command: Command, cli: Cli): void => {
       const request = leaseRequest(flags, session.settings)
       const { lease, leaseToken } = await createLease({
         cli,
-        client: session.client,
+        ...session,
         keeper,
         request,
         fixedID,
@@ -39,8 +40,8 @@ export const defineCreate = (command: Command, cli: Cli): void => {
       })
       cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () => describeLease(cli, lease))
       // Nothing runs in a simulated machine.
-      const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${lease.slug} -- COMMAND", `
-      if (!flags.json) cli.say(`${use}end it with "leasehold stop ${lease.slug}"`)
+      const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${named(flags, lease)} -- COMMAND", `
+      if (!flags.json) cli.say(`${use}end it with "leasehold stop ${named(flags, lease)}"`)
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error
       cli.exitCode = signalStatus(error.signal)
@@ -94,7 +95,12 @@ export const defineList = (command: Command, cli: Cli): void => {
     )
     sayUnknown(cli, shown)
     if (hidden > 0) cli.say(`${notShown.join(', ')}, not shown (--all)`)
-    await settleAll(keepClaims(cli, session), leases)
+    const keeper = keepClaims(cli, session)
+    if (!flags.json && !session.direct && keeper.store.list().claims.some(isDirectClaim))
+      cli.say('this machine also has direct leases: "leasehold list --direct"')
+    if (!flags.json && session.direct && shown.some((lease) => !lease.keep && Date.parse(lease.expiresAt) < cli.io.now()))
+      cli.say('some are past their end, and stay listed until "leasehold cleanup" takes them back')
+    await settleAll(keeper, leases)
   })
 }
 

@@ -1,9 +1,9 @@
 import { formatDuration } from '../../lib/duration.ts'
 import { waitText } from '../../model/budget.ts'
 import type { LeaseView } from '../../model/wire.ts'
-import type { Cli } from './cli.ts'
+import type { Cli, Flags } from './cli.ts'
 import type { Column } from './table.ts'
-import { relative, stateStyle } from './text.ts'
+import { labelsText, relative, stateStyle } from './text.ts'
 
 const terminal = new Set(['released', 'expired', 'failed'])
 /** Terminal: it never becomes live again (I9); its resource may still be there. */
@@ -75,12 +75,7 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
     [hasEnded(lease) ? 'would have expired' : 'expires', time(lease.expiresAt, now)],
     ['ttl, idle', `${formatDuration(lease.ttlSeconds * 1000)}, ${formatDuration(lease.idleTimeoutSeconds * 1000)}`],
     ['keep', lease.keep ? 'yes' : null],
-    [
-      'labels',
-      Object.entries(lease.labels)
-        .map(([key, value]) => `${key}=${value}`)
-        .join(' '),
-    ],
+    ['labels', labelsText(lease.labels)],
     ['ended', time(lease.endedAt, now)],
     ['retained until', time(lease.retainUntil, now)],
     ['failure', lease.failureCode === null ? null : `${lease.failureCode}: ${lease.failureError ?? ''}`],
@@ -94,3 +89,9 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
     ['gone', time(cleanup.goneAt, now)],
   ])
 }
+
+/** How the next command names this lease. */
+export const named = (flags: Flags, lease: LeaseView): string => (flags['direct'] ? `${lease.slug} --direct` : lease.slug)
+
+/** Without a coordinator nothing goes on once the command has ended. */
+export const directRetry = (lease: LeaseView): string => `Its claim stays; "leasehold stop ${lease.id}" or "leasehold cleanup" tries again`

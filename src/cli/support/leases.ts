@@ -1,5 +1,6 @@
 /** Reading one lease, and waiting for the proof of its removal. Reads only: none of this moves a clock. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { directAddress, isDirectClaim } from '../../model/claim.ts'
 import type { InstanceView, LeaseView } from '../../model/wire.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import type { ClaimStore } from '../../store/claims.ts'
@@ -19,8 +20,15 @@ export const getLease = async (client: Client, identifier: string, claims?: Clai
   try {
     return (await client.get<{ lease: LeaseView }>(leasePath(identifier), options)).lease
   } catch (error) {
-    if (!(error instanceof ApiError) || error.status !== 404 || isLeaseId(identifier)) throw error
-    const claimed = claims?.list().claims.filter((claim) => claim.slug === identifier && claim.coordinator === client.url) ?? []
+    if (!(error instanceof ApiError) || error.status !== 404 || client.url === directAddress) throw error
+    const known = claims?.list().claims.filter((claim) => claim.slug === identifier || claim.leaseID === identifier) ?? []
+    if (known.length > 0 && known.every(isDirectClaim))
+      throw new ApiError(404, {
+        ...error.answer,
+        message: `"${identifier}" is a direct lease, which the coordinator does not know: add --direct`,
+      })
+    if (isLeaseId(identifier)) throw error
+    const claimed = known.filter((claim) => claim.coordinator === client.url)
     if (claimed.length !== 1) throw new ApiError(404, { ...error.answer, message: `${error.answer.message} ${slugAdvice}` })
     return (await client.get<{ lease: LeaseView }>(leasePath((claimed[0] as { leaseID: string }).leaseID), options)).lease
   }
@@ -58,6 +66,9 @@ const isClosed = ({ cleanup }: LeaseView): boolean => cleanup.state === 'closed'
 const waitsForPerson = ({ cleanup }: LeaseView, tries: number): boolean =>
   cleanup.state === 'failed' && cleanup.retryAt === null && cleanup.attempts > tries
 
+/** Its last try failed, or its account is out of reach. */
+export const hasFailed = ({ cleanup }: LeaseView): boolean => cleanup.state === 'failed' || (cleanup.stuck && cleanup.state !== 'verifying')
+
 /** What held a removal back and was just lifted shows until the coordinator has looked at it again. */
 const heldAfterMs = 1000
 
@@ -73,6 +84,8 @@ export const waitForRemoval = async (client: Client, lease: LeaseView, limitMs: 
     if (isClosed(latest) || waitsForPerson(latest, tries)) return { lease: latest, final: false, held: false, over: true }
     const held = latest.cleanup.state === 'held'
     if (held && performance.now() - start >= heldAfterMs) return { lease: latest, final: false, held, over: false }
+    // Without a coordinator the next try is the next command's.
+    if (client.url === directAddress && hasFailed(latest)) return { lease: latest, final: false, held, over: false }
     const left = deadline - performance.now()
     if (left <= 0 || signal?.aborted) return { lease: latest, final: false, held, over: false }
     await sleep(Math.min(pauseMs, left), undefined, signal ? { signal } : {}).catch(() => {})

@@ -47,11 +47,12 @@ export const keyValue = (text: string, before: Record<string, string> = {}): Rec
   return { ...before, [text.slice(0, at)]: text.slice(at + 1) }
 }
 
-/** The three that every command takes, wherever on its line. */
+/** Those that every command takes, wherever on its line. */
 export const withConnection = (command: Command): Command =>
   command
     .optionsGroup('Coordinator:')
     .addOption(new Option('--url <url>', 'address of the coordinator, or none'))
+    .addOption(new Option('--direct', 'work without a coordinator, even if one is configured'))
     .addOption(new Option('--data <folder>', 'data folder'))
     .addOption(new Option('--config <file>', 'configuration file'))
 

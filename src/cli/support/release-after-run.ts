@@ -5,6 +5,7 @@ import type { Cli } from './cli.ts'
 import { messageOf } from './errors.ts'
 import { ApiError, NoAnswer } from './http.ts'
 import { inAMoment, onceMore, type Interrupts } from './interrupts.ts'
+import { directRetry } from './lease-text.ts'
 import { leasePath, waitForRemoval } from './leases.ts'
 import type { Session } from './session.ts'
 
@@ -45,9 +46,12 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
   })
   try {
     const released = await release(session, lease)
+    if (session.direct && released.releaseDeletesServer === false)
+      return cli.warn(`the box of ${lease.id} is marked keep, so it stays; end it with "leasehold stop ${lease.id}"`)
     if (!wait) {
-      await keeper.settle(released)
-      if (!quiet) cli.say(`lease ${lease.id} is released; its removal goes on`)
+      const final = await keeper.settle(released)
+      if (session.direct && !final) cli.warn(`lease ${lease.id} is released, its removal is not proved. ${directRetry(lease)}`)
+      if (!session.direct && !quiet) cli.say(`lease ${lease.id} is released; its removal goes on`)
       return
     }
     const { lease: latest, final, held, over } = await waitForRemoval(session.client, released, proofMs, signal)
@@ -57,7 +61,7 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
     }
     if (held) {
       cli.warn(
-        `lease ${lease.id} is released, its box is held back by ${latest.cleanup.heldBy ?? 'someone'}: it is removed once that is lifted ("leasehold hold list", "leasehold freeze --list", "leasehold installation")`,
+        `lease ${lease.id} is released, its box is held back by ${latest.cleanup.heldBy ?? 'someone'}: ${session.direct ? '"leasehold cleanup" removes it' : 'it is removed'} once that is lifted ("leasehold hold list", "leasehold freeze --list", "leasehold installation")`,
       )
       return
     }
@@ -67,11 +71,11 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
       )
       return
     }
+    const next = session.direct ? directRetry(lease) : `It goes on by itself; look with "leasehold status ${lease.id}"`
     const why = latest.cleanup.error ?? (signal.aborted ? 'the wait was interrupted' : `no proof within ${proofMs / 1000} s`)
-    cli.warn(
-      `lease ${lease.id} is released, its removal is not proved: ${why}. It goes on by itself; look with "leasehold status ${lease.id}"`,
-    )
+    cli.warn(`lease ${lease.id} is released, its removal is not proved: ${why}. ${next}`)
   } catch (error) {
+    if (session.direct) return cli.warn(`lease ${lease.id} was not released: ${messageOf(error)}`)
     cli.warn(
       `lease ${lease.id} could not be released: ${messageOf(error)}. It ends at ${lease.expiresAt} at the latest; end it with "leasehold stop ${lease.id}"`,
     )

@@ -4,6 +4,7 @@ import { hostname, networkInterfaces } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { resolveConfig, type SettingName, type Settings } from '../../model/config.ts'
 import { readConfigFile } from '../config-file.ts'
+import type { Direct } from './direct.ts'
 import { CliError, exitCodes, messageOf, usageError } from './errors.ts'
 import { createClient, type Client } from './http.ts'
 import type { Io } from './io.ts'
@@ -20,6 +21,8 @@ export interface Coordinator {
 export interface Session {
   settings: Settings
   client: Client
+  /** Missing: the client speaks to a coordinator. */
+  direct?: Direct
 }
 
 /** Flags over environment over file over defaults; a problem ends the program with exit 2. */

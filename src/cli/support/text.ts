@@ -31,3 +31,8 @@ export const stateStyle = (state: string): Style | null => {
   if (['failed', 'error', 'missing', 'gave-up'].includes(state)) return 'red'
   return ['released', 'expired', 'terminated', 'gone', 'returned', 'resolved'].includes(state) ? 'dim' : null
 }
+
+export const labelsText = (labels: Readonly<Record<string, string>>): string =>
+  Object.entries(labels)
+    .map(([key, value]) => `${key}=${value}`)
+    .join(' ')

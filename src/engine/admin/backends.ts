@@ -50,7 +50,7 @@ export interface BackendInput {
   isDefault?: boolean
 }
 
-const providerNamed = (context: EngineContext, name: string): Provider => {
+export const providerNamed = (context: EngineContext, name: string): Provider => {
   const provider = context.providers.get(name)
   if (!provider)
     throw new LeaseholdError(
@@ -68,7 +68,7 @@ const parsedConfig = (provider: Provider, config: unknown): Record<string, unkno
   }
 }
 
-const scopeOf = (provider: Provider, config: Record<string, unknown>): Promise<ScopeOutcome> =>
+export const scopeOf = (provider: Provider, config: Record<string, unknown>): Promise<ScopeOutcome> =>
   withDeadline(
     `reading the account through ${provider.name}`,
     provider.callDeadlineSeconds * 1000,

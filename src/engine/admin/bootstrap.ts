@@ -4,6 +4,7 @@ import { forUpdate } from '../../store/bulk.ts'
 import { insertBackend } from '../../store/backends.ts'
 import { appendEvents } from '../../store/events.ts'
 import { insertProject } from '../../store/projects.ts'
+import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { event, systemActor } from '../record.ts'
 import { makeToken, tokenPrefix } from './tokens.ts'
@@ -15,6 +16,28 @@ const localBackend = 'local'
 export const needsAdminToken = async (context: EngineContext): Promise<boolean> =>
   (await context.store.read((session) => session.db.selectFrom('tokens').select('id').limit(1).executeTakeFirst())) === undefined
 
+/** Makes the project and its backend, once. */
+export const ensureDefaults = async (tx: Tx): Promise<void> => {
+  const fresh = await insertProject(tx, defaultProject)
+  await forUpdate(tx, tx.db.selectFrom('projects').select('name').where('name', '=', defaultProject)).execute()
+  if (fresh) {
+    await insertBackend(tx, {
+      project: defaultProject,
+      name: localBackend,
+      provider: 'process',
+      config: '{}',
+      scope: null,
+      is_default: 1,
+    })
+    const about = { project: defaultProject, actor: systemActor }
+    const backendTarget = { type: 'backend', id: `${defaultProject}/${localBackend}`, name: localBackend }
+    await appendEvents(tx, [
+      event(tx, 'project.created', {}, { ...about, targets: [{ type: 'project', id: defaultProject, name: defaultProject }] }),
+      event(tx, 'backend.created', { provider: 'process', scope: null }, { ...about, targets: [backendTarget] }),
+    ])
+  }
+}
+
 /**
  * Idempotent, also when several replicas start at once: the project's row is what they wait for.
  * @param given a secret (`lhx_…`) that is already in its file; without it one is made
@@ -24,24 +47,7 @@ export const firstStart = async (context: EngineContext, given?: string): Promis
   if (given !== undefined && !(given.startsWith(tokenPrefix) && given.length >= tokenPrefix.length + 43))
     throw new LeaseholdError('bad_request', `the secret for the admin token is none of ours: ${tokenPrefix} and at least 43 characters`)
   return context.store.write(async (tx) => {
-    const fresh = await insertProject(tx, defaultProject)
-    await forUpdate(tx, tx.db.selectFrom('projects').select('name').where('name', '=', defaultProject)).execute()
-    if (fresh) {
-      await insertBackend(tx, {
-        project: defaultProject,
-        name: localBackend,
-        provider: 'process',
-        config: '{}',
-        scope: null,
-        is_default: 1,
-      })
-      const about = { project: defaultProject, actor: systemActor }
-      const backendTarget = { type: 'backend', id: `${defaultProject}/${localBackend}`, name: localBackend }
-      await appendEvents(tx, [
-        event(tx, 'project.created', {}, { ...about, targets: [{ type: 'project', id: defaultProject, name: defaultProject }] }),
-        event(tx, 'backend.created', { provider: 'process', scope: null }, { ...about, targets: [backendTarget] }),
-      ])
-    }
+    await ensureDefaults(tx)
     const anyToken = await tx.db.selectFrom('tokens').select('id').limit(1).executeTakeFirst()
     if (anyToken) return { adminToken: null }
     const { secret } = await makeToken(tx, systemActor, { name: 'admin', role: 'admin', project: null }, given)

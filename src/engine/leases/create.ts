@@ -4,7 +4,7 @@ import { hex } from '../../lib/ids.ts'
 import { admit, anyCap } from '../../model/admission.ts'
 import { defaultIdleSeconds, defaultTtlSeconds, expiresAt, normaliseSeconds } from '../../model/clocks.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { isLeaseId, isRequestKey, type LeaseId } from '../../model/ids.ts'
+import { isLeaseId, isRequestKey, type LeaseId, type Ref } from '../../model/ids.ts'
 import { checkUserLabels } from '../../model/labels.ts'
 import { idleWarningAt, isLive } from '../../model/lease.ts'
 import { inventSlug, slugify, withSuffix } from '../../model/slug.ts'
@@ -47,7 +47,7 @@ export interface Created {
   replayed: boolean
 }
 
-interface Normalised {
+export interface Normalised {
   project: string
   slug: string | null
   fleet: string | null
@@ -63,7 +63,7 @@ const bad = (message: string): never => {
   throw new LeaseholdError('bad_request', message)
 }
 
-const normalise = (project: string, input: CreateInput): Normalised => {
+export const normalise = (project: string, input: CreateInput): Normalised => {
   const ttl = normaliseSeconds('ttlSeconds', input.ttlSeconds, defaultTtlSeconds)
   const idle = normaliseSeconds('idleTimeoutSeconds', input.idleTimeoutSeconds, defaultIdleSeconds)
   const slug = input.slug === undefined ? null : (slugify(input.slug) ?? bad(`slug: "${input.slug}" has no letter or digit in it`))
@@ -93,17 +93,19 @@ const freeSlug = async (tx: Tx, project: string, wanted: string | null): Promise
   return slug
 }
 
-interface Reservation {
+export interface Reservation {
   actor: Actor
   request: Normalised
   place: Place
   leaseId: LeaseId
   requestKey: string | null
   fixed: boolean
+  /** Of an adopted box, which has one already. */
+  ref?: Ref
 }
 
-const reserve = async (tx: Tx, reservation: Reservation): Promise<{ row: LeaseRow; warning: string | null }> => {
-  const { actor, request, place, leaseId, requestKey, fixed } = reservation
+export const reserve = async (tx: Tx, reservation: Reservation): Promise<{ row: LeaseRow; warning: string | null }> => {
+  const { actor, request, place, leaseId, requestKey, fixed, ref } = reservation
   const slug = await freeSlug(tx, request.project, request.slug)
   const clocks = { createdAt: tx.now, lastTouchedAt: tx.now, ttlSeconds: request.ttlSeconds, idleSeconds: request.idleSeconds }
   const end = expiresAt(clocks)
@@ -111,7 +113,8 @@ const reserve = async (tx: Tx, reservation: Reservation): Promise<{ row: LeaseRo
     request.fleet === null
       ? { ready: undefined, warning: null }
       : await takeFromFleet(tx, request.project, request.fleet, leaseId, request.ttlSeconds)
-  const instance = ready?.instance ?? (await insertPlaceholder(tx, place, { name: slug, leaseId, fleet: request.fleet }))
+  const instance =
+    ready?.instance ?? (await insertPlaceholder(tx, place, { name: slug, leaseId, fleet: request.fleet, ...(ref ? { ref } : {}) }))
   const lease: LeaseRow = {
     id: leaseId,
     slug,

@@ -1,0 +1,7 @@
+/** `leasehold machine cleanup`: another name for `cleanup` (leases R93). */
+import type { Command } from 'commander'
+import { define as defineCleanup } from './cleanup.ts'
+import type { Cli } from './support/cli.ts'
+
+export const define = (command: Command, cli: Cli): void =>
+  defineCleanup(command.command('cleanup').summary('the same as "leasehold cleanup"'), cli)

@@ -1,0 +1,26 @@
+/** What a command can ask of the direct door besides the API's requests. Types only: `serve-direct.ts` loads the engine. */
+import type { CleanupInput } from '../../engine/direct/cleanup.ts'
+import type { DirectCreated } from '../../engine/direct/create.ts'
+import type { DirectTouch } from '../../engine/direct/touch.ts'
+import type { CreateInput } from '../../engine/leases/create.ts'
+import type { Claim } from '../../model/claim.ts'
+import type { Settings } from '../../model/config.ts'
+import type { AdoptionEvidence } from '../../model/direct-adopt.ts'
+import type { CleanupReport } from '../../model/direct-cleanup.ts'
+import type { LeaseView } from '../../model/wire.ts'
+import type { Client } from './http.ts'
+
+/** Each throws `ApiError` for a refusal. */
+export interface Direct {
+  create(input: CreateInput, signal: AbortSignal): Promise<DirectCreated>
+  touch(leaseID: string, input: DirectTouch): Promise<LeaseView>
+  cleanup(input: CleanupInput): Promise<CleanupReport>
+  evidence(leaseID: string, provider: string | undefined): Promise<AdoptionEvidence>
+  adopt(shown: AdoptionEvidence): Promise<Claim>
+}
+
+export interface DirectSession {
+  settings: Settings
+  client: Client
+  direct: Direct
+}

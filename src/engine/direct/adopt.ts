@@ -1,0 +1,145 @@
+/** `claims adopt`: a person takes over a direct box that has no usable claim here. The evidence is read again after the question, and must be the same. */
+import { isDeepStrictEqual } from 'node:util'
+import { isDirectClaim, type Claim } from '../../model/claim.ts'
+import { expiresAt } from '../../model/clocks.ts'
+import { judgeAdoption, type Adoptable, type AdoptionEvidence } from '../../model/direct-adopt.ts'
+import { authorityOf } from '../../model/direct-claim.ts'
+import { decideDirect } from '../../model/direct-table.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import type { LeaseId } from '../../model/ids.ts'
+import type { ResourceIdentity } from '../../providers/contract.ts'
+import { adoptedFact, identityColumns, updateAttempt } from '../../store/attempts.ts'
+import { slugIsLive } from '../../store/leases.ts'
+import type { Tx } from '../../store/store.ts'
+import { defaultProject } from '../admin/bootstrap.ts'
+import { auditOperator } from '../admin/operator-audit.ts'
+import { choosePlace } from '../leases/backend.ts'
+import { normalise, reserve } from '../leases/create.ts'
+import type { Place } from '../placeholder.ts'
+import { bind } from '../provision-bound.ts'
+import { loadProvision } from '../provision-load.ts'
+import { ensureBackend, listDirect } from './backends.ts'
+import { ask, lookAtBox } from './box.ts'
+import { underClaim, type Door } from './door.ts'
+import { claimFor, findRecord, isGone, loadRecord, recordedOf, type LeaseRecord } from './record.ts'
+
+type Stranger = Adoptable & { resource: ResourceIdentity }
+interface Found {
+  evidence: Omit<AdoptionEvidence, 'replaces'>
+  /** Null: the database knows it, and only the claim is missing. */
+  stranger: Stranger | null
+}
+
+const refusal = (leaseID: string, why: string): LeaseholdError => new LeaseholdError('claim_refused', `${leaseID} was not adopted: ${why}`)
+
+const fromRecord = async (door: Door, record: LeaseRecord): Promise<Found> => {
+  const { leaseID, slug, provider, cloudID, cloudImmutableID } = recordedOf(record)
+  if (isGone(record)) throw refusal(leaseID, 'its box is proved gone. If a claim file is left, delete it')
+  const sight = await lookAtBox(door, record)
+  if ('why' in sight) throw refusal(leaseID, sight.why)
+  const { backend, scope, location } = record.attempt
+  const labels = sight.kind === 'present' ? sight.labels : null
+  return {
+    stranger: null,
+    evidence: { leaseID, slug, provider, backend, scope, location, cloudID, cloudImmutableID, madeBy: null, labels },
+  }
+}
+
+const fromProvider = async (door: Door, leaseID: string, only: string | undefined): Promise<Found> => {
+  const listings = await listDirect(door, only)
+  const [gap] = listings.flatMap((listing) => listing.gap ?? [])
+  if (gap !== undefined) throw refusal(leaseID, `${gap}. --provider looks at one provider only`)
+  const [first, ...others] = listings.flatMap((listing) =>
+    listing.boxes.filter(({ head }) => head.labels?.['lease'] === leaseID).map(({ head }) => ({ listing, resource: head.resource })),
+  )
+  if (!first) {
+    const where = listings.map(({ backend }) => backend).join(', ')
+    throw new LeaseholdError(
+      'not_found',
+      `no direct box of lease ${leaseID} is on backend ${where}. Name its provider with --provider; if you know that it is gone, delete its claim file`,
+    )
+  }
+  if (others.length > 0) throw refusal(leaseID, `${others.length + 1} boxes carry its id; remove the wrong ones by hand`)
+  const {
+    listing: { provider, config, backend },
+    resource,
+  } = first
+  const { scope, location, kind, nativeId: cloudID, immutableId: cloudImmutableID } = resource
+  if (kind !== provider.ownerKind) throw refusal(leaseID, `its ${provider.ownerKind} is gone; remove ${kind} ${cloudID} by hand`)
+  const read = await ask(provider, `reading ${cloudID}`, (call) => provider.read(resource, config, call))
+  if (read.kind !== 'present' || !read.found.labels) throw refusal(leaseID, `${cloudID} was listed, but can't be read now`)
+  const { labels } = read.found
+  const lease = { leaseID, provider: provider.name }
+  const judged = judgeAdoption(read.found, labels, lease)
+  if (judged.kind === 'refused') throw refusal(leaseID, judged.why)
+  const evidence = { ...lease, slug: judged.slug, backend, scope, location, cloudID, cloudImmutableID, madeBy: judged.installation, labels }
+  return { evidence, stranger: { ...judged, resource } }
+}
+
+const gather = async (door: Door, leaseID: string, provider: string | undefined) => {
+  const read = door.claims.read(leaseID)
+  if (read.kind === 'bad') throw refusal(leaseID, `${door.claims.folder}/${leaseID}.json ${read.problem}; move it away first`)
+  const old = read.kind === 'claim' ? read.claim : null
+  if (old && !isDirectClaim(old)) throw refusal(leaseID, `it belongs to the coordinator at ${old.coordinator}`)
+  const record = await findRecord(door, leaseID)
+  if (old && authorityOf(leaseID, read, record && recordedOf(record)).kind === 'claimed')
+    throw refusal(leaseID, `it is claimed already, from ${old.repoRoot}; "leasehold run --id ${leaseID} --reclaim" moves a claim`)
+  const { evidence, stranger } = await (record ? fromRecord(door, record) : fromProvider(door, leaseID, provider ?? old?.provider))
+  return { old, stranger, evidence: { ...evidence, replaces: old?.revision ?? null } }
+}
+
+/**
+ * Changes nothing.
+ * @throws LeaseholdError not_found, claim_refused
+ */
+export const adoptionEvidence = async (door: Door, leaseID: string, provider: string | undefined): Promise<AdoptionEvidence> =>
+  (await gather(door, leaseID, provider)).evidence
+
+/** The rows that a create would have left, with the box's own ref, token and clocks. */
+const insertAdopted = async (
+  tx: Tx,
+  door: Door,
+  place: Place,
+  { leaseID, labels }: AdoptionEvidence,
+  stranger: Stranger,
+): Promise<void> => {
+  const { ref, slug, clocks, resource } = stranger
+  if (await slugIsLive(tx, defaultProject, slug)) throw refusal(leaseID, `another lease here has its slug "${slug}"; stop that one first`)
+  if (await tx.db.selectFrom('ledger').select('ref').where('ref', '=', ref).executeTakeFirst())
+    throw refusal(leaseID, `its ref ${ref} belongs to another lease of this database`)
+  const keep = decideDirect(labels, tx.now).reason === 'keep'
+  const request = normalise(defaultProject, { slug, keep, ttlSeconds: clocks.ttlSeconds, idleTimeoutSeconds: clocks.idleSeconds })
+  const { row } = await reserve(tx, { actor: door.actor, request, place, leaseId: leaseID as LeaseId, requestKey: null, fixed: false, ref })
+  const work = await loadProvision(tx, row.instance_id, tx.now)
+  if (!work?.attempt) throw new Error(`${leaseID} was reserved without an attempt`)
+  const identity = identityColumns({ ...resource, facts: { ...resource.facts, [adoptedFact]: stranger.installation } })
+  const bound = { ...identity, token: stranger.attemptToken, outcome: 'bound' as const }
+  await updateAttempt(tx, work.attempt.id, bound)
+  await bind(tx, { ...work, attempt: { ...work.attempt, ...bound } }, true, true)
+  const times = { created_at: clocks.createdAt, last_touched_at: clocks.lastTouchedAt, expires_at: expiresAt(clocks) }
+  await tx.db.updateTable('leases').set(times).where('id', '=', row.id).execute()
+}
+
+/**
+ * Writes the claim and an audit record of who answered for it. The box and its labels stay as they are.
+ * @param shown what the person agreed to
+ * @throws LeaseholdError not_found, claim_refused
+ */
+export const adoptDirect = (door: Door, shown: AdoptionEvidence): Promise<Claim> =>
+  underClaim(door, shown.leaseID, async (file) => {
+    const { context, actor } = door
+    const { old, stranger, evidence } = await gather(door, shown.leaseID, shown.provider)
+    if (!isDeepStrictEqual(evidence, shown))
+      throw refusal(shown.leaseID, 'it changed after it was shown, so somebody may be using it; look again')
+    if (stranger) await ensureBackend(door, shown.provider)
+    const place = stranger && (await choosePlace(context, actor, defaultProject, shown))
+    await context.store.write(async (tx) => {
+      if (stranger && place) await insertAdopted(tx, door, place, shown, stranger)
+      // Labels may hold anything, and audit records are never deleted.
+      const { labels: _labels, ...facts } = shown
+      await auditOperator(tx, actor, { project: defaultProject, scope: shown.scope }, { action: 'claim.adopt', ...facts })
+    })
+    const adopted = await loadRecord(door, shown.leaseID)
+    const unfinished = adopted.instance.state === 'pending' || adopted.instance.state === 'provisioning'
+    return file.write(old, claimFor(door, adopted, unfinished ? 'provisioning' : 'ready', await context.store.now()))
+  })

@@ -1,0 +1,103 @@
+/** The two things that the direct door asks of a box itself: a fresh read, and a move of its labels. */
+import { withDeadline } from '../../lib/deadline.ts'
+import { errorText, redact } from '../../lib/redact.ts'
+import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
+import { otherAccount } from '../../model/account.ts'
+import { expiresAt } from '../../model/clocks.ts'
+import type { Sight } from '../../model/direct-cleanup.ts'
+import { movingLabels, type MovingFacts } from '../../model/direct-labels.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import { judgeLookUp } from '../../model/provision.ts'
+import { preflight } from '../../model/removal.ts'
+import type { CallContext, FoundResource, Provider, RelabelOutcome, ResourceIdentity } from '../../providers/contract.ts'
+import { adoptedFrom, identityOf } from '../../store/attempts.ts'
+import { scopeOf } from '../admin/backends.ts'
+import { providerOf } from '../context.ts'
+import type { Door } from './door.ts'
+import type { LeaseRecord } from './record.ts'
+
+/** One call, within the provider's deadline. */
+export const ask = <T>(provider: Provider, what: string, call: (context: CallContext) => Promise<T>): Promise<T> =>
+  withDeadline(what, provider.callDeadlineSeconds * 1000, new AbortController().signal, (signal) => call({ signal }))
+
+const present = async ({ context }: Door, { attempt }: LeaseRecord, resource: ResourceIdentity, found: FoundResource): Promise<Sight> => {
+  const maker = adoptedFrom(attempt)
+  const bound = { resource, ref: attempt.ref, installation: maker ?? context.installation.installation_id, attemptToken: attempt.token }
+  const verdict = preflight(bound, found, found.existence === 'exists')
+  if (verdict.kind === 'contradiction') return { kind: 'not_ours', why: verdict.why }
+  const forged = maker === null ? await context.keyring.whyNotOurs(found, attempt.mac_key) : null
+  return forged === null ? { kind: 'present', labels: found.labels ?? null, guard: found.guard ?? null } : { kind: 'not_ours', why: forged }
+}
+
+const lookUp = async (door: Door, record: LeaseRecord, provider: Provider): Promise<Sight> => {
+  const { attempt, config } = record
+  const answer = await ask(provider, 'looking the attempt up', (call) => provider.find(attempt.ref, config, call))
+  const verdict = judgeLookUp(answer.found ?? [], attempt.token, attempt.ref, door.context.installation.installation_id)
+  if (verdict.kind === 'one') return present(door, record, verdict.candidate.resource, verdict.candidate)
+  if (verdict.kind === 'contradiction') return { kind: 'not_ours', why: verdict.why }
+  return answer.kind === 'incomplete' ? { kind: 'unreadable', why: redact(answer.why) } : { kind: 'unbound' }
+}
+
+/** Null: the credentials lead to the lease's own account. */
+export const outOfReach = async (door: Door, { lease, attempt, config }: LeaseRecord): Promise<Extract<Sight, { why: string }> | null> => {
+  const account = await scopeOf(providerOf(door.context, lease.provider), config)
+  if (account.kind === 'unknown') return { kind: 'unreadable', why: redact(account.error) }
+  if (account.scope !== attempt.scope) return { kind: 'other_account', why: otherAccount(account.scope, attempt.scope) }
+  return null
+}
+
+const look = async (door: Door, record: LeaseRecord): Promise<Sight> => {
+  const { lease, instance, attempt, config } = record
+  const provider = providerOf(door.context, lease.provider)
+  const unreached = await outOfReach(door, record)
+  if (unreached !== null) return unreached
+  const identity = attempt.outcome === 'open' ? null : identityOf(attempt)
+  if (identity === null) return lookUp(door, record, provider)
+  const read = await ask(provider, `reading ${identity.nativeId}`, (call) => provider.read(identity, config, call))
+  if (read.kind === 'present') return present(door, record, identity, read.found)
+  if (read.kind === 'replaced') return { kind: 'not_ours', why: read.why }
+  if (read.kind === 'unknown') return { kind: 'unreadable', why: redact(read.error) }
+  const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: instance.changed_at }, provider.visibilitySeconds)
+  return (await door.context.store.now()) < from ? { kind: 'absence_unproved', why: tooYoung(from) } : { kind: 'absent', proof: read.proof }
+}
+
+/** Writes nothing. The account is read first: not found in another one says nothing (case leases 19). */
+export const lookAtBox = (door: Door, record: LeaseRecord): Promise<Sight> =>
+  look(door, record).catch((error: unknown) => ({ kind: 'unreadable', why: errorText(error) }))
+
+export const boxEnded = (leaseID: string, why: string): LeaseholdError =>
+  new LeaseholdError('lease_ended', `${leaseID} has ended: ${why}. "leasehold stop ${leaseID}" clears away what is left`)
+
+export const notMoved = (leaseID: string, why: string): LeaseholdError =>
+  new LeaseholdError('backend_unavailable', `the labels of ${leaseID} could not be moved: ${redact(why)}. "leasehold doctor" may say more`)
+
+/**
+ * The box first, then the database: the labels are what its guard and `cleanup` go by (leases R98).
+ * @throws LeaseholdError lease_ended, backend_unavailable
+ */
+export const moveLabels = async ({ context }: Door, { lease, attempt, config }: LeaseRecord, to: MovingFacts): Promise<void> => {
+  const provider = providerOf(context, lease.provider)
+  const identity = identityOf(attempt)
+  const relabel = provider.relabel?.bind(provider)
+  if (identity === null || !relabel) throw notMoved(lease.id, 'it has no box whose labels can move')
+  const request = { labels: movingLabels(to), nowMs: await context.store.now() }
+  const outcome = await ask(provider, `labelling ${identity.nativeId}`, (call) => relabel(identity, request, config, call)).catch(
+    (error: unknown): RelabelOutcome => ({ kind: 'unknown', error: errorText(error) }),
+  )
+  if (outcome.kind === 'ended') throw boxEnded(lease.id, outcome.why)
+  if (outcome.kind !== 'moved') throw notMoved(lease.id, outcome.kind === 'unknown' ? outcome.error : outcome.why)
+  const values = { last_touched_at: to.lastTouchedAt, expires_at: expiresAt(to), idle_seconds: to.idleSeconds, keep: Number(to.keep) }
+  await context.store.write((tx) =>
+    tx.db
+      .updateTable('leases')
+      .set({ ...values, updated_at: tx.now })
+      .where('id', '=', lease.id)
+      .execute(),
+  )
+}
+
+/** What its holder must be told of a box that will not end by itself (leases D6). */
+export const guardWarning = (leaseID: string, sight: Sight): string | null =>
+  sight.kind === 'present' && sight.guard?.kind === 'unarmed'
+    ? `the guard of ${leaseID} is not armed: ${sight.guard.why}. Only "leasehold stop" or "leasehold cleanup" will end it`
+    : null

@@ -1,0 +1,93 @@
+/**
+ * Makes a direct lease under its claim's lock: the rows, a `provisioning` claim, the box, the identity in the claim, the labels, a `ready` claim. Whoever finds a
+ * `provisioning` claim unlocked therefore knows that its creator is gone (leases R112, R114).
+ */
+import { hex } from '../../lib/ids.ts'
+import { errorText } from '../../lib/redact.ts'
+import { claimRefusal, claimUse, isReady, type Claim } from '../../model/claim.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import type { LeaseView } from '../../model/wire.ts'
+import type { LockedClaim } from '../../store/claims.ts'
+import { providerOf } from '../context.ts'
+import { leaseFacts } from '../facts.ts'
+import { createLease, putLease, type CreateInput } from '../leases/create.ts'
+import { ensureBackend } from './backends.ts'
+import { guardWarning, lookAtBox, moveLabels, outOfReach } from './box.ts'
+import { underClaim, type Door } from './door.ts'
+import { drive, resume } from './drive.ts'
+import { finish, orderRollback } from './end.ts'
+import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, viewDirect } from './record.ts'
+
+export interface DirectCreated {
+  lease: LeaseView
+  warnings: string[]
+}
+
+const rollbackWaitMs = 20_000
+
+/** An id of the caller's own may have been used before. That gives no authority which its claim does not give. */
+const earlierClaim = async (door: Door, file: LockedClaim): Promise<Claim | null> => {
+  const record = await findRecord(door, file.leaseID)
+  if (file.read().kind === 'none' && (record === null || isGone(record))) return null
+  if (record === null) throw new LeaseholdError('claim_refused', `${file.path} exists already; choose another id`)
+  const claim = requireClaim(file, record)
+  const use = claimUse(claim, door.repoRoot, 'use')
+  if (use.kind === 'refused') throw new LeaseholdError('claim_refused', claimRefusal(file.leaseID, use.owner))
+  await resume(door, record)
+  return claim
+}
+
+const rollBack = async (door: Door, file: LockedClaim, claim: Claim | null, why: string): Promise<never> => {
+  const record = await loadRecord(door, file.leaseID)
+  await orderRollback(door, record, why)
+  await resume(door, record)
+  const gone = isGone(await finish(door, file, claim, rollbackWaitMs))
+  const left = gone ? 'nothing of it is left' : 'something of it may be left, which "leasehold cleanup" takes back'
+  throw new LeaseholdError('create_failed', `${file.leaseID} could not be made: ${why}; ${left}`)
+}
+
+const provision = async (door: Door, file: LockedClaim, earlier: Claim | null, signal: AbortSignal): Promise<void> => {
+  const { store } = door.context
+  let claim = earlier
+  try {
+    const reserved = await loadRecord(door, file.leaseID)
+    claim ??= file.write(null, claimFor(door, reserved, 'provisioning', await store.now()))
+    // A coordinator would wait for the account to come back; a person is told at once.
+    const unreached = await outOfReach(door, reserved)
+    if (unreached !== null) throw new Error(unreached.why)
+    // An attempt counts as stuck after twice its deadline (decisions, Defaults).
+    const waitMs = 2000 * providerOf(door.context, reserved.lease.provider).createDeadlineSeconds
+    const bound = await drive(door, file.leaseID, { waitMs, signal, until: ({ attempt }) => attempt.outcome === 'bound' })
+    const made = bound.attempt.outcome === 'bound'
+    if (made) claim = file.write(claim, { ...claim, ...recordedOf(bound) })
+    const record = made ? await drive(door, file.leaseID, { waitMs, signal, until: ({ lease }) => lease.state === 'active' }) : bound
+    if (signal.aborted) throw new Error('the create was interrupted')
+    if (record.lease.state !== 'active') throw new Error(record.lease.failure_error ?? record.attempt.error ?? 'it was not ready in time')
+    await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'ready', lastTouchedAt: await store.now() })
+    file.write(claim, claimFor(door, record, 'ready', await store.now()))
+  } catch (error) {
+    await rollBack(door, file, claim, errorText(error))
+  }
+}
+
+/**
+ * @param input with a `leaseID` the same create may be repeated, and goes on where it was interrupted (leases R11)
+ * @param signal ends the create; what it made is taken back
+ * @throws LeaseholdError create_failed, claim_refused, and those of `createLease`
+ */
+export const createDirect = async (door: Door, input: CreateInput, signal: AbortSignal): Promise<DirectCreated> => {
+  const { context, actor } = door
+  if (input.fleet !== undefined)
+    throw new LeaseholdError('bad_request', 'a fleet needs a coordinator to keep its boxes ready; leave out --fleet, or start one')
+  if (input.provider !== undefined && input.backend === undefined) await ensureBackend(door, input.provider)
+  const leaseID = input.leaseID ?? `lh_${hex(6)}`
+  return underClaim(door, leaseID, async (file) => {
+    const earlier = await earlierClaim(door, file)
+    const { warnings } = await (input.leaseID === undefined
+      ? createLease(context, actor, { ...input, leaseID, createAttemptID: `cat_${hex(16)}` })
+      : putLease(context, actor, leaseID, input))
+    if (earlier === null || !isReady(earlier)) await provision(door, file, earlier, signal)
+    const unarmed = guardWarning(leaseID, await lookAtBox(door, await loadRecord(door, leaseID)))
+    return { lease: await viewDirect(door, leaseID), warnings: unarmed === null ? warnings : [...warnings, unarmed] }
+  })
+}

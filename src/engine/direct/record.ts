@@ -1,0 +1,144 @@
+/** What the database knows of one direct lease, and the claim that says the same. */
+import { claimTime, directAddress, isDirectClaim, isReady, sharedSlug, type Claim } from '../../model/claim.ts'
+import { authorityOf, type Recorded } from '../../model/direct-claim.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import { isLeaseId } from '../../model/ids.ts'
+import { heldBy, isOverRemoval, resourceKey } from '../../model/removal.ts'
+import type { LeaseView } from '../../model/wire.ts'
+import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
+import { findBackend } from '../../store/backends.ts'
+import { rowsIn } from '../../store/bulk.ts'
+import type { LockedClaim } from '../../store/claims.ts'
+import { instancesByIds, type InstanceRow } from '../../store/instances.ts'
+import { leaseById, type LeaseRow } from '../../store/leases.ts'
+import { readObstacles } from '../../store/obstacles.ts'
+import type { RemovalRow } from '../../store/removals.ts'
+import { getLease } from '../leases/find.ts'
+import type { Door } from './door.ts'
+
+export interface LeaseRecord {
+  lease: LeaseRow
+  instance: InstanceRow
+  /** The newest. */
+  attempt: AttemptRow
+  attempts: AttemptRow[]
+  /** Those that are not over, also of earlier attempts. */
+  removals: RemovalRow[]
+  config: Record<string, unknown>
+}
+
+export const findRecord = ({ context }: Door, leaseID: string): Promise<LeaseRecord | null> =>
+  context.store.read(async (session) => {
+    const lease = await leaseById(session, leaseID)
+    if (!lease) return null
+    const [instance] = await instancesByIds(session, [lease.instance_id])
+    const attempts = await attemptsOf(session, [lease.instance_id])
+    const attempt = attempts.at(-1)
+    if (!instance || !attempt) return null
+    const removals = (await rowsIn(session, 'removals', 'instance_id', [instance.id])).filter((row) => !isOverRemoval(row.state))
+    const backend = await findBackend(session, lease.project, lease.backend)
+    return { lease, instance, attempt, attempts, removals, config: JSON.parse(backend?.config ?? '{}') as Record<string, unknown> }
+  })
+
+const notFound = (key: string): LeaseholdError =>
+  new LeaseholdError('not_found', `there is no direct lease "${key}" here; "leasehold cleanup --dry-run" shows every direct box`)
+
+/** @throws LeaseholdError not_found */
+export const loadRecord = async (door: Door, leaseID: string): Promise<LeaseRecord> => {
+  const record = await findRecord(door, leaseID)
+  if (record === null) throw notFound(leaseID)
+  return record
+}
+
+/** Everything that was ever tried for it is proved absent. */
+export const isGone = ({ instance, attempts, removals }: LeaseRecord): boolean =>
+  instance.state === 'terminated' && removals.length === 0 && attempts.every((one) => one.outcome === 'absent')
+
+export const recordedOf = ({ lease, attempt }: LeaseRecord): Recorded => ({
+  leaseID: lease.id,
+  slug: lease.slug,
+  provider: lease.provider,
+  providerScope: attempt.scope,
+  createAttemptID: lease.request_key,
+  // What an uncertain answer named may still give way to another attempt.
+  cloudID: attempt.outcome === 'open' ? null : attempt.native_id,
+  cloudImmutableID: attempt.outcome === 'open' ? null : attempt.immutable_id,
+})
+
+/** A new claim from this repository, with the exact identity and the route to it (leases R113). */
+export const claimFor = (door: Door, record: LeaseRecord, state: 'provisioning' | 'ready', nowMs: number): Omit<Claim, 'revision'> => ({
+  ...recordedOf(record),
+  repoRoot: door.repoRoot,
+  claimedAt: claimTime(nowMs),
+  lastUsedAt: claimTime(nowMs),
+  idleTimeoutSeconds: record.lease.idle_seconds,
+  labels: { state, backend: record.lease.backend, location: record.attempt.location, ref: record.instance.ref },
+  coordinator: directAddress,
+})
+
+/** @throws LeaseholdError claim_refused unless the file and the database agree */
+export const requireClaim = (file: LockedClaim, record: LeaseRecord): Claim => {
+  const authority = authorityOf(file.leaseID, file.read(), recordedOf(record))
+  if (authority.kind === 'refused') throw new LeaseholdError('claim_refused', `${file.leaseID} was left alone: ${authority.why}`)
+  return authority.claim
+}
+
+/**
+ * leases R116. Claims are asked first: a direct box can outlive its expiry, and keeps its slug for as long.
+ * @throws LeaseholdError not_found, bad_request for a slug that several claims have
+ */
+export const resolveDirect = async (door: Door, key: string): Promise<string> => {
+  if (isLeaseId(key)) return key
+  const claimed = door.claims.list().claims.filter((claim) => isDirectClaim(claim) && claim.slug === key)
+  if (claimed.length > 1) throw new LeaseholdError('bad_request', sharedSlug(key, claimed))
+  const id = claimed[0]?.leaseID ?? (await unfinishedLeases(door)).find((lease) => lease.slug === key)?.id
+  if (id === undefined) throw notFound(key)
+  return id
+}
+
+/** Leases that may still have a box, newest first. */
+export const unfinishedLeases = ({ context }: Door): Promise<Pick<LeaseRow, 'id' | 'slug' | 'provider'>[]> =>
+  context.store.read(({ db }) =>
+    db
+      .selectFrom('leases')
+      .innerJoin('instances', 'instances.id', 'leases.instance_id')
+      .select(['leases.id', 'leases.slug', 'leases.provider'])
+      .where('instances.state', '<>', 'terminated')
+      .orderBy('leases.created_at', 'desc')
+      .execute(),
+  )
+
+/** leases R112: a lease is not ready before its claim is. */
+export const asClaimed = (door: Door, lease: LeaseView): LeaseView => {
+  if (lease.state !== 'active') return lease
+  const read = door.claims.read(lease.id)
+  return read.kind === 'claim' && !isReady(read.claim) ? { ...lease, state: 'provisioning' } : lease
+}
+
+/** @throws LeaseholdError not_found */
+export const viewDirect = async (door: Door, leaseID: string): Promise<LeaseView> => {
+  await loadRecord(door, leaseID)
+  return asClaimed(door, await getLease(door.context, door.actor, leaseID))
+}
+
+/**
+ * The hold, freeze or stop that its removal would meet; null: none.
+ * @param members the rest of its group, as `provider/location/native-id`
+ */
+export const heldBack = async (
+  { context }: Door,
+  { lease, attempt }: LeaseRecord,
+  members: readonly string[] = [],
+): Promise<string | null> => {
+  const now = await context.store.now()
+  const { holds, frozenScopes } = await context.store.read((session) => readObstacles(session, now))
+  const own = attempt.native_id === null ? [] : [resourceKey(lease.provider, attempt.location, attempt.native_id)]
+  const target = {
+    instanceId: lease.instance_id,
+    leaseId: lease.id,
+    project: lease.project,
+    scope: attempt.scope,
+    madeAt: attempt.opened_at,
+  }
+  return heldBy({ ...target, resourceKeys: [...own, ...members] }, holds, frozenScopes)
+}

@@ -1,0 +1,60 @@
+/** Says that a direct lease is in use: its labels move, and its claim gets a new revision (leases R98, R110). */
+import { claimRefusal, claimTime, claimUse, isReady } from '../../model/claim.ts'
+import { decideTouch, type Touch } from '../../model/direct-touch.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import { isLive } from '../../model/lease.ts'
+import type { LeaseView } from '../../model/wire.ts'
+import { leaseFacts } from '../facts.ts'
+import { boxEnded, guardWarning, lookAtBox, moveLabels, notMoved } from './box.ts'
+import { underClaim, type Door } from './door.ts'
+import { finish, orderExpiry } from './end.ts'
+import { heldBack, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
+
+export interface DirectTouch extends Touch {
+  expectedProvider?: string
+  /** It is to be used from this repository. Missing: a heartbeat, which may come from anywhere. */
+  intent?: 'use' | 'reclaim'
+}
+
+const requireUsable = ({ lease, instance }: LeaseRecord, expectedProvider = lease.provider): void => {
+  if (expectedProvider !== lease.provider)
+    throw new LeaseholdError(
+      'provider_mismatch',
+      `${lease.id} is of provider ${lease.provider}, not ${expectedProvider}: it was not touched`,
+    )
+  if (!isLive(lease.state)) throw new LeaseholdError('lease_ended', `${lease.id} is ${lease.state}; create a new lease`)
+  if (instance.state === 'terminating')
+    throw new LeaseholdError('cleanup_in_progress', `the box of ${lease.id} is being taken back; create a new lease`)
+}
+
+/**
+ * @returns the lease; its `accessWarning` tells of a guard that is not armed
+ * @throws LeaseholdError not_found, claim_refused, provider_mismatch, lease_not_ready, lease_ended, lease_expired, cleanup_in_progress, backend_unavailable
+ */
+export const touchDirect = (door: Door, leaseID: string, input: DirectTouch): Promise<LeaseView> =>
+  underClaim(door, leaseID, async (file) => {
+    const record = await loadRecord(door, leaseID)
+    requireUsable(record, input.expectedProvider)
+    const claim = requireClaim(file, record)
+    if (!isReady(claim))
+      throw new LeaseholdError('lease_not_ready', `the create of ${leaseID} was interrupted; "leasehold cleanup" takes it back`)
+    const use = input.intent === undefined ? null : claimUse(claim, door.repoRoot, input.intent)
+    if (use?.kind === 'refused') throw new LeaseholdError('claim_refused', claimRefusal(leaseID, use.owner))
+    const sight = await lookAtBox(door, record)
+    if (sight.kind === 'absent') throw boxEnded(leaseID, 'its box is gone')
+    if (sight.kind !== 'present' || sight.labels === null) throw notMoved(leaseID, 'why' in sight ? sight.why : "they can't be read")
+    const now = await door.context.store.now()
+    const decision = decideTouch(leaseFacts(record.lease), sight.labels, input, now)
+    const why = decision.kind === 'too-late' ? decision.why : 'its maximum lifetime is over'
+    if (decision.kind === 'expire' && (await heldBack(door, record)) === null) {
+      await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'expired', keep: false })
+      await orderExpiry(door, record, { why, claimRevision: claim.revision, at: now })
+      await finish(door, file, claim, 0)
+    }
+    if (decision.kind !== 'move')
+      throw new LeaseholdError('lease_expired', `${leaseID}: ${why}, and nothing revives it; create a new lease`)
+    await moveLabels(door, record, decision.to)
+    const place = use?.kind === 'move' ? { repoRoot: door.repoRoot, claimedAt: claimTime(now) } : {}
+    file.write(claim, { ...claim, ...place, lastUsedAt: claimTime(now), idleTimeoutSeconds: decision.to.idleSeconds })
+    return { ...(await viewDirect(door, leaseID)), accessWarning: guardWarning(leaseID, sight) }
+  })
