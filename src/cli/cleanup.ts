@@ -67,6 +67,7 @@ const summaryOf = ({ decisions, dryRun }: CleanupReport): string => {
   const chosen = count('delete') + count('forget')
   const rest = `${count('skip')} skipped, ${count('report')} reported`
   if (dryRun) return `dry run, nothing was changed: ${chosen} to clear away, ${rest}`
+  if (chosen === 0) return `nothing to clear away, ${rest}`
   return `${decisions.filter((row) => row.outcome === 'gone').length} of ${chosen} proved gone, ${rest}`
 }
 

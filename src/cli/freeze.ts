@@ -5,7 +5,7 @@ import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import type { Client } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { printable, relative } from './support/text.ts'
+import { guardNotHeld, printable, relative } from './support/text.ts'
 
 const listFreezes = async (client: Client): Promise<FreezeView[]> => (await client.get<{ freezes: FreezeView[] }>('/v1/freezes')).freezes
 
@@ -20,13 +20,14 @@ export const define = (command: Command, cli: Cli): void => {
     if (!flags['list'] && !flags['reason']) throw usageError('say why: --reason TEXT')
     if (flags['list'] && (flags['reason'] !== undefined || flags['scope'] !== undefined))
       throw usageError('--list only shows: leave out --scope and --reason')
-    const { client } = await cli.session(flags)
+    const { client, direct } = await cli.session(flags)
     if (!flags['list']) {
       const body = { ...(flags['scope'] === undefined ? {} : { scope: flags['scope'] }), reason: flags['reason'] }
       const scope = typeof flags['scope'] === 'string' ? flags['scope'] : '*'
       // Freezing twice replaces the reason, and is told apart for people only.
       const before = flags.json ? undefined : (await listFreezes(client)).find((one) => one.scope === scope)
       const answer = (await client.call<{ freeze?: FreezeView }>('POST', '/v1/freezes', { body })).body
+      if (direct) cli.warn(guardNotHeld)
       const what = scope === '*' ? 'every scope' : scope
       cli.show(flags, answer.freeze ?? answer, () =>
         before === undefined

@@ -7,7 +7,7 @@ import { usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
 import { getLease } from './support/leases.ts'
 import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
-import { relative } from './support/text.ts'
+import { guardNotHeld, relative } from './support/text.ts'
 
 const types = ['resource', 'instance', 'lease', 'project', 'scope'] as const
 
@@ -84,11 +84,12 @@ const defineAdd = (command: Command, cli: Cli): void => {
   )
   act(command, async (flags, target = '') => {
     if (!flags['reason']) throw usageError('say why: --reason TEXT')
-    const { client } = await cli.session(flags)
+    const { client, direct } = await cli.session(flags)
     const targetType = typeOf(target, flags['type'])
     const targetID = targetType === 'lease' && !isLeaseId(target) ? (await getLease(client, target)).id : target
     const body = { targetType, targetID, reason: flags['reason'], ...(flags['for'] === undefined ? {} : { durationSeconds: flags['for'] }) }
     const { hold } = (await client.call<{ hold: HoldView }>('POST', '/v1/holds', { body })).body
+    if (direct) cli.warn(guardNotHeld)
     if (hold.warning !== undefined) cli.warn(hold.warning)
     cli.show(
       flags,

@@ -23,6 +23,8 @@ import type { Cli } from './support/cli.ts'
 import type { DirectSession } from './support/direct.ts'
 import { CliError, messageOf } from './support/errors.ts'
 import { ApiError } from './support/http.ts'
+import { providerNames } from './support/provider-names.ts'
+import { readRateSettings } from './support/rate-config.ts'
 import { packageVersion } from './support/version.ts'
 
 const userName = (): string => {
@@ -47,6 +49,7 @@ const openDatabase = async (folder: string, origin: string) => {
 export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSession> => {
   const data = settings.data.value
   const folder = join(data, 'direct')
+  const rates = readRateSettings(cli.io.environment, providerNames)
   const store = await openDatabase(folder, settings.data.origin)
   cli.atEnd.push(() => store.close())
   const engine = await createEngine({
@@ -55,6 +58,7 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
     log: { ...silentLog, error: (_fields, message) => cli.warn(message) },
     version: packageVersion(),
     eventsTtlMs: settings.eventsTtlSeconds.value * 1000,
+    callsPerSecond: (provider) => rates.get(provider)?.value ?? null,
     sweepSettings: () => sweepsOff('no coordinator'),
     watchClocks: false,
   })

@@ -138,7 +138,7 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
     ],
     ...status.troubles.map((one): [string, string] => [one.state === 'gave-up' ? 'given up' : 'fails', printable(troubleText(one, now))]),
     ...status.sweeps
-      .filter((one) => one.backends > 0)
+      .filter((one) => one.backends > 0 && url !== directAddress)
       .map((one): [string, string] => [
         'sweeps',
         `${printable(one.provider)}: ${one.canList ? `${one.mode} (${printable(one.origin)}), every ${briefDuration(one.intervalSeconds * 1000)}` : 'none: it can not list'}`,

@@ -36,3 +36,7 @@ export const labelsText = (labels: Readonly<Record<string, string>>): string =>
   Object.entries(labels)
     .map(([key, value]) => `${key}=${value}`)
     .join(' ')
+
+/** Said when a hold or a freeze is set without a coordinator. */
+export const guardNotHeld =
+  'this does not reach the guard inside a direct box, which still stops the box when it expires; "leasehold lease release ID --no-delete" keeps one for good'

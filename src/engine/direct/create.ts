@@ -28,8 +28,10 @@ const rollbackWaitMs = 20_000
 /** An id of the caller's own may have been used before. That gives no authority which its claim does not give. */
 const earlierClaim = async (door: Door, file: LockedClaim): Promise<Claim | null> => {
   const record = await findRecord(door, file.leaseID)
-  if (file.read().kind === 'none' && (record === null || isGone(record))) return null
-  if (record === null) throw new LeaseholdError('claim_refused', `${file.path} exists already; choose another id`)
+  const read = file.read()
+  if (read.kind === 'none' && (record === null || isGone(record))) return null
+  if (record === null)
+    throw new LeaseholdError('claim_refused', `nothing was made: ${file.path} ${read.kind === 'bad' ? read.problem : 'exists already'}`)
   const claim = requireClaim(file, record)
   const use = claimUse(claim, door.repoRoot, 'use')
   if (use.kind === 'refused') throw new LeaseholdError('claim_refused', claimRefusal(file.leaseID, use.owner))

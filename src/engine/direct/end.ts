@@ -23,14 +23,19 @@ export const finish = async (door: Door, file: LockedClaim, claim: Claim | null,
   return record
 }
 
-/** An expiry that was ordered before and did not go through now stands on this order. */
-const reorder = async (door: Door, { removals }: LeaseRecord, direct?: DirectEvidence): Promise<void> => {
-  const values = {
-    evidence: evidenceOf({ actor: door.actor.name, ...(direct ? { direct } : {}) }),
-    ...(direct ? {} : { cause: 'released' }),
+/**
+ * An expiry that was ordered before and did not go through now stands on this order, but evidence that the audit already holds is never rewritten.
+ * @param direct missing: its holder asks, so its labels no longer protect it
+ */
+const reorder = async ({ context, actor }: Door, { removals }: LeaseRecord, direct?: DirectEvidence): Promise<void> => {
+  const evidence = evidenceOf({ actor: actor.name, ...(direct ? { direct } : {}) })
+  for (const { id } of removals.filter((row) => row.cause === 'expired')) {
+    await context.store.write(async ({ db }) => {
+      const audited = await db.selectFrom('audit').select('id').where('removal_id', '=', id).executeTakeFirst()
+      const values = { cause: direct ? 'expired' : 'released', ...(audited ? {} : { evidence }) }
+      await db.updateTable('removals').set(values).where('id', '=', id).execute()
+    })
   }
-  for (const { id } of removals.filter((row) => row.cause === 'expired'))
-    await door.context.store.write(({ db }) => db.updateTable('removals').set(values).where('id', '=', id).execute())
 }
 
 /** Its clock gave it up, or its box is gone. */

@@ -47,7 +47,7 @@ export const touchDirect = (door: Door, leaseID: string, input: DirectTouch): Pr
     const decision = decideTouch(leaseFacts(record.lease), sight.labels, input, now)
     const why = decision.kind === 'too-late' ? decision.why : 'its maximum lifetime is over'
     if (decision.kind === 'expire' && (await heldBack(door, record)) === null) {
-      await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'expired', keep: false })
+      await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'expired', keep: false, lastTouchedAt: now })
       await orderExpiry(door, record, { why, claimRevision: claim.revision, at: now })
       await finish(door, file, claim, 0)
     }

@@ -298,7 +298,10 @@ export const receiptOf = (told: Told): ReceiptRemovalView => {
     attemptID: removal.attempt_id,
     attemptNumber: attempt?.number ?? null,
     cause: removal.cause,
-    causeText: evidence?.direct ? `${evidence.direct.why}; claim revision ${evidence.direct.claimRevision}` : causeText(removal.cause),
+    causeText:
+      removal.cause === 'expired' && evidence?.direct
+        ? `${evidence.direct.why}; claim revision ${evidence.direct.claimRevision}`
+        : causeText(removal.cause),
     orderedBy: evidence?.orderedBy ?? null,
     orderedAt: iso(removal.opened_at),
     resources,

@@ -1,0 +1,218 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import type { Claim } from '../../src/model/claim.ts'
+import type { LeaseView } from '../../src/model/wire.ts'
+import { boxFolders } from '../support/boxes.ts'
+import { cleanEnvironment, executable, freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
+import { patience, until } from '../support/until.ts'
+import { directWorld } from './direct-world.ts'
+
+const slow = { timeout: 60_000 * patience }
+const inBox = { door: () => import('../../src/providers/process/enter.ts') }
+const says = (status: number, text: string) => ({ status, err: expect.stringContaining(text) })
+
+describe('a direct lease', slow, () => {
+  it('runs a command in a real box, leaves nothing, and has a receipt without a server (leases R2, R92)', async () => {
+    const world = directWorld()
+    expect((await world.run(['run', '--slug', 'once', '--', 'sh', '-c', 'exit 7'], inBox)).status).toBe(7)
+    expect([boxFolders(join(world.data, 'direct')), world.claims.ids()]).toEqual([[], []])
+    expect(await world.json('receipt once')).toMatchObject({ removals: [{ cause: 'released', calls: [{}], proofs: [{}], open: [] }] })
+    expect((await world.run('audit verify')).status).toBe(0)
+  })
+
+  it('is ended by its run at its maximum lifetime', async () => {
+    const world = directWorld()
+    const started = join(world.elsewhere, 'started')
+    const running = world.run(['run', '--ttl', '1h', '--idle', `${6 * patience}s`, '--', 'sh', '-c', `touch ${started}; sleep 600`], inBox)
+    await until(() => existsSync(started), 'the command')
+    world.sql('update clock set offset_ms = 3600000')
+    expect((await running).err).toContain('maximum lifetime')
+    expect([boxFolders(join(world.data, 'direct')), world.claims.ids()]).toEqual([[], []])
+  })
+
+  it('is refused to another repository until reclaimed, and then outlives the run that made it (leases R110, R114)', async () => {
+    const world = directWorld()
+    const there = { ...inBox, folder: world.elsewhere }
+    const flag = join(world.elsewhere, 'flag')
+    const first = world.run(['run', '--slug', 'dev', '--', 'sh', '-c', `touch ${flag}; while [ -e ${flag} ]; do sleep 0.05; done`], inBox)
+    await until(() => existsSync(flag), 'the command')
+    expect((await world.cleanup()).reasons).toEqual(['in_use'])
+    expect(await world.run('run --id dev -- true', there)).toMatchObject(says(2, '--reclaim'))
+    expect(await world.run('stop dev', there)).toMatchObject(says(2, '--reclaim'))
+    expect((await world.run(`run --id dev --reclaim -- rm ${flag}`, there)).status).toBe(0)
+    expect(await first).toMatchObject(says(0, `claimed from ${world.elsewhere}`))
+    expect((await world.json<Claim>('claims show dev')).repoRoot).toBe(world.elsewhere)
+    expect((await world.cleanup()).reasons).toEqual(['not_expired'])
+    await world.json('release dev --reclaim')
+    expect((await world.run('claims show dev')).status).toBe(4)
+  })
+
+  it('moves its labels with each touch, never past its lifetime, and is not revived (leases R97, R98)', async () => {
+    const world = directWorld()
+    const { id, cloudID } = await world.warmup('--ttl 1h --idle 10m')
+    const tags = () => world.cloud.get(cloudID)!.tags!
+    const born = Number(tags()['created_at'])
+    expect(tags()).toMatchObject({ leasehold: 'true', state: 'ready', lease: id })
+    world.sql(`update clock set frozen_ms = ${(born + 500) * 1000}`)
+    await world.json(`touch ${id}`)
+    expect(tags()).toMatchObject({ last_touched_at: `${born + 500}`, expires_at: `${born + 1100}` })
+    await world.json(`heartbeat ${id} --idle 2h`)
+    expect(tags()).toMatchObject({ idle_timeout_secs: '7200', expires_at: `${born + 3600}` })
+    world.cloud.addTags(cloudID, { expires_at: `${born + 499}` })
+    expect(await world.run(`touch ${id}`)).toMatchObject(says(1, 'lease_expired'))
+    world.cloud.addTags(cloudID, { keep: 'TRUE' })
+    await world.json(`touch ${id}`)
+    expect(tags()['keep']).toBe('true')
+  })
+
+  it('says so when its labels can not be moved: a touch fails, and a create is taken back', async () => {
+    const world = directWorld()
+    const lease = await world.warmup()
+    world.fault('tag', 'denied')
+    expect(await world.run(`touch ${lease.id}`)).toMatchObject(says(1, 'could not be moved'))
+    expect((await world.json<LeaseView>(`status ${lease.id}`)).expiresAt).toBe(lease.expiresAt)
+    expect(await world.run('warmup --provider simulated')).toMatchObject(says(1, 'nothing of it is left'))
+    expect([world.machines(), world.claims.ids()]).toEqual([[lease.cloudID], [lease.id]])
+  })
+
+  it('is made once when its answer is lost or it is asked for twice, and not at all when refused (leases R8, R11)', async () => {
+    const world = directWorld()
+    world.fault('create', 'error-after', { count: 1 })
+    const [one, two] = [await world.warmup('--id lh_0123456789ab'), await world.warmup('--id lh_0123456789ab')]
+    world.fault('create', 'denied')
+    expect(await world.run('warmup --provider simulated')).toMatchObject(says(1, 'nothing of it is left'))
+    expect([world.machines(), world.claims.ids()]).toEqual([[one.cloudID], [two.id]])
+  })
+
+  it('is taken back when Ctrl-C interrupts its create (leases R10)', async () => {
+    const world = directWorld()
+    await world.json('backend add sim --provider simulated --set startSeconds=600')
+    const env = cleanEnvironment({ LEASEHOLD_DATA: world.data })
+    const child = spawn(executable, ['warmup', '--backend', 'sim'], { env, cwd: world.elsewhere, stdio: 'ignore' })
+    onTestFinished(() => void child.kill('SIGKILL'))
+    const ended = once(child, 'exit')
+    await until(() => world.machines().length > 0, 'the machine')
+    child.kill('SIGINT')
+    expect([(await ended)[0], world.cloud.all(), world.claims.ids()]).toEqual([130, [], []])
+  })
+
+  it('is not made when its claim can not be written', async () => {
+    const world = directWorld()
+    writeFileSync(world.claims.folder, '')
+    expect(await world.run('warmup --provider simulated')).toMatchObject(says(2, "can't be opened"))
+    expect(world.cloud.all()).toEqual([])
+  })
+
+  it('keeps its claim when the delete fails, and waits for a slow one (leases R92, R111)', async () => {
+    const world = directWorld()
+    await world.json('backend add sim --provider simulated --set group=machine --set deleteSeconds=0.5')
+    const lease = await world.warmup()
+    world.fault('delete', 'denied', { count: 1 })
+    expect(await world.run(`stop ${lease.slug}`)).toMatchObject(says(7, 'Its claim stays'))
+    expect(world.claims.ids()).toEqual([lease.id])
+    await world.json(`stop ${lease.slug}`)
+    expect([world.machines(), world.claims.ids()]).toEqual([[], []])
+  })
+
+  it('stays when a release keeps it, until it is stopped (leases R37)', async () => {
+    const world = directWorld()
+    const lease = await world.expired()
+    await world.json(`lease release ${lease.id} --no-delete`)
+    expect((await world.cleanup()).reasons).toEqual(['keep'])
+    await world.json(`stop ${lease.slug}`)
+    expect(world.cloud.all()).toEqual([])
+  })
+
+  it('is not ready, and can only be taken back, while its claim is provisioning (leases R112)', async () => {
+    const world = directWorld()
+    const lease = await world.warmup()
+    writeFileSync(world.fileOf(lease), readFileSync(world.fileOf(lease), 'utf8').replace('"ready"', '"provisioning"'))
+    expect(await world.json('list')).toMatchObject([{ state: 'provisioning' }])
+    expect(await world.json(`status ${lease.id}`)).toMatchObject({ state: 'provisioning' })
+    expect(await world.run(`touch ${lease.id}`)).toMatchObject(says(1, 'lease_not_ready'))
+    expect([(await world.cleanup()).reasons, world.cloud.all()]).toEqual([['create_interrupted'], []])
+  })
+
+  it('is not named by a slug that two claims have (leases R116)', async () => {
+    const world = directWorld()
+    const first = await world.warmup('--slug same --keep')
+    await world.json(`lease release ${first.id}`)
+    await world.warmup('--slug same')
+    for (const command of ['stop', 'claims show']) expect(await world.run(`${command} same`)).toMatchObject(says(2, 'by its id'))
+    expect(world.machines()).toHaveLength(2)
+  })
+
+  it("and a coordinator on the same folder leave each other's boxes alone (leases R2, R95)", async () => {
+    const world = directWorld()
+    const direct = await world.expired()
+    onTestFinished(killCoordinators)
+    const coordinator = await startCoordinator({
+      data: world.data,
+      port: await freePort(),
+      env: { LEASEHOLD_ORPHAN_CLEANUP_MODE: 'delete' },
+    })
+    await until(() => coordinator.log().includes(direct.id), 'the warning of direct leases')
+    await world.json('backend add sim --provider simulated')
+    const brokered = await world.expired()
+    expect((await world.run('sweep --backend sim')).out).toContain('foreign')
+    expect(await world.json('list')).toMatchObject([{ id: brokered.id }])
+    expect(await world.json('--direct list')).toMatchObject([{ id: direct.id }])
+    expect(await world.run(`stop ${direct.slug}`)).toMatchObject(says(4, 'add --direct'))
+    expect(await world.run('sweep --direct')).toMatchObject(says(2, 'needs a coordinator'))
+    expect(await world.run(`claims adopt ${brokered.id} --yes`)).toMatchObject(says(2, 'belongs to the coordinator'))
+    rmSync(world.fileOf(brokered))
+    expect((await world.run(`claims adopt ${brokered.id} --yes`)).status).toBe(4)
+    expect((await world.cleanup('--url none')).decisions).toMatchObject([{ leaseID: direct.id, reason: 'expired', outcome: 'gone' }])
+    expect(world.machines()).toEqual([brokered.cloudID])
+  })
+})
+
+describe('claims adopt', slow, () => {
+  const loseDatabase = (data: string) => rmSync(join(data, 'direct/leasehold.db'))
+
+  it('shows the evidence, and writes a claim only after a yes to what still stands', async () => {
+    const world = directWorld()
+    const lease = await world.expired()
+    const adopt = `claims adopt ${lease.id}`
+    expect(await world.run(`${adopt} --yes`)).toMatchObject(says(2, 'claimed already'))
+    rmSync(world.fileOf(lease))
+    expect(await world.run(adopt)).toMatchObject(says(2, '--yes'))
+    expect(await world.run(adopt, { ask: () => Promise.resolve('') })).toMatchObject(says(1, 'delete it: it has expired'))
+    const touchedMeanwhile = () => {
+      world.cloud.addTags(lease.cloudID, { expires_at: '2' })
+      return Promise.resolve('y')
+    }
+    expect(await world.run(adopt, { ask: touchedMeanwhile })).toMatchObject(says(2, 'changed after it was shown'))
+    expect((await world.cleanup()).reasons).toEqual(['unclaimed'])
+    expect(await world.run(adopt, { ask: () => Promise.resolve('y') })).toMatchObject(says(0, lease.cloudID))
+    expect([(await world.cleanup()).reasons, world.cloud.all()]).toEqual([['expired'], []])
+  })
+
+  it.each(['simulated', 'process'])('takes over a box of %s after the claim and the database were lost', async (provider) => {
+    const world = directWorld()
+    const lease = await world.json<LeaseView>(`warmup --provider ${provider}`)
+    loseDatabase(world.data)
+    expect((await world.cleanup(`--provider ${provider}`)).reasons).toEqual(['claim_disagrees'])
+    rmSync(world.fileOf(lease))
+    expect((await world.cleanup(`--provider ${provider}`)).reasons).toEqual(['unclaimed'])
+    await world.json(`claims adopt ${lease.id} --provider ${provider} --yes`)
+    expect((await world.run('audit list --json')).out).toContain('claim.adopt')
+    expect(await world.json(`touch ${lease.slug}`)).toMatchObject({ ref: lease.ref, cloudImmutableID: lease.cloudImmutableID })
+    await world.json(`stop ${lease.slug}`)
+    expect([world.cloud.all(), boxFolders(join(world.data, 'direct')), world.claims.ids()]).toEqual([[], [], []])
+  })
+
+  it('refuses a machine with copied tags (I6)', async () => {
+    const world = directWorld()
+    await world.json('backend add sim --provider simulated --set group=machine')
+    const lease = await world.warmup()
+    world.cloud.copy(lease.cloudID)
+    loseDatabase(world.data)
+    expect(await world.run(`claims adopt ${lease.id} --yes`)).toMatchObject(says(2, '2 boxes'))
+    world.cloud.end(lease.cloudID)
+    expect(await world.run(`claims adopt ${lease.id} --yes`)).toMatchObject(says(2, 'may have been copied'))
+  })
+})

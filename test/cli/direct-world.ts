@@ -1,0 +1,70 @@
+/** A data folder without a coordinator, its simulated cloud, and the real commands in this process. */
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
+import { expect, onTestFinished } from 'vitest'
+import type { Io } from '../../src/cli/support/io.ts'
+import type { CleanupReport } from '../../src/model/direct-cleanup.ts'
+import type { LeaseView } from '../../src/model/wire.ts'
+import { openCloud } from '../../src/providers/simulated/cloud.ts'
+import type { FaultSpec } from '../../src/providers/simulated/faults.ts'
+import { openClaims } from '../../src/store/claims.ts'
+import { sandbox } from './run-cli.ts'
+
+export const directWorld = () => {
+  const box = sandbox('none')
+  const { data } = box
+  const elsewhere = join(box.root, 'elsewhere')
+  for (const folder of [data, join(elsewhere, '.git')]) mkdirSync(folder, { recursive: true })
+  const cloud = openCloud(join(data, 'simulated.db'))
+  const claims = openClaims(data)
+  const environment = { PATH: process.env['PATH'], LEASEHOLD_DATA: data }
+  const run = (line: string | string[], changes: Partial<Io> = {}) =>
+    box.run(typeof line === 'string' ? line.split(' ') : line, { environment, now: Date.now, ...changes })
+  const json = async <T>(line: string): Promise<T> => {
+    const { status, out, err } = await run(`${line} --json`)
+    expect([line, status, err]).toEqual([line, 0, ''])
+    return JSON.parse(out) as T
+  }
+  const sql = (text: string, file = 'direct/leasehold.db'): void => {
+    const database = new DatabaseSync(join(data, file), { timeout: 5000 })
+    database.exec(text)
+    database.close()
+  }
+  onTestFinished(async () => {
+    for (const claim of claims.list().claims) if (claim.provider === 'process') await run(`stop ${claim.leaseID} --direct --reclaim`)
+    cloud.close()
+    box.remove()
+  })
+  const warmup = (more = '') => json<LeaseView & { cloudID: string }>(`warmup --provider simulated ${more}`.trim())
+  return {
+    data,
+    elsewhere,
+    environment,
+    cloud,
+    claims,
+    run,
+    json,
+    sql,
+    warmup,
+    fileOf: (lease: LeaseView) => join(claims.folder, `${lease.id}.json`),
+    /** A lease that `cleanup` deletes unless something stands against it. */
+    expired: async () => {
+      const lease = await warmup()
+      cloud.addTags(lease.cloudID, { expires_at: '1' })
+      return lease
+    },
+    machines: () =>
+      cloud
+        .all()
+        .filter((one) => one.kind === 'machine')
+        .map((one) => one.id),
+    fault: (operation: FaultSpec['operation'], effect: FaultSpec['effect'], more: Partial<FaultSpec> = {}) =>
+      cloud.addFault({ operation, effect, count: null, lengthMs: null, page: null, location: null, kind: null, ...more }),
+    cleanup: async (more = '') => {
+      const { status, out } = await run(`cleanup --json ${more}`.trim())
+      const report = JSON.parse(out) as CleanupReport
+      return { ...report, status, reasons: report.decisions.map((row) => row.reason).toSorted() }
+    },
+  }
+}
