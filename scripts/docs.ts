@@ -9,136 +9,7 @@ import { environmentOf, resolveConfig, settingNames, shownValue, type SettingNam
 import { errorCodes } from '../src/model/errors.ts'
 import { rateVariables } from '../src/model/rate-settings.ts'
 import { sweepVariables } from '../src/model/sweep-settings.ts'
-
-/** Payloads that between them show every text of a code. The type makes a new code or field without a sample an error. */
-const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPayload<C>[]] } = {
-  'lease.created': [{ provider: 'process', ttlSeconds: 5400, idleSeconds: 1800 }],
-  'lease.active': [
-    { cloudId: 'qk3v8xw2m1tz-1', adopted: false },
-    { cloudId: 'qk3v8xw2m1tz-1', adopted: true },
-  ],
-  'lease.released': [{ retained: false }, { retained: true }, { retained: false, returned: true }],
-  'lease.expired': [{ clock: 'idle' }, { clock: 'ttl' }],
-  'lease.idle': [{ idleSeconds: 1800, leftSeconds: 360, endsAt: '2026-01-31T12:30:00.000Z' }],
-  'lease.failed': [{ code: 'create_interrupted', error: 'the create was interrupted, and nothing of it exists' }],
-  'lease.unretained': [{}],
-  'lease.cancelled': [{}],
-  'attempt.uncertain': [{ number: 1, error: 'creating calm-otter gave no answer within 60000 ms' }],
-  'attempt.found': [
-    { number: 1, cloudId: 'qk3v8xw2m1tz-1', verdict: 'adopt' },
-    { number: 1, cloudId: 'qk3v8xw2m1tz-1', verdict: 'take-back' },
-  ],
-  'attempt.absent': [{ number: 1 }],
-  'attempt.late': [{ number: 1, cloudId: 'qk3v8xw2m1tz-1' }],
-  'removal.opened': [{ cause: 'released' }],
-  'removal.accepted': [{ cloudId: 'qk3v8xw2m1tz-1' }],
-  'removal.failed': [{ failures: 2, error: 'permission denied: kill', retryAt: '2026-01-31T12:05:00.000Z' }],
-  'removal.held': [{ by: 'freeze' }],
-  'removal.gone': [{ cloudId: 'qk3v8xw2m1tz-1', proof: 'its first process and its folder are gone' }],
-  'removal.member-gone': [{ cloudId: 'i-0000001a', proof: 'i-0000001a is terminated', left: 3 }],
-  'removal.continued': [{ cause: 'orphan.gave-up' }],
-  'removal.absence-acknowledged': [{ missing: 'nic n-0000001b', reason: 'replaced by hand on Monday' }],
-  'removal.acknowledgement-lapsed': [{ missing: 'nic n-0000001b', by: 'ann' }],
-  'removal.overtaken': [{ cloudId: 'i-0000002a' }],
-  'removal.left-to-sweeps': [{ cloudId: 'i-0000002a' }],
-  'removal.closed': [
-    { reason: 'the account is gone', left: 'disk d-0000001c in sim-a' },
-    { reason: 'the account is gone', left: 'nobody knows what' },
-  ],
-  'removal.dropped': [{ why: 'its labels or tags have changed' }],
-  'removal.needs-person': [{ error: 'no identity was recorded, and its look-up finds nothing' }],
-  'terminate.gave-up.cleanup-retries': [
-    { name: 'calm-otter', id: 'in_0190f3c2a1b47d4c8e5f60718293a4b5', backend: 'local', minutes: 15, error: 'permission denied: kill' },
-  ],
-  'terminate.gave-up.manual': [
-    {
-      name: 'calm-otter',
-      id: 'in_0190f3c2a1b47d4c8e5f60718293a4b5',
-      backend: 'local',
-      minutes: 15,
-      error: 'permission denied: kill',
-      how: 'box qk3v8xw2m1tz-1 in local of process:0f3a',
-    },
-  ],
-  'finding.opened': [{ code: 'contradiction', message: 'its ref tag no longer says that it is ours' }],
-  'finding.changed': [{ code: 'contradiction', message: 'its ref tag no longer says that it is ours' }],
-  'finding.standing': [{ code: 'orphan', message: 'Its owner has ended.', timesSeen: 3 }],
-  'finding.resolved': [{ code: 'contradiction' }],
-  'plan.approved': [{ removals: 60, reason: 'a test cluster was torn down' }],
-  'plan.dropped': [{ pending: 3, begun: 2, reason: 'the wrong cluster' }],
-  'plan.begun': [{ begun: 58, dropped: 2, pending: 0 }],
-  'retain.overdue': [{ retainedAt: '2026-01-30T12:00:00.000Z', retainUntil: '2026-01-31T12:00:00.000Z' }],
-  'clock.downtime': [{ gapSeconds: 3600, moved: 12 }],
-  'clock.jumped': [{ seconds: 900 }],
-  'clock.agreed': [{}],
-  'fleet.created': [{ backend: 'local', size: 3, ttlSeconds: 5400 }],
-  'fleet.scaled': [{ from: 3, to: 5 }],
-  'fleet.paused': [{}],
-  'fleet.resumed': [{ after: 'held' }],
-  'fleet.held': [{ why: '3 of its boxes ended within 30 min of being made, without having served anybody' }],
-  'fleet.deleted': [{}],
-  'fleet.box-ready': [
-    { cloudId: 'qk3v8xw2m1tz-1', adopted: false },
-    { cloudId: 'qk3v8xw2m1tz-1', adopted: true },
-  ],
-  'fleet.box-returned': [{ cloudId: 'qk3v8xw2m1tz-1', proof: 'nothing is left in it: no process but its clock, and an empty folder' }],
-  'fleet.wipe-failed': [{ cloudId: 'qk3v8xw2m1tz-1', why: 'still there: process 4711' }],
-  'hold.added': [
-    { reason: 'looking into a failure', until: null },
-    { reason: 'looking into a failure', until: '2026-01-31T12:00:00.000Z' },
-  ],
-  'hold.removed': [{}],
-  'installation.stopped': [
-    { scope: '*', why: 'its file is not the one that was used last: it was copied or restored' },
-    { scope: 'machine:0f3a', why: 'a listing shows 1 resource of ours with a ref that no project here knows' },
-  ],
-  'installation.adopted': [{ epoch: 18, reason: 'restored after the disk of the old machine failed' }],
-  'installation.forked': [{ from: 'k3f9a1bc', to: 'p7d2e4xy', reason: 'a copy for trying the new version' }],
-  'installation.key-rotated': [{ key: 'q4w8e1', reason: 'somebody left' }],
-  'sweep.let-pass': [
-    { why: 'of 40 refs that the ledger says exist only 3 were seen or proved absent', reason: 'the account was emptied on purpose' },
-  ],
-  'freeze.added': [
-    { scope: '*', reason: 'provider outage' },
-    { scope: 'machine:0f3a', reason: 'provider outage' },
-  ],
-  'freeze.removed': [{ scope: '*' }, { scope: 'machine:0f3a' }],
-  'token.created': [{ role: 'user' }],
-  'token.revoked': [{}],
-  'project.created': [{}],
-  'project.deleted': [{}],
-  'backend.created': [
-    { provider: 'process', scope: null },
-    { provider: 'process', scope: 'machine:0f3a' },
-  ],
-  'backend.deleted': [{}],
-  'applications.loaded': [
-    { applications: 3, source: 'https://git.example.org/ops main applications.yaml', commit: '4f9c1d2e8a7b' },
-    { applications: 3, source: '/etc/leasehold/applications.yaml', commit: null },
-  ],
-  'applications.unreadable': [
-    { source: '/etc/leasehold/applications.yaml', why: 'applications.yaml:3:5: unknown key "intervall"', stale: true },
-    { source: '/etc/leasehold/applications.yaml', why: 'there is no such file', stale: false },
-  ],
-  'applications.empty': [{ source: '/etc/leasehold/applications.yaml' }],
-  'applications.writing': [{ swarm: 'cvr70gfh7yybmkvzz304ojv6i', epoch: 4 }],
-  'applications.report-only': [
-    { swarm: 'cvr70gfh7yybmkvzz304ojv6i', code: 'another-controller', why: 'the controller id "default" is held by the instance k3v8xw2m' },
-  ],
-  'application.added': [{ swarm: '' }, { swarm: 'west' }],
-  'application.removed': [{}],
-  'application.requested': [{ plan: null }, { plan: '9b1f0c' }],
-  'application.request-ended': [{ outcome: 'applied', text: 'web deployed as revision 4' }],
-  'application.out-of-sync': [{ commit: '4f9c1d2e8a7b', releases: 'web (1 create, 2 update)' }],
-  'application.sync-started': [{ commit: '4f9c1d2e8a7b', plan: '9b1f0c' }],
-  'application.synced': [{ commit: '4f9c1d2e8a7b', releases: 'web deployed as revision 4' }],
-  'application.sync-failed': [{ failures: 2, error: 'https://git.example.org/web at main: git did not end within 120 s' }],
-  'application.recovered': [{ failures: 2 }],
-  'application.drifted': [{ what: 'service web_app is gone' }],
-  'application.drift-ended': [{}],
-  'application.degraded': [{ health: 'degraded', what: 'web_app: 1 of 3 tasks run' }],
-  'application.healthy': [{}],
-}
+import { samples } from './event-samples.ts'
 
 /** What each setting is, in a sentence. */
 const settings: Record<SettingName, { flag: string | null; text: string }> = {
@@ -210,6 +81,19 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   controllerId: {
     flag: '--controller-id',
     text: 'Names this controller on a Swarm: two installations that write on one Swarm must differ in it. At most 40 letters, digits, `.`, `_` and `-`, with a letter or digit at the end.',
+  },
+  prune: {
+    flag: '--prune',
+    text: 'On: releases of applications that left the app set, or moved to another Swarm, are taken away. Off: they are only shown.',
+  },
+  pruneVolumes: { flag: '--prune-volumes', text: 'On: their volumes go with them. Needs `prune`.' },
+  pruneGraceSeconds: {
+    flag: '--prune-grace',
+    text: 'How long prune only watches what is no longer declared, and then how long that stays scaled to zero before it is deleted. From 1 s to 1 day.',
+  },
+  controllerStack: {
+    flag: null,
+    text: 'The stack that the controller itself runs as, which is never pruned. Not set: found by its container, unless the service sets a `hostname`.',
   },
   gitCredentials: {
     flag: '--git-credentials',

@@ -1,5 +1,5 @@
 /** Who may do what with applications. They belong to no project, so a token of one project is let in nowhere here (decisions, Roles). */
-import { requireGlobalAdmin, type Actor } from '../engine/actor.ts'
+import { requireGlobalAdmin, requireOperator, type Actor } from '../engine/actor.ts'
 import { LeaseholdError } from '../model/errors.ts'
 
 const forbid = (message: string): never => {
@@ -26,6 +26,11 @@ export const mayApply = (actor: Actor, approve: string | undefined): void => {
   if (actor.role === 'user') forbid('this needs the role operator or admin, or approver for an approved plan; this token is user')
   if (actor.role === 'approver' && approve === undefined)
     forbid('an approver begins exactly one plan: give its hash in "approve"; without one this needs the role operator or admin')
+}
+
+export const mayLetPass = (actor: Actor): void => {
+  requireEveryProject(actor)
+  requireOperator(actor)
 }
 
 export const mayChangeControllers = requireGlobalAdmin

@@ -8,6 +8,7 @@ import { segment } from './support/http.ts'
 import { shortPlanId } from '../model/limits.ts'
 import type { PlanView } from '../model/wire.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
+import { noProject } from '../model/plans.ts'
 
 /** @throws CliError exit 2 without a reason: what it deletes is asked about afterwards */
 export const approvalReason = (value: unknown): string => {
@@ -19,7 +20,9 @@ export const approve = async (client: Client, hash: string, reason: string): Pro
   (await client.call<{ plan: PlanView }>('POST', `/v1/plans/${segment(hash)}/approve`, { body: { reason } })).body.plan
 
 export const approvedText = (plan: PlanView): string =>
-  `approved: ${counted(plan.removals.length, 'removal begins', 'removals begin')} on backend ${plan.project}/${plan.backend} with the sweep that was asked for; what changed since is dropped\nleasehold plans ${shortPlanId(plan.id)}   shows what became of each\n`
+  plan.project === noProject
+    ? `approved: ${counted(plan.removals.length, 'removal begins', 'removals begin')} once the quarantine has passed; what changes until then is dropped\nleasehold prune status   shows how far each is\n`
+    : `approved: ${counted(plan.removals.length, 'removal begins', 'removals begin')} on backend ${plan.project}/${plan.backend} with the sweep that was asked for; what changed since is dropped\nleasehold plans ${shortPlanId(plan.id)}   shows what became of each\n`
 
 export const define = (command: Command, cli: Cli): void => {
   command

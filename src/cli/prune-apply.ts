@@ -2,11 +2,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import type { ApplicationView, ApplyAnswerView } from '../prune/wire.ts'
-import { act, type Cli } from './support/cli.ts'
+import { act, type Cli, type Flags } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'
 import { NoAnswer, segment, type Client } from './support/http.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { printable } from './support/text.ts'
+import { noProject } from '../model/plans.ts'
+import type { PlanView } from '../model/wire.ts'
+import { approvalReason, approve as approvePlan, approvedText } from './approve.ts'
 
 const defaultWaitMs = 600_000
 const pollMs = 500
@@ -36,14 +39,27 @@ const remedies: Readonly<Record<string, string>> = {
   refused: '; "leasehold prune status" shows what stands in the way',
 }
 
+const approvePrune = async (cli: Cli, flags: Flags): Promise<void> => {
+  const hash = flags['approve'] as string | undefined
+  if (!hash) throw usageError('name the application to sync, or give --approve with a plan that "leasehold prune plan" shows')
+  const reason = approvalReason(flags['reason'] ?? 'approved with "leasehold prune apply"')
+  const { client } = await cli.session(flags)
+  const shown = await client.get<{ plan: PlanView }>(`/v1/plans/${segment(hash)}`)
+  if (shown.plan.project !== noProject) throw usageError(`${hash} is no plan of prune: "leasehold approve" begins it`)
+  const plan = await approvePlan(client, shown.plan.id, reason)
+  cli.show(flags, plan, () => approvedText(plan))
+  if (plan.warning !== undefined) cli.warn(plan.warning)
+}
+
 export const defineApply = (command: Command, cli: Cli): void => {
   command
-    .summary('bring one application to what git says')
+    .summary('bring one application to what git says, or approve a plan of prune')
     .description(
-      'Asks for a sync, which the process that works carries out, and waits for its end. With --approve exactly the plan of that hash is carried out, or nothing. Creates and changes; deletes nothing.',
+      'Asks for a sync, which the process that works carries out, and waits for its end. With --approve exactly the plan of that hash is carried out, or nothing. A sync creates and changes, and deletes nothing. Without an application, --approve begins a plan of prune that waits for a person.',
     )
-    .argument('<application>')
+    .argument('[application]')
     .option('--approve <hash>', 'exactly this plan, as "prune plan" shows its hash')
+    .option('--reason <text>', 'why a plan of prune is approved; kept in the audit')
     .option('--no-wait', "don't wait for its end")
     .option('--wait-timeout <duration>', 'wait at most so long (default 10m); exit code 5 then, and the sync goes on', positiveDuration)
   withJson(withConnection(command))
@@ -51,10 +67,13 @@ export const defineApply = (command: Command, cli: Cli): void => {
     command,
     'prune apply edge',
     'prune apply edge --approve HASH',
+    'prune apply --approve pl_3f9a1c0b7d22 --reason "the shop has closed"',
     'prune apply edge --no-wait --json',
     'prune apply edge --wait-timeout 30m',
   )
-  act(command, async (flags, name = '') => {
+  act(command, async (flags, name?: string) => {
+    if (name === undefined) return approvePrune(cli, flags)
+    if (flags['reason'] !== undefined) throw usageError('--reason goes with a plan of prune: leave out the application, or the reason')
     if (name === '') throw usageError('the name of the application is empty')
     const approve = flags['approve'] as string | undefined
     if (approve !== undefined && !/^[0-9a-f]{64}$/.test(approve))

@@ -8,6 +8,7 @@ import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { printableLines, swarmText } from './support/prune-text.ts'
 import { printable, relative } from './support/text.ts'
+import { pruneSweepText } from './support/prune-sweep-text.ts'
 
 /** Repositories and Swarms are asked meanwhile. */
 const planDeadlineMs = 290_000
@@ -23,7 +24,8 @@ const planText = (plan: ApplicationPlanView): string => {
   return `${printable(head.trimEnd())}\n${printableLines(plan.text)}${next}`
 }
 
-const answerText = (answer: PlanAnswerView): string => {
+const answerText = (answer: PlanAnswerView, nowMs: number): string => {
+  if (answer.kind === 'prune') return pruneSweepText(answer.sweep, nowMs)
   if (answer.kind === 'plan') return planText(answer.plan)
   const faults = answer.faults.map((one) => `  ${printable(faultLine(one))}\n`).join('')
   return `${answer.application}: no plan, so nothing is known of what would be done: ${printable(answer.error)}\n${faults}`
@@ -33,7 +35,7 @@ export const definePlan = (command: Command, cli: Cli): void => {
   command
     .summary('what an apply would do now, exactly; writes nothing')
     .description(
-      'Fetches, renders and compares now, of one application or of all, and writes nothing anywhere. The hash of a plan names exactly what it would do: "prune apply --approve HASH" does that, or nothing.',
+      'Fetches, renders and compares now, of one application or of all, and writes nothing anywhere. The hash of a plan names exactly what it would do: "prune apply --approve HASH" does that, or nothing. Then shows what prune would take away, as its newest sweep found it, also where prune is off.',
     )
     .argument('[application]')
     .option('--check', 'exit code 3 if anything would be written, or an apply would be refused')
@@ -44,7 +46,7 @@ export const definePlan = (command: Command, cli: Cli): void => {
     const { client } = await cli.session(flags)
     const body = application === undefined ? {} : { application }
     const { plans } = (await client.call<{ plans: PlanAnswerView[] }>('POST', '/v1/prune/plans', { body, deadlineMs: planDeadlineMs })).body
-    cli.show(flags, plans, () => plans.map(answerText).join('\n'))
+    cli.show(flags, plans, () => plans.map((one) => answerText(one, cli.io.now())).join('\n'))
     if (plans.length === 0) cli.say('no applications; "leasehold prune status" says what is known of the app set')
     const differs = plans.some((one) => one.kind === 'plan' && (one.plan.changes || one.plan.refused.length > 0))
     if (plans.some((one) => one.kind === 'failed')) cli.exitCode = exitCodes.failure

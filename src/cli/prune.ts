@@ -7,6 +7,7 @@ import { defineDiff, defineHistory, definePlan } from './prune-plan.ts'
 import { defineList, defineStatus } from './prune-status.ts'
 import { defineValidate } from './prune-validate.ts'
 import type { Cli } from './support/cli.ts'
+import { defineExplain, defineLetPass } from './prune-explain.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   defineValidate(command.command('validate'), cli)
@@ -16,6 +17,8 @@ export const define = (command: Command, cli: Cli): void => {
   defineList(command.command('list'), cli)
   defineDiff(command.command('diff'), cli)
   defineHistory(command.command('history'), cli)
+  defineExplain(command.command('explain'), cli)
+  defineLetPass(command.command('let-pass'), cli)
   defineController(command.command('controller'), cli)
   defineAdopt(command.command('adopt'), cli)
   defineClaim(command.command('claim'), cli)

@@ -54,7 +54,7 @@ const readCredentials = (file: string | null): string | null => {
 /** Checked whole and not started yet. @throws CliError */
 export const openPrune = async (
   settings: PruneSettings,
-  { store, log, replicaId }: Pick<EngineContext, 'store' | 'log' | 'replicaId'>,
+  { store, log, replicaId, limits }: Pick<EngineContext, 'limits' | 'store' | 'log' | 'replicaId'>,
   data: string,
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<ServedPrune> => {
@@ -76,6 +76,7 @@ export const openPrune = async (
       intervalMs: appSetIntervalMs(settings),
       swarms: new Map(clients),
       cache,
+      pruning: { ...settings.pruning, limits },
       credentials: readCredentials(settings.credentialsFile),
       environment,
       time: { monotonic: () => performance.now(), pause },

@@ -70,6 +70,7 @@ export const eventCodes = {
     'warning',
     (p) => `Removal failed (${p.failures} in a row), next try at ${p.retryAt}: ${p.error}`,
   ),
+  'removal.scaled': entry<{ until: string }>('warning', (p) => `Scaled to zero; nothing is deleted before ${p.until}`),
   'removal.held': entry<{ by: string }>('warning', (p) => `Removal held back by ${p.by}`),
   'removal.gone': entry<{ cloudId: string; proof: string }>('info', (p) => `${p.cloudId} proved gone: ${p.proof}`),
   'removal.member-gone': entry<{ cloudId: string; proof: string; left: number }>(
@@ -207,7 +208,10 @@ export const eventCodes = {
     (p) => `Controller writes nothing on the Swarm ${p.swarm} (${p.code}): ${p.why}`,
   ),
   'application.added': entry<{ swarm: string }>('info', (p) => `Application in the app set${p.swarm ? `, for the Swarm ${p.swarm}` : ''}`),
-  'application.removed': entry<Record<never, never>>('info', () => 'Application left the app set; what it deployed stays'),
+  'application.removed': entry<Record<never, never>>(
+    'info',
+    () => 'Application left the app set; what it deployed stays unless it is pruned',
+  ),
   'application.requested': entry<{ plan: string | null }>(
     'info',
     (p) => `Sync asked for${p.plan ? `, of exactly the plan ${p.plan}` : ''}`,
@@ -231,6 +235,16 @@ export const eventCodes = {
   'application.drift-ended': entry<Record<never, never>>('info', () => 'As it was deployed again'),
   'application.degraded': entry<{ health: string; what: string }>('warning', (p) => `Health ${p.health}: ${p.what}`),
   'application.healthy': entry<Record<never, never>>('info', () => 'Healthy again'),
+  'application.pruned': entry<{ release: string; rule: string; deleted: string; left: string; residual: boolean }>(
+    'warning',
+    (p) =>
+      `Pruned${p.residual ? ' (residual)' : ''} ${p.release}, ${p.rule}: ${p.deleted || 'no object was deleted'}${p.left ? `; ${p.left}` : ''}`,
+  ),
+  'application.prune-failed': entry<{ release: string; error: string }>(
+    'warning',
+    (p) => `Prune of ${p.release} failed, and the next sweep tries again: ${p.error}`,
+  ),
+  'applications.prune-held': entry<{ swarm: string; why: string }>('info', (p) => `Nothing pruned on the Swarm ${p.swarm}: ${p.why}`),
 } as const
 
 export type EventCode = keyof typeof eventCodes
@@ -251,6 +265,8 @@ export const findingCodes = {
   contradiction: 'Something carries our ref, and the facts disagree on whose it is: nothing is touched.',
   'retained-overdue': 'A box that a release kept is past its reminder.',
   orphan: 'Ours by two facts, and nobody wants it any more.',
+  undeclared: 'A release, or something in one, is ours by its signed records, and git no longer declares it.',
+  'prune-unfinished': 'A removal on a Swarm failed, or had to leave something: every sweep looks at it again.',
   'malformed-ref': 'Something carries a ref tag that is no ref.',
   stuck: 'An instance has been pending for far longer than an attempt may take, or nobody can say whether its attempt made anything.',
   protected: 'It would be an orphan, and something protects it.',

@@ -30,7 +30,7 @@ export interface UnknownVariable {
   safety: boolean
 }
 
-const safetySettings = ['limitPerSweep', 'limitSharePercent', 'limitPerDay', 'fourEyes'] as const
+const safetySettings = ['limitPerSweep', 'limitSharePercent', 'limitPerDay', 'fourEyes', 'pruneGraceSeconds', 'controllerStack'] as const
 const looksSafe = /ORPHAN|SWEEP|CLEAN_?UP|GRACE|LIMIT|FREEZE|FOUR_?EYES|DRY_?RUN|DELET|REMOV|PROTECT|^LEASEHOLD_(?:MODE|KEEP|HOLDS?)$/
 /** Of a provider that this program may not have: it concerns nothing here, unless the provider's name is what is misspelt. */
 const ofProvider = /^LEASEHOLD_([A-Z0-9_]+)_ORPHAN_SWEEP_(?:ENABLED|DELETE|INTERVAL_SECONDS|GRACE_SECONDS)$/

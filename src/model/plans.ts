@@ -12,6 +12,11 @@ export const approvalMs = 86_400_000
 /** A plan that nobody approved is forgotten then: so much changes meanwhile that nothing of it would stand. */
 export const planMs = 7 * 86_400_000
 
+/** The project of prune's plans. No project can have this name, so only tokens over every project see them. */
+export const noProject = '-'
+/** As events and the audit name it. */
+export const projectOf = ({ project }: { project: string }): string | null => (project === noProject ? null : project)
+
 export interface ApprovedPlan {
   id: string
   approvedAt: number

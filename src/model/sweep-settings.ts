@@ -99,7 +99,7 @@ const readSeconds = (environment: Environment, variable: string, zero: 'allowed'
 
 /** decisions, Defaults. */
 const defaultIntervalMs = (provider: string): number => (provider === 'aws' || provider === 'azure' ? 3_600_000 : 900_000)
-const defaultGraceMs = 900_000
+export const defaultGraceMs = 900_000
 const defaultReportEveryMs = 86_400_000
 const localProviders: ReadonlySet<string> = new Set(['process', 'docker', 'swarm', 'simulated'])
 

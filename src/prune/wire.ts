@@ -1,5 +1,6 @@
 /** What the doors answer: the service's views with times as ISO 8601 UTC and lengths in seconds, as everywhere in the API. */
 import type * as service from './loop/service.ts'
+import type * as sweep from './sweep/views.ts'
 
 type IsTime<K> = K extends 'at' | 'holderUntil' | `${string}At` ? true : false
 type Time<V> = V extends number ? string : V
@@ -13,6 +14,8 @@ export type Wire<T> = T extends readonly (infer One)[]
     : T
 
 export type PruneStatusView = Wire<service.StatusView>
+export type PruneSweepView = Wire<sweep.PruneSweepView>
+export type PruneItemView = Wire<sweep.PruneItemView>
 export type AppSetView = Wire<service.AppSetView>
 export type SwarmView = Wire<service.SwarmView>
 export type LeftoversView = Wire<service.LeftoversView>

@@ -161,6 +161,8 @@ export const endRequest = async (tx: Tx, { controllerId }: Holding, application:
 /** Of every controller id: this database is another installation from now on. Whoever holds one loses it. */
 export const forgetApplications = async (tx: Tx): Promise<void> => {
   await tx.db.deleteFrom('applications').execute()
+  await tx.db.deleteFrom('prune_overrides').execute()
+  await tx.db.updateTable('prune_removals').set({ state: 'withdrawn', ended_at: tx.now }).where('ended_at', 'is', null).execute()
   await tx.db
     .updateTable('app_sets')
     .set((eb) => ({ body: null, updated_at: null, lock_owner: null, lock_until: null, lock_fence: eb('lock_fence', '+', 1) }))

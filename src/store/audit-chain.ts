@@ -113,7 +113,8 @@ export interface RemovalOfIntent {
 /** Which of them have no row: their records stand, and the row that they tell of is gone. */
 export const removalsWithoutRow = async (session: Session, removalIds: readonly string[]): Promise<Set<string>> => {
   if (removalIds.length === 0) return new Set()
-  const { rows } = await sql<{ id: string }>`select id from removals where id in ${among(session, removalIds)}`.execute(session.db)
+  const { rows } = await sql<{ id: string }>`select id from removals where id in ${among(session, removalIds)}
+    union all select id from prune_removals where id in ${among(session, removalIds)}`.execute(session.db)
   const known = new Set(rows.map((row) => row.id))
   return new Set(removalIds.filter((id) => !known.has(id)))
 }
@@ -124,6 +125,9 @@ export const removalsOfIntents = async (session: Session, removalIds: readonly s
     case when exists (select 1 from audit where audit.removal_id = removals.id and audit.kind in ('outcome', 'proof'))
       or exists (select 1 from removals as other join audit on audit.removal_id = other.id
         where other.attempt_id = removals.attempt_id and audit.kind = 'proof') then 1 else 0 end as explained
-    from removals where removals.id in ${among(session, removalIds)}`.execute(session.db)
+    from removals where removals.id in ${among(session, removalIds)}
+    union all select id, case state when 'gone' then 'gone' when 'withdrawn' then 'closed' else 'removing' end,
+      case when exists (select 1 from audit where audit.removal_id = prune_removals.id and audit.kind in ('outcome', 'proof')) then 1 else 0 end
+    from prune_removals where id in ${among(session, removalIds)}`.execute(session.db)
   return new Map(rows.map((row) => [row.id, { id: row.id, state: row.state, explained: Number(row.explained) === 1 }]))
 }

@@ -1,6 +1,7 @@
 /** The tables of prune's controllers; see `schema.ts`. What is deployed stands on the Swarm and not here. */
 import type { Generated } from 'kysely'
 import type { Drift, Health, Sync } from '../model/prune/application.ts'
+import type { PruneState } from '../model/prune/sweep/unit.ts'
 
 export interface ControllerKeysTable {
   /** SPKI, DER, base64. */
@@ -68,4 +69,35 @@ export interface ApplicationsTable {
   /** JSON: the last one that ended, and how. */
   ended: string | null
   updated_at: number
+}
+
+export interface PruneRemovalsTable {
+  id: string
+  controller_id: string
+  cluster_id: string
+  release_name: string
+  application: string
+  state: PruneState
+  /** JSON of a `PruneRemovalBody`. */
+  body: string
+  opened_at: number
+  /** Null: it is open. */
+  ended_at: number | null
+}
+
+export interface PruneOverridesTable {
+  controller_id: string
+  application: string
+  /** JSON of a `HoldOverride`. */
+  body: string
+  until_at: number
+}
+
+export interface PruneTables {
+  controller_keys: ControllerKeysTable
+  controller_leases: ControllerLeasesTable
+  app_sets: AppSetsTable
+  applications: ApplicationsTable
+  prune_removals: PruneRemovalsTable
+  prune_overrides: PruneOverridesTable
 }

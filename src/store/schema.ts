@@ -6,7 +6,7 @@ import type { Generated } from 'kysely'
 import type { InstanceState, LeaseState, RemovalState, Role } from '../model/wire.ts'
 import type { BudgetsTable, CellsTable, CircuitsTable, CleanupsTable, FindingsTable, PlansTable, SweepsTable } from './schema-sweeps.ts'
 import type { CompactedTable, FleetsTable } from './schema-fleets.ts'
-import type { ApplicationsTable, AppSetsTable, ControllerKeysTable, ControllerLeasesTable } from './schema-prune.ts'
+import type { PruneTables } from './schema-prune.ts'
 import type { StopCode } from '../model/stop.ts'
 import type { AuditKind } from '../model/wire-audit.ts'
 import type { AttemptId, InstallationId, InstanceId, LeaseId, Ref, RemovalId, ScopeId } from '../model/ids.ts'
@@ -356,7 +356,7 @@ export interface ChainTable {
   lock_until: number | null
 }
 
-export interface Schema {
+export interface Schema extends PruneTables {
   installation: InstallationTable
   keys: KeysTable
   stops: StopsTable
@@ -366,10 +366,6 @@ export interface Schema {
   tokens: TokensTable
   backends: BackendsTable
   scopes: ScopesTable
-  controller_keys: ControllerKeysTable
-  controller_leases: ControllerLeasesTable
-  app_sets: AppSetsTable
-  applications: ApplicationsTable
   fleets: FleetsTable
   instances: InstancesTable
   leases: LeasesTable

@@ -104,7 +104,7 @@ describe('the commands of applications', () => {
       [['plan', ''], /is empty/],
       [['diff'], /missing required argument 'application'/],
       [['history'], /missing required argument 'application'/],
-      [['apply'], /missing required argument 'application'/],
+      [['apply'], /name the application to sync, or give --approve/],
       [['apply', 'edge', '--approve', 'abc'], /"abc" is no hash of a plan: give the 64 hex digits that "leasehold prune plan edge" shows/],
       [['apply', 'edge', '--no-wait', '--wait-timeout', '5m'], /contradict each other/],
       [['apply', 'edge', '--wait-timeout', '5'], /has no unit/],

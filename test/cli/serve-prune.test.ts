@@ -10,6 +10,7 @@ import type { PruneSettings } from '../../src/prune/loop/options.ts'
 import type { Store } from '../../src/store/store.ts'
 import { filesOf, pruneScratch, type Scratch } from '../support/prune-world.ts'
 import { eachStore } from '../support/stores.ts'
+import { noPruning } from '../../src/prune/sweep/context.ts'
 
 const secretLine = 'http://me:hunter2@git.example.org'
 
@@ -43,9 +44,10 @@ eachStore('applications of a coordinator', (open, database) => {
       intervalMs: null,
       swarms: [{ name: '', address: { kind: 'unix', path: join(scratch.folder, 'nobody.sock') } }],
       credentialsFile: null,
+      pruning: noPruning,
       ...changed,
     }
-    const one = await openPrune(settings, { store, log: silentLog, replicaId }, data, process.env)
+    const one = await openPrune(settings, { store, log: silentLog, replicaId, limits: noPruning.limits }, data, process.env)
     served.push(one)
     return one
   }

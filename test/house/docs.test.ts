@@ -45,6 +45,9 @@ describe('the generated pages', () => {
       appsetPath: 'p',
       appsetIntervalSeconds: '5m',
       controllerId: 'c',
+      prune: 'on',
+      pruneVolumes: 'on',
+      pruneGraceSeconds: '1m',
       gitCredentials: '/g',
       swarms: 'unix:///s',
     } as const

@@ -3,9 +3,10 @@ import { Type } from 'typebox'
 import { LeaseholdError } from '../../model/errors.ts'
 import { wire } from '../../prune/wire.ts'
 import { answers, untilGone, type Api, type PruneDoor, type Wiring } from '../app.ts'
-import { mayApply, mayChangeControllers, mayPlan, mayRead } from '../prune-access.ts'
+import { mayApply, mayChangeControllers, mayLetPass, mayPlan, mayRead } from '../prune-access.ts'
 import { answer, nothing, ref, withoutNulls } from '../schemas/kinds.ts'
 import * as schemas from '../schemas/prune.ts'
+import { byKey, explained, letPassBody, passed } from '../schemas/prune-sweeps.ts'
 
 const tags = ['applications']
 /** A plan fetches, renders and lists: more of them at once would only be slower. */
@@ -22,6 +23,7 @@ export const pruneRoutes = (app: Api, wiring: Wiring): void => {
   readRoutes(app, door)
   planRoute(app, wiring, door)
   applyRoute(app, door)
+  sweepRoutes(app, door)
   controllerRoutes(app, door)
 }
 
@@ -142,7 +144,11 @@ const planRoute = (app: Api, { closing }: Wiring, door: Door): void => {
         tags,
         querystring: nothing,
         body: schemas.planBody,
-        response: answers({ 200: answer('One for each.', { plans: Type.Array(schemas.PlanAnswer) }) }),
+        response: answers({
+          200: answer('One for each application, then one for each Swarm on which prune has found something.', {
+            plans: Type.Array(schemas.PlanAnswer),
+          }),
+        }),
       },
     },
     async ({ actor, body }, reply) => {
@@ -185,6 +191,46 @@ const applyRoute = (app: Api, door: Door): void => {
       const asked = await door().service.apply(params.name, { actor, ...(approve !== undefined && { approve }) })
       reply.code(202)
       return wire(asked)
+    },
+  )
+}
+
+const sweepRoutes = (app: Api, door: Door): void => {
+  app.get(
+    '/v1/prune/explain/:key',
+    {
+      schema: {
+        operationId: 'explainPrune',
+        summary: 'Why something is pruned, or is not',
+        tags,
+        params: byKey,
+        querystring: nothing,
+        response: answers({ 200: explained }),
+      },
+    },
+    async ({ actor, params }) => {
+      mayRead(actor)
+      return { items: wire(await door().service.explain(params.key)) }
+    },
+  )
+
+  app.post(
+    '/v1/prune/applications/:name/let-pass',
+    {
+      schema: {
+        operationId: 'letApplicationPass',
+        summary: 'Let prune go on although this application can not be planned',
+        description: 'For a day, or until the application or its commit changes. What it declared last stays spared. Audited.',
+        tags,
+        params: schemas.byApplication,
+        querystring: nothing,
+        body: letPassBody,
+        response: answers({ 200: passed }),
+      },
+    },
+    async ({ actor, params, body }) => {
+      mayLetPass(actor)
+      return wire(await door().service.letPass(params.name, { actor, reason: body.reason }))
     },
   )
 }

@@ -78,3 +78,5 @@ export const reportFilters = {
 
 export const limit = () => may(whole({ minimum: 1, maximum: 500, default: 100, description: 'At most so many.' }))
 export const defaultLimit = 100
+
+export const orNull = <T extends TSchema>(schema: T) => Type.Unsafe<Static<T> | null>({ anyOf: [schema, { type: 'null' }] })

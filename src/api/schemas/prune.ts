@@ -1,6 +1,6 @@
 /** Applications that are declared in files: where they stand, what would be done, and what was done. */
 import { holdReasons } from '../../model/prune/holds.ts'
-import { Type, type Static, type TSchema } from 'typebox'
+import { Type, type TSchema } from 'typebox'
 import {
   answer,
   closed,
@@ -9,6 +9,7 @@ import {
   flag,
   may,
   oneOf,
+  orNull,
   ref,
   text,
   textOrNull,
@@ -17,13 +18,13 @@ import {
   whole,
   wholeOrNull,
 } from './kinds.ts'
+import { pruneSweep } from './prune-sweeps.ts'
 
 const syncs = ['synced', 'out-of-sync', 'unknown'] as const
 const healths = ['healthy', 'progressing', 'degraded', 'missing', 'unknown'] as const
 const drifts = ['none', 'detected', 'unknown'] as const
 const kinds = ['service', 'network', 'config', 'secret', 'volume'] as const
 const planActions = ['create', 'update', 'unchanged', 'delete', 'blocked', 'taken', 'rolled-back', 'unmanaged', 'kept', 'unknown'] as const
-const orNull = <T extends TSchema>(schema: T) => Type.Unsafe<Static<T> | null>({ anyOf: [schema, { type: 'null' }] })
 const listOrNull = <T extends TSchema>(schema: T) => orNull(Type.Array(schema))
 
 // --- what is asked ------------------------------------------------------------------------------------------------
@@ -255,6 +256,7 @@ export const PruneStatus = component(
     pruneHeldBy: Type.Array(pruneHold, {
       description: 'Who may be about to declare what is left over: nothing of it is judged there meanwhile.',
     }),
+    sweeps: Type.Array(pruneSweep, { description: 'What prune would do and does, by the newest sweep of each Swarm.' }),
     applications: Type.Array(ref(Application)),
     updatedAt: timeOrNull(),
   },
@@ -303,6 +305,7 @@ export const ApplicationPlan = component(
   'What an apply would do, if it was begun now.',
 )
 export const PlanAnswer = Type.Union([
+  Type.Object({ kind: Type.Literal('prune'), sweep: pruneSweep }),
   Type.Object({ kind: Type.Literal('plan'), plan: ref(ApplicationPlan) }),
   Type.Object({ kind: Type.Literal('failed'), application: text(), error: text(), faults: faults() }),
 ])

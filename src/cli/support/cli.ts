@@ -59,6 +59,9 @@ const settingFlags = (flags: Flags): SettingFlags => {
     controllerId: text('controllerId'),
     gitCredentials: text('gitCredentials'),
     swarms: text('swarms'),
+    prune: flags['prune'] === true ? 'on' : undefined,
+    pruneVolumes: flags['pruneVolumes'] === true ? 'on' : undefined,
+    pruneGraceSeconds: text('pruneGrace'),
   }
 }
 

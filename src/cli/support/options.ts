@@ -74,6 +74,9 @@ export const withAppSet = (command: Command): Command =>
       ),
     )
     .addOption(new Option('--git-credentials <file>', 'lines of https://user:password@host for repositories'))
+    .addOption(new Option('--prune', 'take away the releases of applications that left the app set or moved (default: only show them)'))
+    .addOption(new Option('--prune-volumes', 'and their volumes; needs --prune'))
+    .addOption(new Option('--prune-grace <duration>', 'how long prune watches first, and then waits at zero replicas (default 15m)'))
     .optionsGroup('Options:')
 
 export const withJson = (command: Command): Command => command.option('--json', "print the API's objects as JSON, nothing else")

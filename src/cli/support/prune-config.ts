@@ -7,13 +7,14 @@ import type { Environment } from '../../model/sweep-settings.ts'
 import { parseSwarms } from '../../model/prune/swarm-settings.ts'
 import type { AppSetLocation, PruneSettings, SwarmSetting } from '../../prune/loop/options.ts'
 import { usageError } from './errors.ts'
+import { optInProblem } from '../../model/prune/sweep/departed.ts'
 
 const defaultPath = 'applications.yaml'
 
 const places = ['appsetFile', 'appsetDir', 'appsetRepo'] as const
 const beside = ['appsetRevision', 'appsetPath', 'appsetIntervalSeconds'] as const
 /** Set without an app set they do nothing, and nobody would know. */
-const useless = ['controllerId', 'gitCredentials', 'swarms'] as const
+const useless = ['controllerId', 'gitCredentials', 'swarms', 'prune', 'pruneVolumes', 'pruneGraceSeconds', 'controllerStack'] as const
 
 const isGiven = (setting: Setting<unknown>): boolean => setting.origin !== 'default'
 const said = (settings: Settings, name: SettingName): string => `${name} (${settings[name].origin})`
@@ -90,6 +91,9 @@ export interface GivenPruneSettings {
  */
 export const readPruneSettings = (settings: Settings, environment: Environment): GivenPruneSettings => {
   const appSet = locationOf(settings)
+  const optIn = { prune: settings.prune.value, pruneVolumes: settings.pruneVolumes.value }
+  const half = optInProblem(optIn)
+  if (half !== null) throw usageError(`${said(settings, 'pruneVolumes')} needs --prune: ${half}`)
   const swarms = settings.swarms.value === null ? null : swarmsOf(settings.swarms.value)
   if (appSet === null) {
     const idle = useless.filter((name) => isGiven(settings[name]))
@@ -110,6 +114,7 @@ export const readPruneSettings = (settings: Settings, environment: Environment):
       intervalMs: seconds === null ? null : seconds * 1000,
       swarms: swarms ?? [theOne(environment)],
       credentialsFile: settings.gitCredentials.value,
+      pruning: { ...optIn, graceMs: settings.pruneGraceSeconds.value * 1000, ownStack: settings.controllerStack.value },
     },
     warnings: [],
   }

@@ -5,6 +5,7 @@ import type { ApplicationView, AppSetView, LeftoversView, PruneStatusView, Swarm
 import type { Cli } from './cli.ts'
 import type { Column } from './table.ts'
 import { printable, relative, type Style } from './text.ts'
+import { pruneSweepText } from './prune-sweep-text.ts'
 
 /** Each line for itself: they are made of texts of others. */
 export const printableLines = (text: string): string => text.split('\n').map(printable).join('\n')
@@ -73,7 +74,7 @@ const leftLines = (one: LeftoversView, own: string): string[] => {
   const where = `${one.swarm === '' ? '' : `${one.swarm} `}${one.clusterId}`
   return [
     ...(one.unknown === null ? [] : [`unknown: ${one.unknown}`]),
-    ...one.left.map(({ release, application, reason }) => `${release} of ${application}: ${reason}; it is shown, and not touched`),
+    ...one.left.map(({ release, application, reason }) => `${release} of ${application}: ${reason}`),
     ...one.unclaimed.map((each) => `${each.release}, which ${each.application} declares: ${unclaimedText(each, own)}`),
     ...one.unmanaged.map(({ release, controller }) => `${release}: of ${whoseText(controller, own)}`),
     ...one.poison.map(({ name, why }) => `the record ${name}: ${why}`),
@@ -93,6 +94,7 @@ export const notWell = (status: PruneStatusView): string[] => [
       ? []
       : [`Swarm ${swarmText(one.name)}: ${one.error ?? (one.standing?.mode === 'report' ? one.standing.why : 'not asked yet')}`]
   }),
+  ...status.sweeps.flatMap(({ plan }) => (plan === null ? [] : [`a plan of prune waits for a person: ${plan.why}`])),
   ...status.applications.flatMap((one) => {
     const axes = [one.sync === 'synced', one.health === 'healthy', one.drift === 'none']
     return axes.every(Boolean) && one.error === null
@@ -115,7 +117,9 @@ export const describeStatus = (cli: Cli, status: PruneStatusView): string => {
     ['written', relative(status.updatedAt, now)],
   ])
   const faults = status.appSet.faults.map((one) => `  ${printable(faultLine(one))}\n`).join('')
-  const empty = status.appSet.empty ? 'The app set has no application in it: nothing is concluded from that, and nothing is touched.\n' : ''
+  const empty = status.appSet.empty
+    ? 'The app set has no application in it: nothing is taken away for that unless a person approves it.\n'
+    : ''
   const applications = status.applications.length === 0 ? '' : `\n${cli.table(applicationColumns(now), status.applications)}`
   const swarms = cli.table(
     [
@@ -133,8 +137,9 @@ export const describeStatus = (cli: Cli, status: PruneStatusView): string => {
   const holds = status.pruneHeldBy.map(
     ({ application, clusterId, why }) => `  ${printable(application)}${clusterId === null ? '' : ` on ${printable(clusterId)}`}: ${why}\n`,
   )
+  const sweeps = status.sweeps.map((one) => `\n${pruneSweepText(one, now)}`).join('')
   const held = holds.length === 0 ? '' : `Nothing that is left over can be judged, because of:\n${holds.join('')}`
-  return `${head}${faults}${empty}${applications}${status.swarms.length === 0 ? '' : `\n${swarms}`}${left === '' ? '' : `\nBeside what is declared:\n${left}`}${held}`
+  return `${head}${faults}${empty}${applications}${status.swarms.length === 0 ? '' : `\n${swarms}`}${left === '' ? '' : `\nBeside what is declared:\n${left}`}${held}${sweeps}`
 }
 
 export const describeApplication = (cli: Cli, one: ApplicationView): string => {
@@ -183,7 +188,9 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
   const notes = one.releases
     .flatMap((each) => [
       ...each.notes.map(({ code, text }) => `${each.release}: ${code}: ${text}`),
-      ...each.orphaned.map(({ kind, name }) => `${each.release}: ${kind} ${name} is declared no more; it is shown, and not touched`),
+      ...each.orphaned.map(
+        ({ kind, name }) => `${each.release}: ${kind} ${name} is declared no more; see "leasehold prune explain ${name}"`,
+      ),
     ])
     .map((line) => `  ${printable(line)}\n`)
     .join('')

@@ -22,16 +22,22 @@ const sweepText = (outcome: string | null): string =>
   outcome === null ? 'no outcome' : outcome === 'unsettled' ? 'unsettled (something was left to look at again, as removals are)' : outcome
 
 const foundLines = (found: ReceiptFoundView): string[] => [
-  `found by sweep ${found.sweepID}, listed at ${found.listedAt}`,
+  `found by ${found.sweepID === '' ? 'prune' : `sweep ${found.sweepID}`}, listed at ${found.listedAt}`,
   ...indented([
     `verdict: ${found.reason}: ${found.reasonText}`,
     `finding ${found.findingID ?? 'not recorded'}: seen ${found.timesSeen} times unchanged, from ${found.firstSeenAt} to ${found.lastSeenAt}`,
     `fingerprint: ${found.fingerprint}`,
-    `coverage: ${found.coverage.map((cell) => `${cell.location}/${cell.kind} ${cell.state} (${cell.resources})`).join(', ') || 'not recorded'}`,
-    found.certificate === null
-      ? 'certificate: not kept any more'
-      : `certificate: ${sweepText(found.certificate.outcome)}, guard on counts ${found.certificate.guard ?? 'unknown'}`,
-    found.planID === null ? 'plan: none' : `plan: ${found.planID} (${counted(found.planSize ?? 0, 'group')} begun)`,
+    ...(found.sweepID === ''
+      ? []
+      : [
+          `coverage: ${found.coverage.map((cell) => `${cell.location}/${cell.kind} ${cell.state} (${cell.resources})`).join(', ') || 'not recorded'}`,
+          found.certificate === null
+            ? 'certificate: not kept any more'
+            : `certificate: ${sweepText(found.certificate.outcome)}, guard on counts ${found.certificate.guard ?? 'unknown'}`,
+        ]),
+    found.planID === null
+      ? 'plan: none'
+      : `plan: ${found.planID}${found.planSize === null ? '' : ` (${counted(found.planSize, 'group')} begun)`}`,
     ...(found.planApproval === null
       ? []
       : [
@@ -67,8 +73,12 @@ const callLines = (call: ReceiptCallView, number: number): string[] => {
 const removalLines = (one: ReceiptRemovalView): string[] => [
   `removal ${one.removalID}: ${one.summary}`,
   ...indented([
-    `of ${one.name} (${one.instanceID}, ref ${one.ref})${one.leaseID === null ? '' : `, lease ${one.leaseID}`}, attempt ${one.attemptNumber ?? 'unknown'} (${one.attemptID})`,
-    `at ${one.project}/${one.backend} (${one.provider}), account ${one.scope}, ${one.location}`,
+    ...(one.instanceID === ''
+      ? [`release ${one.name} (uid ${one.ref}), on the Swarm ${one.location}`]
+      : [
+          `of ${one.name} (${one.instanceID}, ref ${one.ref})${one.leaseID === null ? '' : `, lease ${one.leaseID}`}, attempt ${one.attemptNumber ?? 'unknown'} (${one.attemptID})`,
+          `at ${one.project}/${one.backend} (${one.provider}), account ${one.scope}, ${one.location}`,
+        ]),
     `ordered ${one.orderedAt} by ${one.orderedBy ?? 'nobody that was recorded'}: ${one.cause}${one.causeText === '' ? '' : `, ${one.causeText}`}`,
     ...(one.resources.length === 0 ? ['no identity was ever bound'] : []),
     ...one.resources.map(

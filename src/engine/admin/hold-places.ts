@@ -8,6 +8,8 @@ import { listBackends } from '../../store/backends.ts'
 import { findingsAbout } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
+import { swarmProvider, swarmScope } from '../../model/prune/sweep/unit.ts'
+import { findScope } from '../../store/scopes.ts'
 
 export interface ResourceName {
   provider: string
@@ -30,6 +32,10 @@ const listed = (names: Iterable<string>): string => [...new Set(names)].toSorted
  * @throws LeaseholdError bad_request with what there is
  */
 export const requirePlace = async (context: EngineContext, { provider: name, location }: ResourceName): Promise<void> => {
+  if (name === swarmProvider) {
+    if (await context.store.read((session) => findScope(session, swarmScope(location)))) return
+    throw new LeaseholdError('bad_request', `targetID: no Swarm has the id "${location}" here; "leasehold prune status" shows the ids`)
+  }
   const all = await context.store.read((session) => listBackends(session, null))
   const backends = all.filter((row) => row.provider === name)
   const provider = context.providers.get(name)
@@ -57,5 +63,5 @@ export const wasSeen = async (session: Session, target: string, { location, nati
     .where('location', '=', location)
     .limit(1)
     .executeTakeFirst()
-  return recorded !== undefined || (await findingsAbout(session, 'resource', target)).length > 0
+  return recorded !== undefined || (await findingsAbout(session, null, target)).length > 0
 }

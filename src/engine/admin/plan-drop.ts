@@ -17,6 +17,7 @@ import { eachBounded } from './bounded.ts'
 import { auditOperator } from './operator-audit.ts'
 import { getPlan, planNotFound, resolvePlan } from './plans.ts'
 import { isUntouched, withdrawRemoval } from './removal-words.ts'
+import { noProject, projectOf } from '../../model/plans.ts'
 
 const atOnce = 4
 
@@ -42,8 +43,8 @@ const settle = async (tx: Tx, actor: Actor, row: PlanRow, untouched: number, rea
   // The next sweep says what waits then.
   if (row.state === 'waiting') await resolveAbout(tx, 'backend', [`${row.project}/${row.backend}`], 'plan-waiting')
   const payload = { pending: pending.size, begun: untouched, reason }
-  await appendEvents(tx, [event(tx, 'plan.dropped', payload, { project: row.project, actor: actor.name, targets: planTargets(row) })])
-  const about = { project: row.project, scope: row.scope }
+  await appendEvents(tx, [event(tx, 'plan.dropped', payload, { project: projectOf(row), actor: actor.name, targets: planTargets(row) })])
+  const about = { project: projectOf(row), scope: row.scope }
   await auditOperator(tx, actor, about, {
     action: 'drop-plan',
     plan: row.id,
@@ -72,6 +73,11 @@ export const dropPlan = async (context: EngineContext, actor: Actor, key: string
     if (!row) throw planNotFound(key)
     const untouched = await untouchedOf(tx, row)
     const isOver = row.state === 'begun' || row.state === 'dropped'
+    if (row.state === 'begun' && row.project === noProject)
+      throw new LeaseholdError(
+        'plan_not_waiting',
+        `plan ${id} has begun: "leasehold hold add TARGET" brings back a release of it that is not deleted yet`,
+      )
     if (isOver && untouched.length === 0)
       throw new LeaseholdError(
         'plan_not_waiting',

@@ -19,6 +19,7 @@ import { iso, isoOrNull } from '../views.ts'
 import { eachBounded } from './bounded.ts'
 import { auditOperator } from './operator-audit.ts'
 import { askFor, backendsFor, workFor, type SweepInput } from './sweeps.ts'
+import { noProject, projectOf } from '../../model/plans.ts'
 
 const atOnce = 4
 /** Of the id after `pl_`: fewer could name one that was not looked at. */
@@ -115,6 +116,8 @@ export const getPlan = async (context: EngineContext, actor: Actor, key: string)
 const obstacle = (context: EngineContext, actor: Actor, row: PlanRow): string | null => {
   if (row.state !== 'waiting') return `it is ${row.state}${row.approved_by === null ? '' : `, approved by ${row.approved_by}`}`
   if (context.fourEyes && row.made_by === actor.name) return `${actor.name} made it, and fourEyes bars approving one's own plan`
+  // Prune has its own opt-ins, and plans only what they allow.
+  if (row.project === noProject) return null
   const mode = context.sweepSettings(row.provider).mode
   if (mode.value !== 'delete')
     return `sweeps of "${row.provider}" are in mode ${mode.value} (${mode.origin}): nothing found is taken back, approved or not`
@@ -169,11 +172,11 @@ export const approvePlan = async (context: EngineContext, actor: Actor, key: str
       .execute()
     const removals = entriesOf(row)
     const payload = { removals: removals.length, reason }
-    await appendEvents(tx, [event(tx, 'plan.approved', payload, { project: row.project, actor: actor.name, targets: planTargets(row) })])
+    await appendEvents(tx, [event(tx, 'plan.approved', payload, { project: projectOf(row), actor: actor.name, targets: planTargets(row) })])
     await auditOperator(
       tx,
       actor,
-      { project: row.project, scope: row.scope },
+      { project: projectOf(row), scope: row.scope },
       {
         action: 'approve-plan',
         plan: id,
@@ -183,7 +186,7 @@ export const approvePlan = async (context: EngineContext, actor: Actor, key: str
         removals: removals.map(({ target, rule, fingerprint, ref }) => ({ target, rule, fingerprint, ref })),
       },
     )
-    await askFor(tx, [{ project: row.project, name: row.backend }])
+    if (row.project !== noProject) await askFor(tx, [{ project: row.project, name: row.backend }])
     return (await planById(tx, id)) as PlanRow
   })
   context.signals.wake('sweep')

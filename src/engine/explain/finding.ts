@@ -31,6 +31,8 @@ const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
   contradiction: { verdict: 'contradiction', change: 'a person finding out whose it is; nothing is touched until then' },
   'retained-overdue': { verdict: 'held', change: 'a release of its lease with delete' },
   orphan: { verdict: 'orphan', change: 'a hold or a keep label on it' },
+  undeclared: { verdict: 'orphan', change: 'declaring it again, or a hold; "leasehold prune explain" of the release says more' },
+  'prune-unfinished': { verdict: 'orphan', change: 'the end of what is in its way; "leasehold prune explain" of the release names that' },
   'malformed-ref': { verdict: 'foreign', change: 'nothing: it is never touched' },
   stuck: { verdict: 'inFlight', change: 'its owner becoming active or ending' },
   protected: { verdict: 'protected', change: 'the end of its protection' },

@@ -15,6 +15,8 @@ import { removalsAskedFor, type Asked } from './asked.ts'
 import { evidenceOf } from './bodies.ts'
 import { chainedRecords } from './chained.ts'
 import { receiptOf } from './removal.ts'
+import { pruneRemovalsNamed } from '../../store/prune-removals.ts'
+import { prunedReceipt } from './pruned.ts'
 
 /** More removals are not told in one receipt; each has its own by its id. */
 const mostRemovals = 50
@@ -90,6 +92,19 @@ export const readReceipt = async (context: Pick<EngineContext, 'store'>, actor: 
   const now = await context.store.now()
   return context.store.read(async (session) => {
     const asked = await removalsAskedFor(session, actor, key, now)
+    const pruned: ReceiptView['removals'] = []
+    if (!asked && actor.project === null)
+      for (const one of await pruneRemovalsNamed(session, key)) pruned.push(await prunedReceipt(session, one))
+    if (pruned.length > 0)
+      return {
+        key,
+        subject: `prune of ${key}`,
+        project: null,
+        at: iso(now),
+        whole: isWhole(pruned),
+        summary: toldSummary(pruned, 0),
+        removals: pruned,
+      }
     if (!asked || asked.project === null || !seesProject(actor, asked.project))
       throw new LeaseholdError(
         'not_found',

@@ -1,7 +1,7 @@
 /** Plans between a sweep and a person: written down to be looked through, and begun once they are approved. */
 import { redact } from '../../lib/redact.ts'
 import { shortPlanId, type PlanEntry } from '../../model/limits.ts'
-import { planMs, type ApprovedPlan, type Granted } from '../../model/plans.ts'
+import { planMs, projectOf, type ApprovedPlan, type Granted } from '../../model/plans.ts'
 import type { PlanApproval } from '../../model/removal-evidence.ts'
 import type { PlannedRemoval } from '../../model/wire.ts'
 import type { ScopeId } from '../../model/ids.ts'
@@ -57,7 +57,26 @@ export interface NewPlan {
 
 export const writePlan = async (tx: Tx, work: SweepWork, plan: NewPlan): Promise<void> => {
   const findings = await findingsOf(tx, plan.entries, { project: work.backend.project, scope: plan.scope })
-  const { project, name, provider } = work.backend
+  await writeShownPlan(
+    tx,
+    work.backend,
+    plan,
+    plan.entries.map((entry) => shown(entry, findings.get(entry.target) ?? null)),
+  )
+}
+
+/** Whose plans they are. */
+interface Planner {
+  backend: { project: string; name: string; provider: string }
+}
+
+/** Writes down a plan that waits for a person. */
+export const writeShownPlan = async (
+  tx: Tx,
+  { project, name, provider }: Planner['backend'],
+  plan: Omit<NewPlan, 'entries'>,
+  entries: readonly PlannedRemoval[],
+): Promise<void> => {
   await dropOldPlans(tx, project, name, tx.now - planMs)
   await savePlan(tx, {
     id: plan.id,
@@ -65,8 +84,8 @@ export const writePlan = async (tx: Tx, work: SweepWork, plan: NewPlan): Promise
     backend: name,
     provider,
     scope: plan.scope as ScopeId,
-    entries: JSON.stringify(plan.entries.map((entry) => shown(entry, findings.get(entry.target) ?? null))),
-    pending: JSON.stringify(plan.entries.map((entry) => entry.target)),
+    entries: JSON.stringify(entries),
+    pending: JSON.stringify(entries.map((entry) => entry.target)),
     dropped: '[]',
     ours: plan.oursInScope,
     why: plan.why,
@@ -80,7 +99,7 @@ export const writePlan = async (tx: Tx, work: SweepWork, plan: NewPlan): Promise
 }
 
 /** What was approved for this backend and is not settled yet. */
-export const loadApproved = async (session: Session, work: SweepWork): Promise<ApprovedPlan[]> =>
+export const loadApproved = async (session: Session, work: Planner): Promise<ApprovedPlan[]> =>
   (await approvedPlans(session, work.backend.project, work.backend.name)).map((row) => {
     const pending = new Set(JSON.parse(row.pending) as string[])
     return { id: row.id, approvedAt: row.approved_at ?? 0, pending: entriesOf(row).filter((entry) => pending.has(entry.target)) }
@@ -110,7 +129,7 @@ export const holdsMet = (judged: readonly Judged[]): Map<string, string> =>
 const targetsOf = (entries: readonly PlanEntry[]): string[] => entries.map((entry) => entry.target)
 
 /** What became of approved plans with this sweep; the caller has begun what begins. */
-export const settleGranted = async (tx: Tx, work: SweepWork, all: readonly Granted[], held: ReadonlyMap<string, string>): Promise<void> => {
+export const settleGranted = async (tx: Tx, work: Planner, all: readonly Granted[], held: ReadonlyMap<string, string>): Promise<void> => {
   for (const one of all) {
     const row = await tx.db.selectFrom('plans').selectAll().where('id', '=', one.id).executeTakeFirst()
     if (!row) continue
@@ -135,6 +154,6 @@ export const settleGranted = async (tx: Tx, work: SweepWork, all: readonly Grant
     if (one.begin.length === 0 && one.dropped.length === 0) continue
     const targets = planTargets(row)
     const payload = { begun: one.begin.length, dropped: one.dropped.length, pending: one.pending.length }
-    await appendEvents(tx, [event(tx, 'plan.begun', payload, { project: work.backend.project, targets })])
+    await appendEvents(tx, [event(tx, 'plan.begun', payload, { project: projectOf(work.backend), targets })])
   }
 }

@@ -46,7 +46,7 @@ export type RequestOutcome =
   /** It was begun and not finished, or nothing could be found out. */
   | 'failed'
 
-/** Why a release of ours on a Swarm is declared by nobody there. None of it is acted on by this loop. */
+/** Why a release of ours on a Swarm is declared by nobody there. */
 export type LeftReason =
   /** Its application is not in the app set any more (prune R15). */
   | 'departed'

@@ -99,15 +99,28 @@ export const manifestText = (objects: ReleaseObjects, digest: Digest): string =>
 const named = (value: Json | undefined): JsonMap[] => (Array.isArray(value) ? value.filter(isMap) : [])
 const textOf = (value: Json | undefined): string => (typeof value === 'string' ? value : '')
 
-/** Null: it is none that this version wrote; what it says is not known then. */
-export const readManifest = (text: string): Manifest | null => {
+const parse = (text: string): JsonMap | null => {
   let value: Json
   try {
     value = JSON.parse(text) as Json
   } catch {
     return null
   }
-  if (!isMap(value) || value['format'] !== format) return null
+  return isMap(value) && value['format'] === format ? value : null
+}
+
+/** The names of one kind that it uses as external. Null: as for `readManifest`. */
+export const externalsIn = (text: string, kind: string): string[] | null => {
+  const external = parse(text)?.['external']
+  if (!isMap(external)) return null
+  const names = external[`${kind}s`]
+  return Array.isArray(names) ? names.map(textOf) : []
+}
+
+/** Null: it is none that this version wrote; what it says is not known then. */
+export const readManifest = (text: string): Manifest | null => {
+  const value = parse(text)
+  if (value === null) return null
   return {
     services: new Map(named(value['services']).map((one) => [textOf(one['Name']), one])),
     secrets: new Map(named(value['secrets']).map((one) => [textOf(one['Name']), textOf(one['content'])])),

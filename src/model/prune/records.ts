@@ -38,6 +38,8 @@ export interface RevisionBody {
   manifest: string
   /** Of git, that it was rendered from; missing: an older version wrote it, or it came from no repository. */
   commit?: string
+  /** That it was deployed in; missing: an older version wrote it. */
+  wave?: number
   claims: readonly Claim[]
   carried: readonly HeldClaim[]
 }
@@ -147,6 +149,7 @@ const parsers: { [T in keyof Bodies]: (fields: Fields) => boolean } = {
     isHash(f['manifestHash']) &&
     typeof f['manifest'] === 'string' &&
     (f['commit'] === undefined || isText(f['commit'])) &&
+    (f['wave'] === undefined || Number.isSafeInteger(f['wave'])) &&
     Array.isArray(f['claims']) &&
     f['claims'].every(isClaim) &&
     Array.isArray(f['carried']) &&

@@ -40,6 +40,8 @@ export interface SwarmTask {
   id: string
   serviceId: string
   nodeId: string
+  /** Missing: it has no container yet. */
+  containerId?: string
   /** Of a replicated service: which of its replicas; 0: it has none. */
   slot: number
   state: string
@@ -133,11 +135,13 @@ const serviceOf = (value: unknown): SwarmService => {
 const taskOf = (value: unknown): SwarmTask => {
   const raw = rawOf(value)
   const status = rawOf(raw['Status'])
+  const containerId = text(rawOf(status['ContainerStatus'])['ContainerID'])
   const iteration = rawOf(raw['JobIteration'])['Index']
   return {
     id: text(raw['ID']),
     serviceId: text(raw['ServiceID']),
     nodeId: text(raw['NodeID']),
+    ...(containerId !== '' && { containerId }),
     slot: typeof raw['Slot'] === 'number' ? raw['Slot'] : 0,
     state: text(status['State']),
     desiredState: text(raw['DesiredState']),

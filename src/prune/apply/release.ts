@@ -17,6 +17,8 @@ export interface ApplyInput {
   application: string
   /** Of git, that it was rendered from. */
   commit?: string
+  /** The wave that it is deployed in: prune goes the other way (prune R43). */
+  wave?: number | undefined
   /** Rendered without a stamp (`stamp: null`): it is put on here, once the release has its uid. */
   objects: ReleaseObjects
   /** Revisions kept; 0: all. */
@@ -83,6 +85,7 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
     application: input.application,
     release: input.objects.release,
     manifest: situation.manifest,
+    wave: input.wave,
     ...(input.commit === undefined ? {} : { commit: input.commit }),
     records: read.records,
     claims: (uid) => plannedClaims(input.objects, uid),

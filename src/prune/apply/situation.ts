@@ -116,7 +116,9 @@ export const situationOf = (observation: Observation, input: PlanInput): Situati
 }
 
 /** On record as it is declared, to the last object: a crash may have left the id of one that was made anew to be written down. */
-export const isRecorded = ({ newest, owner, manifest }: Situation): 'whole' | 'without-ids' | 'no' => {
+export const isRecorded = ({ records, newest, owner, manifest }: Situation): 'whole' | 'without-ids' | 'no' => {
+  // Prune has begun to take it apart (case prune 14).
+  if ((records?.head?.state.state ?? 'active') !== 'active') return 'no'
   if (newest?.state !== 'committed' || newest.body.owner !== owner || newest.body.manifest !== manifest) return 'no'
   return declaredBy(newest).some((claim) => claim.kind !== 'volume' && claim.object === null) ? 'without-ids' : 'whole'
 }

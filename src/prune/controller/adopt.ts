@@ -92,8 +92,8 @@ const moveRelease = async (context: RecordsContext, one: ReleaseRecords, from: s
   if (one.head === null || source === null || newest === null || application === null)
     return { kind: 'refused', why: `${one.release} is of no application of ${from}` }
   const owner = ownerId(context.controllerId, application)
-  const { manifest, commit } = source.body
-  const intent = { owner, manifest, commit, claims: source.body.claims.filter(({ id }) => Object.hasOwn(source.objects, id)) }
+  const { manifest, commit, wave } = source.body
+  const intent = { owner, manifest, commit, wave, claims: source.body.claims.filter(({ id }) => Object.hasOwn(source.objects, id)) }
   const begun: Write<typeof newest> = saysSame(newest, intent) ? { kind: 'done', value: newest } : await beginRevision(context, one, intent)
   if (begun.kind !== 'done') return begun
   const committed: Write<typeof newest> = begun.value.state === 'committed' ? begun : await commitRevision(context, begun.value, new Map())

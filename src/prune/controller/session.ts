@@ -37,6 +37,8 @@ export interface ControllerSession {
   tick(): Promise<Standing>
   /** Whether something may be written or deleted now: half of the lease's life is left. */
   stands(): boolean
+  /** ms of the monotonic clock: when the last renewal was sent; null: the lease is not held. */
+  renewedMs(): number | null
   /** The app set that it runs is the one it is known by from now on: after a person saw what departs with the old one. */
   confirmAppSet(): void
   /** At a clean end. */
@@ -163,6 +165,7 @@ export const createController = (options: ControllerOptions): ControllerSession 
       return standing
     },
     stands: () => standing.mode === 'act' && mayDelete(renewedMs, monotonic(), ttlMs),
+    renewedMs: () => renewedMs,
     confirmAppSet: () => {
       confirmed = true
     },

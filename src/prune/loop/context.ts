@@ -5,6 +5,7 @@ import type { Store } from '../../store/store.ts'
 import type { Identity } from '../controller/identity.ts'
 import type { GitLimits } from '../git/run.ts'
 import type { AppSetLocation } from './options.ts'
+import type { Pruning } from '../sweep/context.ts'
 
 export interface LoopTime {
   /** ms of a clock that only goes forward; never the store's, never the wall's (I4). */
@@ -31,6 +32,8 @@ export interface LoopOptions {
   environment: Readonly<Record<string, string | undefined>>
   time: LoopTime
   gitLimits?: GitLimits
+  /** Missing: the defaults, with the controller's opt-ins off. */
+  pruning?: Pruning
 }
 
 export interface LoopContext {

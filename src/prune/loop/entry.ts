@@ -54,6 +54,10 @@ export interface Entry {
   request: string | null
   /** The last request that a pass could not carry out yet: it does not wake the application again. */
   heldRequest: string | null
+  /** The commit whose apply waits for what it dropped to be gone (`pruneFirst`); null: none does. */
+  prunesFirstAt: string | null
+  /** What a sweep found its revision to be (null: it could not), where no pass has seen that yet. */
+  newer: { commit: string | null } | null
   /** Ends its work: it left the app set, or this process does not work any more. */
   abort: AbortController
   /** Ends a wait of its work: something newer is wanted. */
@@ -115,6 +119,8 @@ export const createEntry = (application: Application, row: ApplicationRow | unde
     running: null,
     request: row?.request ?? null,
     heldRequest: null,
+    prunesFirstAt: null,
+    newer: null,
     abort: new AbortController(),
     hurry: new AbortController(),
   }

@@ -1,6 +1,6 @@
 /**
  * The applications of an installation, from its app set to its Swarms: what `serve` runs beside the pipelines of leases, and `prune controller` alone. Creates
- * and changes; takes nothing back. What would be taken back is shown.
+ * and changes; what is no longer declared is left to the sweeps of `../sweep`, which it schedules.
  *
  * - **pass**: one application fetched, rendered, planned, shown, and perhaps applied. **look**: one listing of a Swarm, shared. **holder**: the process that
  *   works, of all that share the database. **request**: a sync that somebody asked for.
@@ -21,6 +21,7 @@ import { createSources } from './sources.ts'
 import { createSwarms } from './swarms.ts'
 import { event } from '../../engine/record.ts'
 import { appendEvents } from '../../store/events.ts'
+import { noPruning } from '../sweep/context.ts'
 
 export type { LoopOptions } from './context.ts'
 
@@ -66,6 +67,8 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
     sources,
     swarms,
     intervalMs: options.intervalMs,
+    pruning: options.pruning ?? noPruning,
+    hostname: options.environment['HOSTNAME'] ?? '',
     appSetUrl: appSet.mode === 'git' ? appSet.url : null,
   })
   let timer: NodeJS.Timeout | undefined

@@ -20,6 +20,11 @@ import type { AppSetView, LeftoversView, SwarmView } from './service.ts'
 import type { Sources } from './sources.ts'
 import type { Swarms } from './swarms.ts'
 import { about } from './told.ts'
+import { clusterOf, declarationsOf, dueAtOnce, resolveAgain } from './vouch.ts'
+import { faultLine } from '../../model/prune/fault.ts'
+import type { SweepParts } from '../sweep/context.ts'
+import { createSweeper } from '../sweep/index.ts'
+import type { PruneSweepView } from '../sweep/views.ts'
 
 const leftoversMs = 60_000
 /** How often what is shown of the whole is written although nothing of it changed but times. */
@@ -31,6 +36,7 @@ export interface StoredAppSet {
   swarms: readonly SwarmView[]
   leftovers: readonly LeftoversView[]
   pruneHeldBy: readonly PruneHold[]
+  sweeps: readonly PruneSweepView[]
 }
 
 export interface Loop {
@@ -44,7 +50,7 @@ export interface Loop {
   stop(graceMs: number): Promise<void>
 }
 
-export interface LoopParts {
+export interface LoopParts extends Pick<SweepParts, 'pruning' | 'hostname'> {
   context: LoopContext
   keeper: AppSetKeeper
   sources: Sources
@@ -54,12 +60,16 @@ export interface LoopParts {
   appSetUrl: string | null
 }
 
-export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSetUrl }: LoopParts): Loop => {
+export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSetUrl, pruning, hostname }: LoopParts): Loop => {
   const { store, log, controllerId } = context
   const holder = createHolder(context)
   const entries = new Map<string, Entry>()
   const underway = new Set<Promise<void>>()
   let appSet: AppSet | null = null
+  /** The app set that the entries were last brought in line with. */
+  let followed: AppSet | null = null
+  /** Why the newest reading of the app set broke off; null: it did not. */
+  let broken: string | null = null
   let loading: Promise<void> | null = null
   let looking: Promise<void> | null = null
   let loadAt = 0
@@ -80,16 +90,29 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     [...entries.values()].flatMap(({ application, shown: { declared: releases, declaredFrom } }) =>
       (releases ?? []).map((release) => ({ clusterId: declaredFrom?.clusterId ?? '', release, application: application.name })),
     )
-  const passContext: PassContext = { loop: context, holder, sources, swarms, declared }
+  const sweeper = createSweeper({
+    loop: context,
+    holder,
+    swarms,
+    pruning,
+    hostname,
+    declarations: () =>
+      declarationsOf({ entries, swarms, appSet, followed, unloaded: broken ?? keeper.view().faults.map(faultLine).join('; ') }),
+    async refresh(clusterId) {
+      // One that is under way may have read the app set long ago.
+      await loading
+      await beginLoad(await store.now())
+      await resolveAgain({ entries, swarms }, sources, clusterId, context)
+    },
+    wake(name) {
+      const entry = entries.get(name)
+      if (entry !== undefined) dueAtOnce(entry)
+    },
+  })
+  const passContext: PassContext = { loop: context, holder, sources, swarms, declared, sweeper }
 
   /** The gate and what is declared, from one look at all of them (prune R22). */
-  const judged = (): Judgement =>
-    judge(
-      [...entries.values()].map((entry) => {
-        const found = swarms.found(entry.application.swarm)
-        return judgedOf(entry, found.kind === 'found' ? found.place.clusterId : null)
-      }),
-    )
+  const judged = (): Judgement => judge([...entries.values()].map((entry) => judgedOf(entry, clusterOf(swarms, entry))))
 
   const drain = (entry: Entry): void => {
     entry.state = 'draining'
@@ -124,6 +147,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
   const followOnce = async (): Promise<void> => {
     if (appSet === null || !holder.holds()) return
     const now = await store.now()
+    const set = appSet
     const wanted = new Map(appSet.applications.map((one) => [one.name, one]))
     const rows = new Map((await store.read((session) => listApplications(session, controllerId))).map((row) => [row.application, row]))
     for (const [name, entry] of entries) if (!wanted.has(name) && entry.state !== 'draining') drain(entry)
@@ -150,16 +174,29 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       entry.application = application
       entry.specHash = hash
       entry.shown = { ...entry.shown, failures: 0 }
-      entry.dueAt = now
+      dueAtOnce(entry)
       entry.hurry.abort(new Error('the application changed in the app set'))
     }
+    followed = set
   }
 
   const load = async (now: number): Promise<void> => {
-    appSet = (await keeper.refresh(now, holder)) ?? appSet
+    try {
+      appSet = (await keeper.refresh(now, holder)) ?? appSet
+      broken = null
+    } catch (error) {
+      broken = errorText(error)
+      throw error
+    }
     await follow()
     const urls = [...entries.values()].map((entry) => entry.application.source.repoURL)
     if (appSet !== null) await sources.reclaim(new Set(appSetUrl === null ? urls : [...urls, appSetUrl]))
+  }
+
+  const beginLoad = (now: number): Promise<void> => {
+    loadAt = now + intervalMs
+    loading ??= background('the app set could not be followed', load(now)).finally(() => (loading = null))
+    return loading
   }
 
   const lookAround = async (): Promise<void> => {
@@ -182,8 +219,14 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
   }
 
   const show = async (now: number): Promise<void> => {
-    const body: StoredAppSet = { appSet: keeper.view(), swarms: swarms.views(), leftovers, pruneHeldBy: judged().heldBy }
-    const text = JSON.stringify(body, (key, value: unknown) => (key === 'lookedAt' || key === 'triedAt' ? 0 : value))
+    const body: StoredAppSet = {
+      appSet: keeper.view(),
+      swarms: swarms.views(),
+      leftovers,
+      pruneHeldBy: judged().heldBy,
+      sweeps: sweeper.views(),
+    }
+    const text = JSON.stringify(body, (key, value: unknown) => (key === 'lookedAt' || key === 'triedAt' || key === 'sweptAt' ? 0 : value))
     if (text === shown && now - shownAt < shownMs) return
     if ((await holder.write(async (tx, holding) => (await saveAppSet(tx, holding, JSON.stringify(body)), true))) === true) {
       shown = text
@@ -209,6 +252,8 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
   const letGo = async (why: string): Promise<void> => {
     for (const entry of entries.values()) entry.abort.abort(new Error(why))
     entries.clear()
+    sweeper.letGo(why)
+    followed = null
     appSet = null
     leftovers = []
     shown = ''
@@ -232,16 +277,14 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     swarms.tick(holding)
     if (!holding) return
     const now = await store.now()
-    if (now >= loadAt && loading === null) {
-      loadAt = now + intervalMs
-      loading = background('the app set could not be followed', load(now)).finally(() => (loading = null))
-    }
+    if (now >= loadAt && loading === null) void beginLoad(now)
     await takeRequests(now)
     beginDue(now)
     if (now >= lookAt && looking === null && loading === null && appSet !== null && swarms.places().length > 0) {
       lookAt = now + leftoversMs
       looking = background('what is left over could not be looked at', lookAround()).finally(() => (looking = null))
     }
+    if (keeper.view().triedAt !== null) for (const sweep of sweeper.tick(now)) void background('a sweep of a Swarm broke', sweep)
     await show(now)
   }
 
@@ -280,6 +323,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       await Promise.race([ended(), grace.promise])
       clearTimeout(timer)
       for (const entry of entries.values()) entry.abort.abort(new Error('the process ends'))
+      sweeper.letGo('the process ends')
       sources.stop()
       await swarms.leave()
       await holder.leave()

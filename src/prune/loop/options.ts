@@ -1,5 +1,6 @@
 /** What a person sets for the applications of an installation. Nothing in a repository changes any of it (prune 2.1). */
 import type { EngineAddress } from '../../lib/docker/address.ts'
+import type { Pruning } from '../sweep/context.ts'
 
 /** What a person set can't be worked with: said at the start, before anything is done. */
 export class PruneSettingsError extends Error {}
@@ -27,6 +28,8 @@ export interface PruneSettings {
   swarms: readonly SwarmSetting[]
   /** A file of `https://user:password@host` lines; null: none. Read when the process begins. */
   credentialsFile: string | null
+  /** The limits are those of all sweeps. */
+  pruning: Omit<Pruning, 'limits'>
 }
 
 export const appSetIntervalMs = ({ intervalMs, appSet }: Pick<PruneSettings, 'intervalMs' | 'appSet'>): number =>

@@ -21,6 +21,7 @@ import type { Sources } from './sources.ts'
 import type { SwarmPlace, Swarms } from './swarms.ts'
 import { about, changesTold, synced, syncStarted } from './told.ts'
 import { applyWaves, type WavesOutcome } from './waves.ts'
+import type { Sweeper } from '../sweep/index.ts'
 
 /** A look that was begun so long ago is shared; what is written stands on a look of its own. */
 const sharedLookMs = 1000
@@ -34,6 +35,7 @@ export interface PassContext {
   swarms: Swarms
   /** What all applications declared in their last plans. */
   declared(): DeclaredRelease[]
+  sweeper: Pick<Sweeper, 'beforeApply'>
 }
 
 /** Another process works now: nothing more is said here. */
@@ -49,6 +51,8 @@ interface End {
   held?: true
   /** The next pass is due at once. */
   again?: true
+  /** The commit whose apply waits for prune. */
+  prunesFirstAt?: string
 }
 
 /** Status, events and audit of one step, together or not at all. @throws HoldLostError */
@@ -63,7 +67,7 @@ const record = async ({ holder }: PassContext, entry: Entry, next: Shown, more?:
   entry.shown = next
 }
 
-const planShown = (entry: Entry, planned: PlannedApplication, plannedAt: number): Partial<Shown> => {
+const planShown = (specHash: string, planned: PlannedApplication, plannedAt: number): Partial<Shown> => {
   const known = planned.sync !== 'unknown'
   return {
     clusterId: planned.clusterId,
@@ -79,7 +83,7 @@ const planShown = (entry: Entry, planned: PlannedApplication, plannedAt: number)
     // A plan beside what could not be read is no plan (prune R20): what was declared last goes on counting as long as it may.
     ...(known && {
       declared: planned.parts.map((one) => one.entry.name),
-      declaredFrom: { clusterId: planned.clusterId, specHash: entry.specHash, commit: planned.commit },
+      declaredFrom: { clusterId: planned.clusterId, specHash, commit: planned.commit },
     }),
   }
 }
@@ -121,6 +125,7 @@ const finish = async (context: PassContext, entry: Entry, request: string | null
   const inMs = nextPassMs(application.syncPolicy.intervalMs, failures)
   entry.dueAt = end.again === true ? now : now + (end.held === true ? Math.min(heldMs, inMs) : inMs)
   entry.state = entry.state === 'draining' ? 'draining' : 'active'
+  entry.prunesFirstAt = end.prunesFirstAt ?? null
   entry.heldRequest = end.held === true ? request : null
   const next: Shown = {
     ...shown,
@@ -241,7 +246,7 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
   })
   await record(context, entry, {
     ...entry.shown,
-    ...planShown(entry, planned, await loop.store.now()),
+    ...planShown(specHash, planned, await loop.store.now()),
     waitsForPerson: decision.kind === 'wait-for-person',
   })
   switch (decision.kind) {
@@ -264,10 +269,17 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
       break
   }
   if (writer.kind !== 'may') throw new Error('an apply without a lease')
+  const before = await context.sweeper.beforeApply(place, application, planned)
+  if (before.kind === 'refuse') return { end: { outcome: 'refused', text: before.why, failed: true }, synced: false }
+  if (before.kind !== 'apply') {
+    const first = before.kind === 'prune-first' && { prunesFirstAt: planned.commit }
+    return { end: { outcome: 'refused', text: before.why, failed: false, held: true, ...first }, synced: false }
+  }
+  entry.prunesFirstAt = null
   const { end, outcome } = await apply(context, entry, place, planned, request, writer)
   // What is there now, whatever was to be: also after a failure.
   const confirmed = planApplication(application, rendered.rendered, await place.looks.within(0), around())
-  await record(context, entry, { ...entry.shown, ...planShown(entry, confirmed, await loop.store.now()), waitsForPerson: false })
+  await record(context, entry, { ...entry.shown, ...planShown(specHash, confirmed, await loop.store.now()), waitsForPerson: false })
   if (outcome.kind === 'applied' && confirmed.sync !== 'synced') {
     const text = `${end.text}; and the plan after it is not empty`
     return { end: { outcome: 'failed', text, failed: true }, synced: false }
@@ -282,7 +294,7 @@ const unknownText = ({ parts }: PlannedApplication): string => {
 
 /** Whatever it throws is that pass's error and nobody else's (prune 2.1). @returns when the pass has ended and its end is written, or another process works */
 export const runPass = async (context: PassContext, entry: Entry): Promise<void> => {
-  const { request } = entry
+  const { request, newer } = entry
   const asked = request === null ? null : (JSON.parse(request) as RequestView)
   try {
     const { end, synced: now } = await steps(context, entry, asked).catch((error: unknown): { end: End; synced: false } => {
@@ -293,6 +305,7 @@ export const runPass = async (context: PassContext, entry: Entry): Promise<void>
       return { end: { outcome: 'failed', text: errorText(error), failed: true }, synced: false }
     })
     await finish(context, entry, request, end, now)
+    if (entry.newer === newer) entry.newer = null
   } catch (error) {
     if (error instanceof HoldLostError || entry.abort.signal.aborted) return
     // Not even its end could be written: the database does not answer. It is tried again when that does.

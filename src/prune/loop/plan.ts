@@ -142,7 +142,7 @@ export const releaseView = ({ entry, planned, notes }: PlannedPart): ReleaseView
 
 export const planTextOf = (releases: readonly ReleasePlanView[], orphaned: readonly string[], refused: readonly string[]): string => {
   const lines = [
-    ...orphaned.map((name) => `. orphaned   release ${name}: the file names it no more; it is not touched\n`),
+    ...orphaned.map((name) => `. orphaned   release ${name}: the file names it no more; an apply leaves it to prune\n`),
     ...refused.map((why) => `! refused    ${why}\n`),
   ]
   return `${releases.map((one) => one.text).join('')}${lines.join('')}`

@@ -18,6 +18,8 @@ import type { Sources } from './sources.ts'
 import type { FoundSwarm, Swarms } from './swarms.ts'
 import { about } from './told.ts'
 import { applicationView, diffView, passes, statusView } from './views.ts'
+import { sweepOfApplication } from '../sweep/views.ts'
+import { explainPrune, letPass } from '../sweep/words.ts'
 
 const sharedLookMs = 1000
 
@@ -101,7 +103,16 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
       const all = await rows()
       const wanted = name === undefined ? all : [all.find((row) => row.application === name) ?? (await rowOf(name))]
       const askedMs = context.time.monotonic()
-      return Promise.all(wanted.map((row) => planOne(row, declaredBy(all), askedMs, signal)))
+      const plans = await Promise.all(wanted.map((row) => planOne(row, declaredBy(all), askedMs, signal)))
+      const sweeps = (await status()).sweeps.map((sweep) => (name === undefined ? sweep : sweepOfApplication(sweep, name)))
+      return [...plans, ...sweeps.filter(({ items }) => items.length > 0).map((sweep): PlanAnswer => ({ kind: 'prune', sweep }))]
+    },
+
+    explain: async (key) => explainPrune(store, await status(), key),
+
+    async letPass(name, { actor, reason }) {
+      await rowOf(name)
+      return letPass(store, await status(), actor, name, reason)
     },
     async apply(name, { approve, actor }) {
       if (approve !== undefined && !/^[0-9a-f]{64}$/.test(approve))

@@ -13,6 +13,7 @@ import type { Fault } from '../../model/prune/fault.ts'
 import type { PruneHold } from '../../model/prune/holds.ts'
 import type { SwarmKind } from '../../model/prune/names.ts'
 import type { Source } from '../../model/prune/source.ts'
+import type { PruneItemView, PruneSweepView } from '../sweep/views.ts'
 
 export type { Drift, Health, LeftReason, Note, NoteCode, RequestOutcome, Sync } from '../../model/prune/application.ts'
 
@@ -52,7 +53,7 @@ export interface SwarmView {
   lookedAt: number | null
 }
 
-/** A release of this controller on a Swarm that nobody declares there. It is shown, and not touched. */
+/** A release of this controller on a Swarm that nobody declares there. `sweeps` says what becomes of it. */
 export interface LeftView {
   reason: LeftReason
   release: string
@@ -98,6 +99,8 @@ export interface StatusView {
   leftovers: readonly LeftoversView[]
   /** Who may be about to declare what is left over, and why: nothing of it may be judged before that is known (prune R21, R30). By name. */
   pruneHeldBy: readonly PruneHold[]
+  /** What prune would do and does, on each Swarm. */
+  sweeps: readonly PruneSweepView[]
   applications: readonly ApplicationView[]
   /** When the holder wrote this last; null: never. */
   updatedAt: number | null
@@ -227,8 +230,11 @@ export interface PlanView {
   refused: readonly string[]
   text: string
 }
-/** `failed`: it could not be made, and nothing is known. */
-export type PlanAnswer = { kind: 'plan'; plan: PlanView } | { kind: 'failed'; application: string; error: string; faults: readonly Fault[] }
+/** `failed`: it could not be made, and nothing is known. `prune`: what the newest sweep of a Swarm would take away. */
+export type PlanAnswer =
+  | { kind: 'prune'; sweep: PruneSweepView }
+  | { kind: 'plan'; plan: PlanView }
+  | { kind: 'failed'; application: string; error: string; faults: readonly Fault[] }
 
 export interface DiffView {
   application: string
@@ -295,4 +301,8 @@ export interface PruneService {
   diff(name: string): Promise<DiffView>
   history(name: string, signal?: AbortSignal): Promise<HistoryView>
   swarms(): Promise<SwarmView[]>
+  /** See `explainPrune`. */
+  explain(key: string): Promise<PruneItemView[]>
+  /** See `letPass`. */
+  letPass(name: string, word: { actor: Actor; reason: string }): Promise<{ application: string; endsAt: number }>
 }

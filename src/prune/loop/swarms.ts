@@ -50,6 +50,10 @@ export interface Swarms {
   /** May be written to, by whom, and as which epoch; with a renewal, if the last one is some time ago. */
   writer(place: SwarmPlace, holds: () => boolean, signal: AbortSignal): Promise<Writer>
   views(): SwarmView[]
+  /** ms of the monotonic clock: when the lease there was renewed last; null: it is not held. */
+  renewedMs(place: SwarmPlace): number | null
+  /** Nothing is left there that departed with an earlier app set (prune 7.3). */
+  confirmAppSet(place: SwarmPlace): void
   /** Something is being written there: the lease is renewed more often meanwhile. */
   during<T>(place: SwarmPlace, work: () => Promise<T>): Promise<T>
   /** When nothing that was begun is under way any more. */
@@ -237,6 +241,8 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
         },
       }
     },
+    renewedMs: (place) => oneOf(place)?.session?.renewedMs() ?? null,
+    confirmAppSet: (place) => oneOf(place)?.session?.confirmAppSet(),
     views: () =>
       all.map((one) => ({
         name: one.name,

@@ -75,6 +75,7 @@ export const statusView = (
     swarms: body?.swarms ?? [],
     leftovers: body?.leftovers ?? [],
     pruneHeldBy: body?.pruneHeldBy ?? [],
+    sweeps: body?.sweeps ?? [],
     applications,
     updatedAt: row?.updated_at ?? null,
   }

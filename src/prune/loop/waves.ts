@@ -86,6 +86,7 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
         application,
         commit,
         objects: part.objects,
+        wave: part.entry.wave,
         historyMax: policy.historyMax,
         drift,
         approved: exactly ? part.planned.hash : null,

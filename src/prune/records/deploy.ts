@@ -28,6 +28,8 @@ export interface DeployInput {
   manifest: string
   /** Of git, that it was rendered from. */
   commit?: string
+  /** The wave that it is deployed in: prune goes the other way (prune R43). */
+  wave?: number | undefined
   /** All records of the Swarm as they were read a moment ago; missing: they are read. */
   records?: SwarmRecords
   /** Of every object, by the uid of the release. */
@@ -151,7 +153,14 @@ export const deployRecorded = async (context: RecordsContext, input: DeployInput
   if (found.kind !== 'done') return found
   let records = found.value
   const { gone = new Set<string>() } = input
-  const intent: Intent = { owner, manifest: input.manifest, commit: input.commit, claims: input.claims(records.uid), gone }
+  const intent: Intent = {
+    owner,
+    manifest: input.manifest,
+    commit: input.commit,
+    wave: input.wave,
+    claims: input.claims(records.uid),
+    gone,
+  }
   const begun = await revisionFor(context, records, intent)
   if (begun.kind === 'refused') return { kind: 'refused', why: [begun.why] }
   if (begun.kind !== 'done') return begun

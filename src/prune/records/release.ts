@@ -61,6 +61,7 @@ export interface Intent {
   manifest: string
   /** That it was rendered from; another commit with the same manifest is the same content. */
   commit?: string | undefined
+  wave?: number | undefined
   claims: readonly Claim[]
   /** Claims whose objects are proved gone: their ids are not taken over. */
   gone?: ReadonlySet<string>
@@ -98,6 +99,7 @@ export const beginRevision = async (context: RecordsContext, records: ReleaseRec
       manifestHash: sha256(intent.manifest),
       manifest: intent.manifest,
       ...(intent.commit === undefined ? {} : { commit: intent.commit }),
+      ...(intent.wave === undefined ? {} : { wave: intent.wave }),
       claims: intent.claims.map(({ id, kind, name }) => ({ id, kind, name })),
       carried: carriedBy(intent.claims, live),
     }

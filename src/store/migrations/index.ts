@@ -18,6 +18,7 @@ import { fleets } from './0013-fleets.ts'
 import { speed } from './0014-speed.ts'
 import { controllers } from './0015-controllers.ts'
 import { applications } from './0016-applications.ts'
+import { prune } from './0017-prune.ts'
 
 export interface Migration {
   number: number
@@ -45,4 +46,5 @@ export const migrations: readonly Migration[] = [
   speed,
   controllers,
   applications,
+  prune,
 ]

@@ -1,7 +1,7 @@
 /** What was observed, taken apart by release once, so that many releases do not each look through everything. */
 import type { JsonMap } from '../document.ts'
 import { namespaceLabel, uidLabel } from '../swarm/stamp.ts'
-import { labelsIn, nameIn, type Observed, type Seen, type SeenNetwork, type SeenObject, type SeenTask } from './observed.ts'
+import { labelOf, nameIn, type Observed, type Seen, type SeenNetwork, type SeenObject, type SeenTask } from './observed.ts'
 
 /** Which objects may concern a release: those of its uid, those that carry its name, and those that have a name that it wants or uses. */
 export interface Concern {
@@ -15,11 +15,6 @@ export interface ByRelease {
   tasksOf: (serviceIds: readonly string[]) => Seen<SeenTask>
   /** The id itself where it is not known. */
   networkName: (id: string) => string
-}
-
-const labelOf = (spec: JsonMap, key: string): string | null => {
-  const value = labelsIn(spec)[key]
-  return typeof value === 'string' ? value : null
 }
 
 interface Index<T> {

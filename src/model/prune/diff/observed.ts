@@ -5,6 +5,11 @@ import { isMap, type JsonMap } from '../document.ts'
 export const nameIn = (spec: JsonMap): string => (typeof spec['Name'] === 'string' ? spec['Name'] : '')
 export const labelsIn = (spec: JsonMap): JsonMap => (isMap(spec['Labels']) ? spec['Labels'] : {})
 
+export const labelOf = (spec: JsonMap, key: string): string | null => {
+  const value = labelsIn(spec)[key]
+  return typeof value === 'string' ? value : null
+}
+
 /** A list that could not be read is not an empty one (I5). */
 export type Seen<T> = { ok: true; list: readonly T[] } | { ok: false; why: string }
 
@@ -28,6 +33,8 @@ export interface SeenTask {
   id: string
   serviceId: string
   nodeId: string
+  /** Missing: it has no container yet. */
+  containerId?: string
   /** Of a replicated service: which of its replicas; 0: it has none. */
   slot: number
   /** `running`, `failed`, `pending`, … */

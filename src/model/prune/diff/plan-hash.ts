@@ -23,7 +23,10 @@ export const planHash = ({ clusterId, owner, uid, manifestHash, plan }: HashedPl
       release: plan.release,
       uid,
       manifestHash,
-      entries: plan.entries.map(({ kind, name, action, id, version }) => [kind, name, action, id, action === 'update' ? version : null]),
+      // What is dropped is prune's business: with `pruneFirst` it goes while an approved apply waits.
+      entries: plan.entries
+        .filter(({ action }) => action !== 'delete')
+        .map(({ kind, name, action, id, version }) => [kind, name, action, id, action === 'update' ? version : null]),
       missing: plan.missing.map(({ kind, name }) => [kind, name]),
       unknown: plan.unknown.map(({ kind }) => kind),
     }),

@@ -139,7 +139,7 @@ const volumeEntries = (wanted: ReleaseObjects, claimed: OnRecord['volumes']): Pl
   return [...declared, ...dropped].toSorted((a, b) => byText(a.name, b.name))
 }
 
-const asObjects = (seen: Seen<SeenNetwork>): Seen<SeenObject> =>
+export const asObjects = (seen: Seen<SeenNetwork>): Seen<SeenObject> =>
   seen.ok ? { ok: true, list: seen.list.map((one) => ({ ID: one.Id, Spec: one })) } : seen
 
 const entriesOf = <Want extends { Name: string }>(

@@ -22,7 +22,7 @@ export interface Emptied {
  * @param spared only those that the application still has here count against it being emptied
  */
 export const emptiedBy = (
-  candidates: readonly Candidate[],
+  candidates: readonly Pick<Candidate, 'uid' | 'application' | 'reason'>[],
   spared: readonly SparedRelease[],
   outcomes: ReadonlyMap<string, ReleaseOutcome>,
 ): Emptied => {

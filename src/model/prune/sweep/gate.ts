@@ -26,7 +26,7 @@ export interface GateApplication {
   plan: LastPlan | null
 }
 
-/** A person lets one application's hold pass for one sweep, exactly as it was shown (prune R30). */
+/** A person lets one application's hold pass, exactly as it was shown (prune R30). */
 export interface HoldOverride {
   id: string
   application: string
@@ -70,7 +70,7 @@ export interface SweepGround {
   declared: readonly DeclaredRelease[]
   /** Which applications there are, and where each goes. */
   desired: readonly Desired[]
-  /** The overrides that were used up by it. */
+  /** The overrides that it stands on. */
   overridden: readonly HoldOverride[]
 }
 

@@ -38,7 +38,7 @@ export interface Undeclared {
 }
 
 const noneOf = (): ByKind<readonly RunningObject[]> => ({ service: [], network: [], config: [], secret: [] })
-const byKind = <T>(of: (kind: ListedKind) => T): ByKind<T> => ({
+export const byKind = <T>(of: (kind: ListedKind) => T): ByKind<T> => ({
   service: of('service'),
   network: of('network'),
   config: of('config'),

@@ -60,6 +60,9 @@ export interface ObjectFacts {
   plan: { shown: string; now: Read<string> }
 }
 
+/** P1 to P4: what a plan can know, before anything is about to be deleted. */
+export type StandingFacts = Omit<ObjectFacts, 'inspected' | 'inspectedMs' | 'nowMs' | 'lease' | 'plan'>
+
 export type ProofName = 'P1' | 'P2' | 'P3' | 'P4' | 'P5'
 
 /** Why it could go; kept with its deletion. */
@@ -101,7 +104,7 @@ const spare = (code: VerdictSparedCode, why: string): Spared => ({ kind: 'spared
 const sparing = ({ name, by }: Reference): string => `the ${by} ${name}`
 
 /** What is known to speak against it, from what was read; null: nothing does. */
-const against = (facts: ObjectFacts, inspected: Inspected | null): Spared | null => {
+export const against = (facts: StandingFacts, inspected: Inspected | null): Spared | null => {
   const { target, claim, external, freshPlan, lastPlans, references, leaving } = facts
   const declaring = [...new Set([freshPlan, lastPlans].flatMap((one) => (one.read ? one.value : [])))]
   if (declaring.length > 0) return spare('declared', `${declaring.join(' and ')} declare it`)

@@ -1,0 +1,54 @@
+/** What prune would do, does and did. */
+import { Type } from 'typebox'
+import { pruneRules, pruneStates } from '../../model/prune/sweep/unit.ts'
+import { answer, closed, flag, oneOf, orNull, text, textOrNull, time, timeOrNull } from './kinds.ts'
+
+const texts = (description: string) => Type.Array(text(), { description })
+
+const item = Type.Object({
+  target: text({ description: '`swarm/CLUSTER/RELEASE`, as holds and receipts name it.' }),
+  release: text(),
+  application: textOrNull(),
+  rule: orNull(oneOf(pruneRules)),
+  stage: oneOf(['spared', 'reported', 'quarantine', 'waiting', ...pruneStates]),
+  why: text(),
+  nextAt: timeOrNull(),
+  objects: Type.Array(
+    Type.Object({ kind: oneOf(['service', 'network', 'config', 'secret', 'record']), name: text(), id: text(), gone: flag() }),
+  ),
+  notes: texts('What stays, and why.'),
+  proof: texts('What its removal stands on.'),
+  finding: textOrNull(),
+  removal: textOrNull(),
+})
+
+const hold = Type.Object({
+  code: oneOf(['load-failed', 'diff-failed', 'never-planned', 'plan-outdated', 'draining']),
+  application: textOrNull(),
+  why: text(),
+  overridable: orNull(
+    Type.Object({ application: text(), code: oneOf(['never-planned', 'plan-outdated']), specHash: text(), commit: textOrNull() }),
+  ),
+})
+
+export const pruneSweep = Type.Object({
+  swarm: text(),
+  clusterId: text(),
+  sweptAt: time(),
+  mode: oneOf(['report', 'delete'], { description: 'The opt-in of the controller; applications have their own.' }),
+  gate: oneOf(['open', 'needs-approval', 'held', 'unknown']),
+  why: text(),
+  heldBy: Type.Array(hold),
+  plan: orNull(Type.Object({ id: text(), why: text(), command: text() })),
+  items: Type.Array(item),
+  pruned: texts('Applications that left the app set, and of which everything is gone.'),
+  residual: texts('Those of which everything is gone that could go.'),
+  orphaned: texts('Those that still have something here.'),
+})
+
+export const byKey = closed({
+  key: text({ minLength: 1, maxLength: 300, description: 'An application, a release, an object by name or id, a finding or a removal.' }),
+})
+export const explained = answer('Where it stands, then its removals.', { items: Type.Array(item) })
+export const letPassBody = closed({ reason: text({ minLength: 1, maxLength: 500, description: 'Why; kept in the audit.' }) })
+export const passed = answer('Sweeps go on without it.', { application: text(), endsAt: time() })

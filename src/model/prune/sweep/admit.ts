@@ -1,0 +1,79 @@
+/** Which units begin now, and which wait for a person: by the quarantine, limits, canaries and approvals that all sweeps share (I8; cases C6, C7). */
+import { canariesOf, canaryKey, planId, planRemovals, type LimitPolicy, type PlanContext, type PlanEntry } from '../../limits.ts'
+import { planWith, type ApprovedPlan, type Granted } from '../../plans.ts'
+import { isEligible, type Quarantine } from '../../quarantine.ts'
+import { releaseKey, swarmProvider, type PruneRemoval, type PruneRule, type Unit } from './unit.ts'
+
+export interface Watched extends PlanEntry {
+  unit: Unit
+  finding: string
+  quarantine: Quarantine
+  /** A hold, freeze or stop, as `heldBy` says it; null: none. */
+  heldBy: string | null
+}
+
+const kindOf = (rule: PruneRule) => ({ provider: swarmProvider, kind: rule === 'undeclared' ? 'objects' : 'release', rule })
+export const entryOf = (unit: Unit): PlanEntry => ({ ...kindOf(unit.rule), target: releaseKey(unit), fingerprint: unit.fingerprint })
+
+/** A hold is a person's "not this"; a freeze or a stop only says "not now". */
+export const isHold = (heldBy: string | null): boolean => heldBy?.startsWith('hold ') === true
+
+export interface AdmitInput extends Omit<PlanContext, 'canaries'> {
+  /** In the order in which they are to go. */
+  watched: readonly Watched[]
+  approved: readonly ApprovedPlan[]
+  /** Earlier removals on this Swarm. */
+  past: readonly PruneRemoval[]
+  /** Whether every kind could be listed. */
+  complete: boolean
+  limits: LimitPolicy
+  graceMs: number
+  now: number
+}
+
+export interface Admitted {
+  granted: Granted<Watched>[]
+  begin: { one: Watched; plan: string; by: 'person' | 'limits' }[]
+  /** What begins only when a person approves it. */
+  waiting: { id: string; entries: readonly Watched[]; why: string } | null
+}
+
+const canariesAfter = (past: readonly PruneRemoval[]): PlanContext['canaries'] =>
+  canariesOf(
+    past.map(({ state, openedAt, body }) => ({
+      ...kindOf(body.rule),
+      openedAt,
+      gone: state === 'gone',
+      stopped: state === 'withdrawn' || state === 'residual',
+      failed: body.failures > 0,
+    })),
+  )
+
+/** A plan that will need a person is shown at once, and may be approved during the quarantine; nothing begins before that has passed. */
+export const admit = (input: AdmitInput): Admitted => {
+  const { watched, approved, limits, graceMs, now } = input
+  const context = { ...input, canaries: canariesAfter(input.past) }
+  const wanted = watched.filter((one) => one.unit.mode === 'delete' && !isHold(one.heldBy))
+  const ready = wanted.filter((one) => one.unit.waitsFor === null)
+  const isDue = (one: Watched): boolean => one.heldBy === null && isEligible(one.quarantine, graceMs, now)
+  const hasChanged = (shown: PlanEntry): boolean => input.complete && !wanted.some((one) => one.fingerprint === shown.fingerprint)
+  const { granted } = planWith(ready.filter(isDue), approved, hasChanged, now, context, limits)
+  const begin: Admitted['begin'] = granted.flatMap((plan) => plan.begin.map((one) => ({ one, plan: plan.id, by: 'person' as const })))
+
+  const spoken = new Set(approved.flatMap((plan) => plan.pending.map((one) => one.target)))
+  const rest = ready.filter((one) => !spoken.has(one.target))
+  const free = rest.filter((one) => one.unit.needsPerson === null)
+  const due = free.filter(isDue)
+  const earliest = Math.min(...free.map((one) => one.quarantine.firstSeenAt))
+  const next = due.length > 0 ? due : free.filter((one) => one.quarantine.firstSeenAt === earliest)
+  const decision = planRemovals(next, { ...context, begunInLastDay: input.begunInLastDay + begin.length }, limits)
+  if (decision.kind === 'begin') {
+    // The canary says how many of each rule begin; which ones is a matter of waves, not of names (prune R43).
+    const room = Map.groupBy(decision.entries, canaryKey)
+    for (const one of due) if (room.get(canaryKey(one))?.pop() !== undefined) begin.push({ one, plan: decision.id, by: 'limits' })
+  }
+
+  const entries = rest.filter((one) => one.unit.needsPerson !== null || (decision.kind === 'wait' && next.includes(one)))
+  const whys = new Set([...entries.flatMap((one) => one.unit.needsPerson ?? []), ...(decision.kind === 'wait' ? [decision.why] : [])])
+  return { granted, begin, waiting: entries.length === 0 ? null : { id: planId(entries, input.hash), entries, why: [...whys].join('; ') } }
+}

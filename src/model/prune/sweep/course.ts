@@ -1,0 +1,44 @@
+/** Whether a removal that has begun goes on, waits, or is taken back: asked anew by every sweep, so that nothing is deleted on the strength of an earlier one. */
+import { isHold } from './admit.ts'
+import type { Read } from './facts.ts'
+import { isReversible, type PruneRemoval, type Unit } from './unit.ts'
+
+export interface CourseInput {
+  removal: PruneRemoval
+  /** An application that declares it again; null: none. */
+  declaredBy: string | null
+  heldBy: string | null
+  /** What this sweep makes of its release. */
+  now: Read<Pick<Unit, 'application' | 'rule' | 'mode' | 'volumes' | 'waitsFor' | 'objects'>>
+  /** All open removals on its Swarm. */
+  others: readonly PruneRemoval[]
+}
+
+export type Course = { kind: 'withdraw' | 'wait'; why: string } | { kind: 'go'; volumes: 'keep' | 'delete' }
+
+/** A release is scaled down after those of later waves are, and deleted after they are gone (prune R43). */
+const goesBefore = (other: PruneRemoval, removal: PruneRemoval): boolean =>
+  other.application === removal.application &&
+  other.body.rule !== 'undeclared' &&
+  other.body.wave > removal.body.wave &&
+  (removal.state === 'begun' ? other.state === 'begun' : other.endedAt === null && other.state !== 'residual')
+
+export const courseOf = ({ removal, declaredBy, heldBy, now, others }: CourseInput): Course => {
+  const { body, state } = removal
+  const stop = (why: string): Course => ({ kind: isReversible(state) ? 'withdraw' : 'wait', why })
+  if (declaredBy !== null) return { kind: 'withdraw', why: `${declaredBy} declares it again` }
+  if (isHold(heldBy)) return stop(`held back by ${heldBy}`)
+  if (!now.read) return { kind: 'wait', why: now.why }
+  const unit = now.value
+  const whole = body.rule !== 'undeclared'
+  if (unit.mode === 'report' && whole === (unit.rule !== 'undeclared')) return stop('pruning was switched off')
+  const unbound = whole && unit.objects.some(({ id }) => !body.members.some((one) => one.id === id))
+  if (unbound || unit.application !== removal.application || unit.rule !== body.rule)
+    return { kind: 'withdraw', why: 'it is no longer what was planned' }
+  if (heldBy !== null) return { kind: 'wait', why: `held back by ${heldBy}` }
+  if (unit.waitsFor !== null) return { kind: 'wait', why: unit.waitsFor }
+  const before = whole ? others.find((other) => goesBefore(other, removal)) : undefined
+  if (before !== undefined) return { kind: 'wait', why: `${before.release}, of a later wave, goes first` }
+  // Volumes go only if that was planned, and is still wanted.
+  return { kind: 'go', volumes: body.volumes === 'delete' ? unit.volumes : 'keep' }
+}

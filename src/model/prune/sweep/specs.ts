@@ -1,0 +1,65 @@
+/** What prune reads from the spec of a service, and the one change that it makes to it. */
+import { labelOf, labelsIn, nameIn, type SeenObject, type SeenTask } from '../diff/observed.ts'
+import { isMap, type Json, type JsonMap } from '../document.ts'
+import { nowhere, removingLabel, type ScaleChange, type ScaledService, type ServiceMode } from './scale-first.ts'
+import type { UnitObject } from './unit.ts'
+import type { Reference } from './verdict.ts'
+
+const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})
+const listOf = (value: Json | undefined): readonly Json[] => (Array.isArray(value) ? value : [])
+const templateOf = (spec: JsonMap): JsonMap => mapOf(spec['TaskTemplate'])
+const placementOf = (spec: JsonMap): JsonMap => mapOf(templateOf(spec)['Placement'])
+
+const uses = (template: JsonMap, { kind, id, name }: UnitObject): boolean => {
+  const has = (list: Json | undefined, key: string): boolean =>
+    listOf(list).some((one) => mapOf(one)[key] === id || mapOf(one)[key] === name)
+  const container = mapOf(template['ContainerSpec'])
+  if (kind === 'service') return false
+  if (kind === 'network') return has(template['Networks'], 'Target')
+  return kind === 'secret' ? has(container['Secrets'], 'SecretID') : has(container['Configs'], 'ConfigID')
+}
+
+const ended: ReadonlySet<string> = new Set(['complete', 'shutdown', 'failed', 'rejected', 'orphaned', 'remove'])
+
+/** Who uses an object (P4): a service by its spec, whatever it is scaled to, or a task that still runs an older spec. `id` is the service's in both cases. */
+export const referencesTo = (object: UnitObject, services: readonly SeenObject[], tasks: readonly SeenTask[]): Reference[] => {
+  // Old clients write a service's networks beside its task template.
+  const using = services.filter(({ Spec }) => uses(templateOf(Spec), object) || uses(Spec, object))
+  const running = tasks.filter((one) => !ended.has(one.state) && uses(one.spec, object) && !using.some(({ ID }) => ID === one.serviceId))
+  return [
+    ...using.map(({ ID, Spec }): Reference => ({ by: 'service', id: ID, name: nameIn(Spec) })),
+    ...running.map((one): Reference => ({ by: 'task', id: one.serviceId, name: one.id })),
+  ]
+}
+
+/** ms that its containers get to stop; Docker's default is 10 s. */
+export const stopGraceMs = (spec: JsonMap): number => {
+  const nanoseconds = mapOf(templateOf(spec)['ContainerSpec'])['StopGracePeriod']
+  return typeof nanoseconds === 'number' ? Math.ceil(nanoseconds / 1e6) : 10_000
+}
+
+const modeOf = (spec: JsonMap): ServiceMode => {
+  const mode = mapOf(spec['Mode'])
+  if (isMap(mode['ReplicatedJob']) || isMap(mode['GlobalJob'])) return { kind: 'job' }
+  if (isMap(mode['Global'])) return { kind: 'global', nowhere: listOf(placementOf(spec)['Constraints']).includes(nowhere) }
+  const replicas = mapOf(mode['Replicated'])['Replicas']
+  return { kind: 'replicated', replicas: typeof replicas === 'number' ? replicas : 1 }
+}
+
+export const scaledService = ({ ID, Spec }: SeenObject): ScaledService => ({
+  id: ID,
+  name: nameIn(Spec),
+  mode: modeOf(Spec),
+  mark: labelOf(Spec, removingLabel),
+})
+
+/** The spec with that change, and otherwise as it was read. */
+export const scaledSpec = (spec: JsonMap, { to, mark }: ScaleChange): JsonMap => {
+  const { [removingLabel]: _, ...labels } = labelsIn(spec)
+  const marked = { ...spec, Labels: mark === null ? labels : { ...labels, [removingLabel]: mark } }
+  if (to === null) return marked
+  if (to.kind === 'replicas') return { ...marked, Mode: { Replicated: { Replicas: to.replicas } } }
+  const before = listOf(placementOf(spec)['Constraints'])
+  const constraints = to.kind === 'constraint' ? [...before, to.add] : before.filter((one) => one !== to.remove)
+  return { ...marked, TaskTemplate: { ...templateOf(spec), Placement: { ...placementOf(spec), Constraints: constraints } } }
+}

@@ -1,0 +1,36 @@
+/** Whose turn it is, the apply's or prune's, and when a person must agree whatever the limits say (prune R18, R67; 7.3). */
+import type { PruneRule, Unit } from './unit.ts'
+
+/**
+ * Where an application stands with its current commit.
+ * - `applied`: all of it is deployed, and healthy where its policy says `wait`.
+ * - `prune-first`: its apply would begin now, and waits for what was dropped to be gone.
+ * - `pending`: anything else.
+ */
+export type Progress = 'applied' | 'prune-first' | 'pending'
+
+export interface TurnInput {
+  rule: PruneRule
+  /** Null: it is not in the app set. */
+  application: { name: string; automated: boolean; progress: Progress } | null
+  emptySet: boolean
+  /** The controller was pointed at another app set than the one it registered with. */
+  appSetChanged: boolean
+}
+
+const whyPerson = ({ rule, application, emptySet, appSetChanged }: TurnInput): string | null => {
+  if (emptySet) return 'needs-approval(empty set): the app set declares nothing'
+  if (appSetChanged) return 'the controller follows another app set than before'
+  // Dropping a release changes nothing that a sync would write, so no person has seen it yet.
+  const unseen = rule === 'orphaned' && application?.automated === false && application.progress !== 'prune-first'
+  return unseen ? `${application.name} is synced by hand` : null
+}
+
+export const turnOf = (input: TurnInput): Pick<Unit, 'waitsFor' | 'needsPerson' | 'first'> => {
+  const own = input.rule === 'orphaned' || input.rule === 'undeclared' ? input.application : null
+  return {
+    waitsFor: own?.progress === 'pending' ? `${own.name} has not been applied successfully at its current commit` : null,
+    needsPerson: whyPerson(input),
+    first: own?.progress === 'prune-first',
+  }
+}

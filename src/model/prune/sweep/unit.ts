@@ -1,0 +1,100 @@
+/** What prune finds, plans and removes as one: a whole release, or the objects that a declared release dropped. Limits count these. */
+import { resourceKey } from '../../removal.ts'
+import type { PlanApproval } from '../../removal-evidence.ts'
+import type { ListedKind } from '../diff/plan.ts'
+import type { Place } from '../places.ts'
+
+export const swarmProvider = 'swarm'
+/** What a freeze calls a Swarm. */
+export const swarmScope = (clusterId: string): string => `${swarmProvider}:${clusterId}`
+/** What holds, plans and receipts call a release. */
+export const releaseKey = ({ clusterId, release }: Place): string => resourceKey(swarmProvider, clusterId, release)
+
+export const pruneRules = ['departed', 'moved', 'orphaned', 'undeclared'] as const
+/** `undeclared` is about objects; the others are about a whole release. */
+export type PruneRule = (typeof pruneRules)[number]
+
+export const ruleTexts: Readonly<Record<PruneRule, string>> = {
+  departed: 'its application left the app set',
+  moved: 'its application runs on another Swarm now',
+  orphaned: 'its application no longer declares this release',
+  undeclared: 'the release no longer declares these objects',
+}
+
+export interface UnitObject {
+  kind: ListedKind | 'record'
+  name: string
+  id: string
+}
+
+export const objectText = ({ kind, name }: { kind: string; name: string }): string => `${kind} ${name}`
+
+export interface Unit extends Place {
+  uid: string
+  application: string
+  rule: PruneRule
+  /** Provably ours, in the order in which they go. */
+  objects: readonly UnitObject[]
+  /** What is near it and stays, and why. */
+  notes: readonly string[]
+  /** What it stands on, for people. */
+  proof: readonly string[]
+  fingerprint: string
+  wave: number
+  /** ms: when the release was first deployed. */
+  createdAt: number
+  /** `report`: nobody opted in. */
+  mode: 'report' | 'delete'
+  volumes: 'keep' | 'delete'
+  /** What must happen before it may go; null: nothing. */
+  waitsFor: string | null
+  /** Why it needs an approval even within the limits; null: it does not. */
+  needsPerson: string | null
+  /** An apply waits for it to be gone (`pruneFirst`). */
+  first: boolean
+}
+
+/** Up to and including `scaled` nothing is deleted, and everything can be had back. */
+export const pruneStates = ['begun', 'scaled', 'deleting', 'draining', 'residual', 'gone', 'withdrawn'] as const
+export type PruneState = (typeof pruneStates)[number]
+export const isReversible = (state: PruneState): boolean => state === 'begun' || state === 'scaled'
+
+export interface BoundObject extends UnitObject {
+  /** Intents on record for it. */
+  calls: number
+  /** Proved absent, on record. */
+  gone: boolean
+}
+
+/** Times in ms. */
+export interface PruneRemovalBody extends Pick<
+  Unit,
+  'uid' | 'rule' | 'notes' | 'proof' | 'fingerprint' | 'wave' | 'createdAt' | 'volumes' | 'first'
+> {
+  /** Bound by id before the first change; only the release's records are added later. */
+  members: BoundObject[]
+  finding: string
+  firstSeenAt: number
+  timesSeen: number
+  plan: string
+  approval: PlanApproval | null
+  /** Whether it is this removal that marked the release's head as `removing`. */
+  markedHead: boolean
+  scaledAt: number | null
+  servicesGoneAt: number | null
+  /** The longest that a service of it gives its containers to stop. */
+  stopGraceMs: number
+  failures: number
+  /** Where it stands, for people. */
+  why: string
+  until: number | null
+}
+
+export interface PruneRemoval extends Place {
+  id: string
+  application: string
+  state: PruneState
+  openedAt: number
+  endedAt: number | null
+  body: PruneRemovalBody
+}

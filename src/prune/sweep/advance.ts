@@ -1,0 +1,133 @@
+/** Every open removal of a Swarm, taken as far as it can go now. One that fails keeps no other waiting, and costs one sweep (prune R25, R28). */
+import { event, reportFinding, resolveAbout } from '../../engine/record.ts'
+import { iso } from '../../engine/views.ts'
+import { errorText } from '../../lib/redact.ts'
+import { courseOf, type CourseInput } from '../../model/prune/sweep/course.ts'
+import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
+import { isReversible, objectText, swarmScope, type PruneRemoval } from '../../model/prune/sweep/unit.ts'
+import { inspectedForMs } from '../../model/prune/sweep/verdict.ts'
+import { appendEvents, type NewEvent } from '../../store/events.ts'
+import { readObstacles } from '../../store/obstacles.ts'
+import type { Tx } from '../../store/store.ts'
+import { obstacleTo, Paused, type Sweep } from './context.ts'
+import { declaresAgain } from './declarations.ts'
+import { aboutRemoval, save, type Journal } from './journal.ts'
+import { inspect } from './member.ts'
+import { gone, remove, type Reached } from './remove.ts'
+import { restore, scaleDown } from './scale.ts'
+import type { Survey } from './survey.ts'
+
+const unitNow = (survey: Read<Survey>, uid: string): CourseInput['now'] => {
+  if (!survey.read) return survey
+  const { units, terms, spared } = survey.value
+  const unit = units.find((one) => one.uid === uid) ?? terms.get(uid)
+  return unit === undefined ? unread(spared.find((one) => one.uid === uid)?.why ?? 'its release could not be judged') : known(unit)
+}
+
+/** The controller died after its last deletion (prune R26), or somebody took the records away. Nothing is deleted without them. */
+const withoutRecords = async (journal: Journal): Promise<Reached> => {
+  const left: string[] = []
+  for (const one of journal.removal.body.members) if (!one.gone && (await inspect(journal, one)) !== null) left.push(objectText(one))
+  if (left.length === 0) return gone
+  throw new Error(`its records are gone or unreadable, so nothing proves these to be ours; remove them by hand: ${left.join(', ')}`)
+}
+
+const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, others: readonly PruneRemoval[]): Promise<Reached> => {
+  const { loop, place, swarms, holder } = sweep
+  const { body } = removal
+  const writer = await swarms.writer(place, () => holder.holds(), sweep.signal)
+  if (writer.kind !== 'may') throw new Paused(writer.why)
+  const journal = { sweep, removal, context: writer.context }
+  const look = await place.looks.within(inspectedForMs)
+  if (look.records.kind !== 'read') throw new Paused(`the records could not be read: ${look.records.error}`)
+  const records = look.records.records.releases.find((one) => one.uid === body.uid)
+  const now = await loop.store.now()
+  const course = courseOf({
+    removal,
+    declaredBy:
+      sweep.declared.applications.find((one) => one.clusterId === sweep.clusterId && declaresAgain(one.releases, removal))?.application ??
+      null,
+    heldBy: obstacleTo(removal, body.members, body.createdAt, await loop.store.read((session) => readObstacles(session, now))),
+    now: unitNow(survey, body.uid),
+    others,
+  })
+  if (course.kind === 'withdraw') {
+    await restore(journal, records, course.why)
+    return { state: 'withdrawn', why: course.why }
+  }
+  if (records === undefined) return withoutRecords(journal)
+  if (course.kind !== 'go') throw new Paused(course.why)
+  if (records.doubts.length > 0) throw new Paused(records.doubts.map((one) => one.why).join('; '))
+  const work = { ...journal, records }
+  // Asked for as long as a service is left: somebody may have scaled it up since an earlier sweep failed to delete it.
+  const scales = isReversible(removal.state) || body.members.some((one) => one.kind === 'service' && !one.gone)
+  const until = scales ? await scaleDown(work) : null
+  if (until === null) return remove(work, course.volumes)
+  return {
+    state: removal.state,
+    until,
+    why: `it runs nothing, and is deleted after ${iso(until)}; until then declaring it again, or a hold, brings it back`,
+  }
+}
+
+const eventsOf = (tx: Tx, removal: PruneRemoval): NewEvent[] => {
+  const { release, state, body } = removal
+  const about = aboutRemoval(removal)
+  if (state === 'withdrawn') return [event(tx, 'removal.dropped', { why: body.why }, about)]
+  if (state !== 'gone' && state !== 'residual') return []
+  const deleted = body.members
+    .filter((one) => one.gone && one.calls > 0 && one.kind !== 'record')
+    .map(objectText)
+    .join(', ')
+  const left = [...(state === 'residual' ? [body.why] : []), ...body.notes].join('; ')
+  return [
+    event(tx, 'application.pruned', { release, rule: body.rule, deleted, left, residual: state === 'residual' }, about),
+    ...(state === 'gone'
+      ? [event(tx, 'removal.gone', { cloudId: body.rule === 'undeclared' ? deleted : release, proof: 'each id was not found' }, about)]
+      : []),
+  ]
+}
+
+const advanceOne = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, others: readonly PruneRemoval[]): Promise<void> => {
+  const { id, release, application, body } = removal
+  const before = { state: removal.state, why: body.why }
+  const reached = await step(sweep, removal, survey, others).then(
+    (value) => ({ ...value, how: 'went' as const }),
+    (error: unknown) =>
+      ({ state: removal.state, why: errorText(error), until: null, how: error instanceof Paused ? 'paused' : 'failed' }) as const,
+  )
+  sweep.signal.throwIfAborted()
+  const { state, why, how } = reached
+  removal.state = state
+  Object.assign(body, { why, until: reached.until ?? null, failures: body.failures + (how === 'failed' ? 1 : 0) })
+  const unfinished = how === 'failed' || (how === 'went' && state === 'residual')
+  if (unfinished) sweep.loop.log.warn({ application, release, removal: id }, `prune could not finish: ${why}`)
+  await save({ sweep, removal }, async (tx) => {
+    const about = aboutRemoval(removal)
+    if (state === 'gone' || state === 'withdrawn') removal.endedAt = tx.now
+    if (state !== before.state) await appendEvents(tx, eventsOf(tx, removal))
+    if (how === 'failed' && why !== before.why)
+      await appendEvents(tx, [event(tx, 'application.prune-failed', { release, error: why }, about)])
+    if (unfinished)
+      await reportFinding(tx, {
+        code: 'prune-unfinished',
+        project: null,
+        scope: swarmScope(sweep.clusterId),
+        target: { type: 'prune', id, name: release },
+        message: `${release} of ${application}: ${why}`,
+        evidence: { why },
+      })
+    else if (how === 'went') await resolveAbout(tx, 'prune', [id], 'prune-unfinished')
+  })
+}
+
+/** @param survey unread: nothing may be concluded in this sweep; what is declared again is brought back all the same */
+export const advanceAll = async (sweep: Sweep, open: readonly PruneRemoval[], survey: Read<Survey>): Promise<void> => {
+  for (const removal of open.toSorted((a, b) => b.body.wave - a.body.wave)) await advanceOne(sweep, removal, survey, open)
+  const ended = open.filter((one) => one.endedAt !== null)
+  if (ended.length === 0) return
+  // Whoever shares the next look must see what was done.
+  await sweep.place.looks.within(0)
+  for (const { application, releases } of sweep.declared.applications)
+    if (ended.some((one) => one.application === application || declaresAgain(releases, one))) sweep.wake(application)
+}

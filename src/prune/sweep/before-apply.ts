@@ -1,0 +1,104 @@
+/** What an apply waits for: that a removal of something it declares is taken back (case prune 14), and with `pruneFirst` that nothing dropped runs any more (prune R42). */
+import type { Application } from '../../model/prune/app-set.ts'
+import { drainOf } from '../../model/prune/sweep/drain.ts'
+import { known, unread, type FindingStage } from '../../model/prune/sweep/facts.ts'
+import { pruneFirst } from '../../model/prune/sweep/prune-first.ts'
+import { openPruneRemovals } from '../../store/prune-removals.ts'
+import type { Look } from '../loop/looks.ts'
+import type { PlannedApplication } from '../loop/plan.ts'
+import type { SwarmPlace } from '../loop/swarms.ts'
+import { claimsOf } from '../records/read.ts'
+import type { SweepParts } from './context.ts'
+import { declaresAgain, sameName } from './declarations.ts'
+import { readOf, runningOf } from './judge.ts'
+import { nodesOn } from './remove.ts'
+import { ownStackOn } from './survey.ts'
+import type { PruneItemView } from './views.ts'
+
+/** `restore`, `prune-first`: what it waits for. `refuse`: a person must look. */
+export type BeforeApply = { kind: 'apply' } | { kind: 'restore' | 'prune-first' | 'refuse'; why: string }
+
+const stageOf = (item: PruneItemView | undefined): FindingStage | null => {
+  if (item === undefined) return null
+  if (item.stage === 'quarantine' && item.nextAt !== null) return { stage: 'watching', eligibleAt: item.nextAt }
+  return { stage: 'waiting', for: 'hold', why: item.why }
+}
+
+/** Services that are still there, and that the application's policy lets go. */
+const droppedBy = (parts: SweepParts, { syncPolicy }: Application, planned: PlannedApplication, { observation, records }: Look) => {
+  const { services } = observation.objects
+  const running = services.ok ? services.list.map((one) => runningOf('service', one)) : []
+  const declared = parts.declarations().applications.flatMap(({ plan }) => (plan?.clusterId === planned.clusterId ? plan.releases : []))
+  const inside = (syncPolicy.pruneResources ? planned.parts : []).flatMap(({ planned: { release, plan } }) =>
+    running.filter(({ id }) => plan.entries.some((one) => one.action === 'delete' && one.id === id)).map((one) => ({ ...one, release })),
+  )
+  const whole = (syncPolicy.prune && records.kind === 'read' ? records.records.releases : [])
+    .filter(({ release }) => planned.orphaned.includes(release) && !declared.some((name) => sameName(name, release)))
+    .flatMap((one) => {
+      const claims = claimsOf(one).filter(({ kind }) => kind === 'service')
+      return running
+        .filter(({ id, name, uid }) =>
+          claims.some((claim) => (claim.object === null ? claim.name === name && uid === one.uid : claim.object === id)),
+        )
+        .map((service) => ({ ...service, release: one.release }))
+    })
+  const own = ownStackOn(parts, observation) ?? ''
+  return [...inside, ...whole].filter(({ release }) => !sameName(own, release))
+}
+
+/** @param items of the newest sweep of that Swarm */
+export const beforeApply = async (
+  parts: SweepParts,
+  place: SwarmPlace,
+  application: Application,
+  planned: PlannedApplication,
+  items: readonly PruneItemView[],
+): Promise<BeforeApply> => {
+  const { store, controllerId, signal } = parts.loop
+  const open = await store.read((session) => openPruneRemovals(session, { controllerId, clusterId: place.clusterId }))
+  const back = open.find((one) =>
+    declaresAgain(
+      planned.parts.map((part) => part.objects),
+      one,
+    ),
+  )
+  if (back !== undefined) return { kind: 'restore', why: `the apply waits until the removal ${back.id} of ${back.release} is taken back` }
+  if (!application.syncPolicy.pruneFirst || planned.sync === 'synced') return { kind: 'apply' }
+
+  const look = await place.looks.within(0)
+  if (look.records.kind !== 'read') return { kind: 'refuse', why: `pruneFirst: the records could not be read: ${look.records.error}` }
+  const { services } = look.observation.objects
+  const own = open.filter((one) => one.application === application.name && one.state !== 'residual')
+  const bound = own.flatMap(({ release, body }) =>
+    body.members.filter(({ kind }) => kind === 'service').map((one) => ({ ...one, release })),
+  )
+  const dropped = [...new Map([...droppedBy(parts, application, planned, look), ...bound].map((one) => [one.id, one])).values()]
+  const now = await store.now()
+  const seen = { tasks: readOf(look.observation.tasks), nodes: await nodesOn({ swarm: place.swarm, signal }) }
+  const decision = pruneFirst({
+    ...seen,
+    dropped: services.ok
+      ? known(
+          dropped.map(({ id, name, release }) => ({
+            id,
+            name,
+            there: known(services.list.some((one) => one.ID === id)),
+            finding: stageOf(
+              items.find((one) => one.objects.some((object) => object.id === id)) ?? items.find((one) => one.release === release),
+            ),
+          })),
+        )
+      : unread(services.why),
+    drain: drainOf({
+      ...seen,
+      services: dropped.map((one) => one.id),
+      graceMs: Math.max(0, ...own.map(({ body }) => body.stopGraceMs)),
+      removedAt: Math.min(now, ...own.map(({ body }) => body.servicesGoneAt ?? now)),
+      now,
+    }),
+  })
+  if (decision.kind === 'apply') return decision
+  return decision.kind === 'wait'
+    ? { kind: 'prune-first', why: `the apply waits (pruneFirst): ${decision.why}` }
+    : { kind: 'refuse', why: `pruneFirst: ${decision.why}` }
+}

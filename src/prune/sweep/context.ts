@@ -1,0 +1,74 @@
+/** What the parts of a sweep work with. */
+import { defaultLimits, type LimitPolicy } from '../../model/limits.ts'
+import { releaseKey, swarmScope, type UnitObject } from '../../model/prune/sweep/unit.ts'
+import type { Place } from '../../model/prune/places.ts'
+import { heldBy } from '../../model/removal.ts'
+import { defaultGraceMs } from '../../model/sweep-settings.ts'
+import type { Obstacles } from '../../store/obstacles.ts'
+import type { PrunePlace } from '../../store/prune-removals.ts'
+import type { Tx } from '../../store/store.ts'
+import type { LoopContext } from '../loop/context.ts'
+import type { Holder } from '../loop/holder.ts'
+import type { SwarmPlace, Swarms } from '../loop/swarms.ts'
+import type { Declarations } from './declarations.ts'
+
+export interface Pruning {
+  /** The controller's opt-ins: for applications that left the app set, or the Swarm (prune R13, R44). */
+  prune: boolean
+  pruneVolumes: boolean
+  /** How long the quarantine lasts, and then how long services stay at zero before anything is deleted. */
+  graceMs: number
+  limits: LimitPolicy
+  /** The stack that the controller runs as; null: it is found by the container that this process runs in, if any (prune R27). */
+  ownStack: string | null
+}
+
+export const noPruning: Pruning = { prune: false, pruneVolumes: false, graceMs: defaultGraceMs, limits: defaultLimits, ownStack: null }
+
+export interface SweepParts {
+  loop: LoopContext
+  holder: Holder
+  swarms: Swarms
+  pruning: Pruning
+  /** Of this process; in a container it is the beginning of the container's id. */
+  hostname: string
+  declarations(): Declarations
+  /** Reads the app set again, and asks the repositories of that Swarm's applications for their commits (prune R20, R30). */
+  refresh(clusterId: string): Promise<void>
+  /** Its next pass is due at once. */
+  wake(application: string): void
+}
+
+/** One sweep of one Swarm. */
+export interface Sweep extends SweepParts, PrunePlace {
+  place: SwarmPlace
+  signal: AbortSignal
+  declared: Declarations
+  /** Of `declared`. */
+  basis: string
+  /** By object id: how often in a row the Swarm said "in use", and when last, in ms. Forgotten at a restart (prune R68). */
+  inUse: Map<string, { times: number; at: number; by: string }>
+}
+
+/** Nothing more may be done for now, and nothing went wrong. */
+export class Paused extends Error {}
+
+/** A write under the lock of the app set (I3). @throws Paused where another process has it */
+export const fenced = async <T>({ holder }: Pick<SweepParts, 'holder'>, body: (tx: Tx) => Promise<T>): Promise<T> => {
+  const written = await holder.write(async (tx) => ({ value: await body(tx) }))
+  if (written === undefined) throw new Paused('another process works for this controller now')
+  return written.value
+}
+
+/** A hold on the release or on any of its objects holds all of it. @param madeAt ms @returns null: nothing is in the way */
+export const obstacleTo = (
+  { clusterId, release }: Place,
+  objects: readonly UnitObject[],
+  madeAt: number,
+  obstacles: Obstacles,
+): string | null => {
+  const resourceKeys = [release, ...objects.flatMap(({ name, id }) => [name, id])].map((name) => releaseKey({ clusterId, release: name }))
+  const target = { resourceKeys, instanceId: '', leaseId: null, project: '', scope: swarmScope(clusterId), madeAt }
+  // Holds first: whoever froze everything can still have a release back by holding it.
+  return heldBy(target, obstacles.holds, []) ?? heldBy(target, [], obstacles.frozenScopes)
+}

@@ -1,0 +1,61 @@
+/** What all applications declare at one moment: the gate, and everything that a sweep spares, come from the same snapshot (prune R22). */
+import type { SyncPolicy } from '../../model/prune/app-set.ts'
+import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
+import { countsAsPlan, type GateApplication, type GateSnapshot } from '../../model/prune/sweep/gate.ts'
+import type { Progress } from '../../model/prune/sweep/turn.ts'
+import type { PruneRule, UnitObject } from '../../model/prune/sweep/unit.ts'
+import { judgedOf, type Entry } from '../loop/entry.ts'
+
+export interface Declaration extends GateApplication {
+  policy: SyncPolicy
+  progress: Progress
+  /** Deployed, and healthy (prune R77). */
+  converged: boolean
+  /** As they were rendered last. */
+  releases: readonly ReleaseObjects[]
+}
+
+export interface Declarations extends Omit<GateSnapshot, 'overrides'> {
+  applications: readonly Declaration[]
+}
+
+/** @param found the id of the Swarm that it goes to; null: that does not answer */
+export const declarationOf = (entry: Entry, found: string | null): Declaration => {
+  const { application, clusterId, specHash, resolved, declared, declaredFrom } = judgedOf(entry, found)
+  const { shown, rendered } = entry
+  const policy = entry.application.syncPolicy
+  const plan = declared === null || declaredFrom === null ? null : { ...declaredFrom, releases: declared }
+  // A pass under way may have rendered a commit that it has not planned yet.
+  const { commit } = entry.newer ?? (rendered !== null && resolved === plan?.commit ? rendered : { commit: resolved })
+  const gate = { application, clusterId, specHash, commit, plan }
+  const current = rendered !== null && countsAsPlan(gate)
+  const synced = current && found !== null && shown.sync === 'synced'
+  const converged = synced && shown.health === 'healthy'
+  const applied = policy.wait ? converged : synced
+  const progress = applied ? 'applied' : current && entry.prunesFirstAt === commit ? 'prune-first' : 'pending'
+  return { ...gate, policy, progress, converged, releases: rendered?.releases.map((one) => one.objects) ?? [] }
+}
+
+/** The same text: nothing has changed that a sweep stands on. Commit and hash of the spec stand for what was rendered. */
+export const basisOf = ({ applications, ...rest }: Declarations): string =>
+  JSON.stringify([
+    rest,
+    applications.map((one) => [one.application, one.clusterId, one.specHash, one.commit, one.plan, one.progress, one.converged]),
+  ])
+
+export const sameName = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase()
+
+/** The names of one kind that a release has, or uses as external. */
+export const namesIn = (objects: ReleaseObjects, kind: UnitObject['kind']): string[] =>
+  kind === 'record' ? [] : [...objects[`${kind}s`].map((one) => one.Name), ...(kind === 'service' ? [] : objects.external[`${kind}s`])]
+
+/** Whether these releases declare something that the removal is to take away (I10). */
+export const declaresAgain = (
+  releases: readonly ReleaseObjects[],
+  { release, body }: { release: string; body: { rule: PruneRule; members: readonly UnitObject[] } },
+): boolean =>
+  releases.some(
+    (objects) =>
+      sameName(objects.release, release) &&
+      (body.rule !== 'undeclared' || body.members.some(({ kind, name }) => namesIn(objects, kind).some((one) => sameName(one, name)))),
+  )

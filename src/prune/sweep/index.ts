@@ -1,0 +1,121 @@
+/** When each Swarm is swept: once a minute, when a wait ends, and when the applications change or a person says something. Each for itself (prune 7.2). */
+import { event } from '../../engine/record.ts'
+import { errorText } from '../../lib/redact.ts'
+import type { ScopeId } from '../../model/ids.ts'
+import type { Application } from '../../model/prune/app-set.ts'
+import { swarmProvider, swarmScope } from '../../model/prune/sweep/unit.ts'
+import { appendEvents } from '../../store/events.ts'
+import { readObstacles } from '../../store/obstacles.ts'
+import { approvedPlans } from '../../store/plans.ts'
+import { standingOverrides } from '../../store/prune-overrides.ts'
+import { rememberScope } from '../../store/scopes.ts'
+import type { PlannedApplication } from '../loop/plan.ts'
+import type { SwarmPlace } from '../loop/swarms.ts'
+import { beforeApply, type BeforeApply } from './before-apply.ts'
+import { fenced, Paused, type Sweep, type SweepParts } from './context.ts'
+import { basisOf } from './declarations.ts'
+import { sweepEveryMs, sweepOnce } from './sweep.ts'
+import type { PruneSweepView } from './views.ts'
+import { backendOf } from './watch.ts'
+
+/** ms between two looks at tasks that are stopping. */
+const drainEveryMs = 3000
+
+export interface Sweeper {
+  /** Begins the sweeps that are due. @param now ms of the store @returns them, under way */
+  tick(now: number): Promise<void>[]
+  views(): PruneSweepView[]
+  beforeApply(place: SwarmPlace, application: Application, planned: PlannedApplication): Promise<BeforeApply>
+  /** What is under way changes nothing more. */
+  letGo(why: string): void
+}
+
+interface Swept extends Pick<Sweep, 'inUse' | 'basis'> {
+  view: PruneSweepView | null
+  dueAt: number
+  running: boolean
+  /** What people had said when it was swept last. */
+  words: string
+}
+
+const nextSweepAt = ({ items, sweptAt }: PruneSweepView, now: number): number =>
+  Math.min(
+    now + sweepEveryMs,
+    ...items.flatMap(({ stage, nextAt }) => {
+      if (nextAt === null || nextAt < sweptAt) return []
+      return [stage === 'draining' ? now + drainEveryMs : nextAt]
+    }),
+  )
+
+export const createSweeper = (parts: SweepParts): Sweeper => {
+  const { store, log, controllerId } = parts.loop
+  const all = new Map<string, Swept>()
+  let abort = new AbortController()
+
+  /** Approvals, holds, freezes and overrides may come through any replica; they are looked for only while something waits. */
+  const wordsOn = async (view: PruneSweepView | null, now: number): Promise<string> => {
+    if (view === null || (view.gate !== 'held' && view.items.every(({ stage }) => stage === 'spared' || stage === 'reported'))) return ''
+    const { project, name } = backendOf({ controllerId, clusterId: view.clusterId })
+    return store.read(async (session) => {
+      const { holds, frozenScopes } = await readObstacles(session, now)
+      const said = [...holds, ...(await approvedPlans(session, project, name)), ...(await standingOverrides(session, controllerId, now))]
+      return [...said.map((one) => one.id), ...frozenScopes.map((one) => JSON.stringify(one))].join()
+    })
+  }
+
+  /** A line in every sweep, an event when it changes (prune R21). */
+  const tellHeld = async (before: PruneSweepView | null, { gate, why, clusterId }: PruneSweepView): Promise<void> => {
+    const wanted = parts.pruning.prune || parts.declarations().applications.some(({ policy }) => policy.prune || policy.pruneResources)
+    if (!wanted || (gate !== 'held' && gate !== 'unknown')) return
+    log.info({ swarm: clusterId }, `nothing is pruned: ${why}`)
+    if (before?.why === why) return
+    const about = { project: null, targets: [{ type: 'controller', id: controllerId, name: controllerId }] }
+    await fenced(parts, (tx) => appendEvents(tx, [event(tx, 'applications.prune-held', { swarm: clusterId, why }, about)]))
+  }
+
+  const run = async (place: SwarmPlace, swept: Swept, now: number): Promise<void> => {
+    const { clusterId } = place
+    const { signal } = abort
+    const basis = basisOf(parts.declarations())
+    const standing = parts.swarms.views().find((one) => one.name === place.name)?.standing?.mode
+    const words = `${standing} ${await wordsOn(swept.view, now)}`
+    if (now < swept.dueAt && basis === swept.basis && words === swept.words) return
+    Object.assign(swept, { basis, words, dueAt: now + sweepEveryMs })
+    try {
+      // From now on freezes and holds can name it.
+      const scope = { name: swarmScope(clusterId) as ScopeId, provider: swarmProvider, description: `Swarm ${clusterId}` }
+      if (swept.view === null) await fenced(parts, (tx) => rememberScope(tx, scope))
+      const done = await sweepOnce({ ...parts, place, controllerId, clusterId, signal, inUse: swept.inUse })
+      await tellHeld(swept.view, done.view)
+      Object.assign(swept, { view: done.view, basis: done.basis, dueAt: done.again ? 0 : nextSweepAt(done.view, await store.now()) })
+    } catch (error) {
+      if (error instanceof Paused || signal.aborted) return
+      swept.view &&= { ...swept.view, gate: 'unknown', why: `the sweep failed: ${errorText(error)}` }
+      throw error
+    }
+  }
+
+  return {
+    tick: (now) =>
+      parts.swarms.places().flatMap((place) => {
+        const swept = all.get(place.clusterId) ?? { view: null, dueAt: 0, running: false, basis: '', words: '', inUse: new Map() }
+        all.set(place.clusterId, swept)
+        if (swept.running) return []
+        swept.running = true
+        return [run(place, swept, now).finally(() => (swept.running = false))]
+      }),
+    views: () =>
+      [...all.values()].flatMap(({ view }): PruneSweepView[] => {
+        if (view === null) return []
+        const answers = parts.swarms.places().some((one) => one.clusterId === view.clusterId)
+        return [answers ? view : { ...view, gate: 'unknown', why: 'the Swarm does not answer' }]
+      }),
+    beforeApply: (place, application, planned) =>
+      beforeApply(parts, place, application, planned, all.get(place.clusterId)?.view?.items ?? []),
+    letGo(why) {
+      abort.abort(new Error(why))
+      abort = new AbortController()
+      all.clear()
+    },
+  }
+}

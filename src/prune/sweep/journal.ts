@@ -1,0 +1,137 @@
+/** What stands before and after every change that a removal makes: the right to make it, its intent, its outcome, and the proof of absence (I3, I7). */
+import { systemActor } from '../../engine/record.ts'
+import { uuidv7Hex } from '../../lib/ids.ts'
+import type { RemovalId, ScopeId } from '../../model/ids.ts'
+import { objectText, releaseKey, swarmScope, type BoundObject, type PruneRemoval } from '../../model/prune/sweep/unit.ts'
+import type { AuditKind } from '../../model/wire-audit.ts'
+import { appendAudit } from '../../store/audit.ts'
+import { readObstacles } from '../../store/obstacles.ts'
+import { savePruneRemoval } from '../../store/prune-removals.ts'
+import type { Tx } from '../../store/store.ts'
+import { applicationTarget } from '../loop/told.ts'
+import type { ReleaseRecords } from '../records/read.ts'
+import type { RecordsContext, Write } from '../records/write.ts'
+import { fenced, obstacleTo, Paused, type Sweep } from './context.ts'
+import { basisOf } from './declarations.ts'
+
+/** One removal while a sweep works on it; `removal` is changed in place, and written by `save`. */
+export interface Journal {
+  sweep: Sweep
+  context: RecordsContext
+  removal: PruneRemoval
+}
+
+export interface Work extends Journal {
+  records: ReleaseRecords
+}
+
+export const aboutRemoval = (removal: PruneRemoval) => ({
+  project: null,
+  targets: [
+    { type: 'release', id: releaseKey(removal), name: removal.release },
+    applicationTarget(removal.application),
+    { type: 'removal', id: removal.id, name: removal.id },
+  ],
+})
+
+/** @throws with the reason, where a record was not written */
+export const written = <T>(write: Write<T>): T => {
+  if (write.kind === 'done') return write.value
+  throw new Error('why' in write ? write.why : write.error)
+}
+
+/** @throws Paused */
+export const save = ({ sweep, removal }: Pick<Journal, 'sweep' | 'removal'>, more?: (tx: Tx) => Promise<unknown>): Promise<void> =>
+  fenced(sweep, async (tx) => {
+    await more?.(tx)
+    await savePruneRemoval(tx, sweep.controllerId, removal)
+  })
+
+/** Lines for people, kept with the removal; each once. */
+export const note = ({ removal: { body } }: Journal, lines: readonly string[]): void => {
+  body.notes = [...new Set([...body.notes, ...lines])]
+}
+
+export const audit = async (
+  tx: Tx,
+  removal: PruneRemoval,
+  kind: AuditKind,
+  body: Record<string, unknown>,
+  intent: string | null = null,
+): Promise<string> => {
+  const id = `au_${uuidv7Hex(tx.now)}`
+  const scope = swarmScope(removal.clusterId) as ScopeId
+  await appendAudit(tx, [
+    { id, kind, intent_id: intent, removal_id: removal.id as RemovalId, project: null, scope, ref: null, actor: systemActor, body },
+  ])
+  return id
+}
+
+/** Asked last, with nothing awaited between it and the call. @throws Paused */
+const requireStanding = ({ sweep, context }: Journal): void => {
+  if (sweep.signal.aborted || !context.stands()) throw new Paused('this process no longer holds the lease on the Swarm')
+  if (basisOf(sweep.declarations()) !== sweep.basis) throw new Paused('the applications changed during the sweep: it is judged again')
+}
+
+/** Before a change on the Swarm: the fence, the lease, holds, freezes and stops, and that it is still undeclared. @throws Paused */
+export const permitted = async <T>(work: Journal, record: (tx: Tx) => Promise<T>): Promise<T> => {
+  const { removal, sweep } = work
+  requireStanding(work)
+  const result = await fenced(sweep, async (tx) => {
+    const by = obstacleTo(removal, removal.body.members, removal.body.createdAt, await readObstacles(tx, tx.now))
+    return by === null ? { value: await record(tx) } : by
+  })
+  if (typeof result === 'string') throw new Paused(`held back by ${result}`)
+  requireStanding(work)
+  return result.value
+}
+
+type Named = { kind: string; name: string; id: string }
+const identityOf = ({ clusterId }: PruneRemoval, { kind, name, id }: Named) => ({
+  location: clusterId,
+  kind,
+  nativeId: name,
+  immutableId: id,
+})
+
+/**
+ * The committed intent that a deletion needs (I7). From the first one on the removal can't be reversed.
+ * @returns the id of the intent
+ * @throws Paused
+ */
+export const intend = (work: Journal, object: Named, proof: object): Promise<string> =>
+  permitted(work, async (tx) => {
+    const { removal, sweep, context } = work
+    const { application, release, body } = removal
+    const { rule, plan, approval, finding, fingerprint } = body
+    const ground = { application, release, rule, plan, approval, finding, fingerprint, facts: body.proof }
+    const id = await audit(tx, removal, 'intent', { identity: identityOf(removal, object), fence: context.epoch, proof, ground })
+    const member = body.members.find((one) => one.id === object.id)
+    if (member !== undefined) member.calls++
+    if (removal.state !== 'residual') removal.state = 'deleting'
+    await savePruneRemoval(tx, sweep.controllerId, removal)
+    return id
+  })
+
+/** Not fenced: what a call answered is written down even by a process that has lost its lock since (I3). */
+export const answer = async ({ sweep, removal }: Journal, intent: string, outcome: { kind: string }): Promise<void> => {
+  await sweep.loop.store.write((tx) => audit(tx, removal, 'outcome', { ...outcome }, intent))
+}
+
+/** An exact not-found for the id, which a Swarm never uses again. It also explains an intent whose answer was lost (decisions 10). */
+export const proveGone = async (work: Journal, member: BoundObject): Promise<void> => {
+  const { removal, sweep } = work
+  const ours = member.calls > 0
+  const proof = `the Swarm knows no object of this id${ours ? '' : '; somebody else removed it'}`
+  if (!ours) note(work, [`${objectText(member)} was removed by somebody else`])
+  await save(work, async (tx) => {
+    await audit(tx, removal, 'proof', { absent: identityOf(removal, member), proof })
+    member.gone = true
+  })
+  sweep.inUse.delete(member.id)
+  if (ours)
+    sweep.loop.log.warn(
+      { application: removal.application, release: removal.release, removal: removal.id },
+      `pruned the ${objectText(member)}`,
+    )
+}

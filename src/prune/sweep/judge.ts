@@ -1,0 +1,81 @@
+/** The facts for the verdict on one object, gathered in one way for the plan and for the moment before its deletion (prune 7.1, R40). */
+import { labelOf, nameIn, type Seen, type SeenObject, type SeenTask } from '../../model/prune/diff/observed.ts'
+import type { ListedKind } from '../../model/prune/diff/plan.ts'
+import { externalsIn } from '../../model/prune/manifest.ts'
+import { createdLabel, uidLabel } from '../../model/prune/swarm/stamp.ts'
+import { known, unread, type Read, type RunningObject } from '../../model/prune/sweep/facts.ts'
+import { referencesTo } from '../../model/prune/sweep/specs.ts'
+import type { PruneRule } from '../../model/prune/sweep/unit.ts'
+import type { Reference, StandingFacts } from '../../model/prune/sweep/verdict.ts'
+import { claimsOf, type ReleaseRecords } from '../records/read.ts'
+import type { Sweep } from './context.ts'
+import { namesIn, sameName } from './declarations.ts'
+
+export interface Users {
+  services: Seen<SeenObject>
+  tasks: Seen<SeenTask>
+}
+
+export const readOf = <T>(seen: Seen<T>): Read<readonly T[]> => (seen.ok ? known(seen.list) : unread(seen.why))
+
+export const runningOf = (kind: ListedKind, { ID, Spec }: SeenObject): RunningObject => ({
+  kind,
+  id: ID,
+  name: nameIn(Spec),
+  uid: labelOf(Spec, uidLabel),
+  created: labelOf(Spec, createdLabel) !== null,
+})
+
+/** What any revision on record used as external (prune R36). */
+export const externalsOf = (records: ReleaseRecords, kind: ListedKind): Read<string[]> => {
+  const each = records.revisions.map((one) => externalsIn(one.body.manifest, kind))
+  // An old revision that can't be read is passed over (prune R61); the newest is not.
+  return each.at(-1) === null
+    ? unread('its newest revision is in a form that this version does not read')
+    : known(each.flatMap((one) => one ?? []))
+}
+
+type Judged = Pick<RunningObject, 'kind' | 'id' | 'name'>
+
+const usersOf = (object: Judged, { services, tasks }: Users): Read<Reference[]> => {
+  if (!services.ok) return unread(services.why)
+  return tasks.ok ? known(referencesTo(object, services.list, tasks.list)) : unread(tasks.why)
+}
+
+/** @param leaving ids of the services that go with it */
+export const factsOf = (
+  { clusterId, declared }: Pick<Sweep, 'clusterId' | 'declared'>,
+  { records, rule, application }: { records: ReleaseRecords; rule: PruneRule; application: string },
+  object: Judged,
+  users: Users,
+  leaving: ReadonlySet<string>,
+): StandingFacts => {
+  const { kind, id, name } = object
+  const { release, uid, doubts } = records
+  const isIt = (other: string): boolean => sameName(other, name)
+  const fresh = declared.applications.filter(
+    (one) =>
+      one.clusterId === clusterId &&
+      one.releases.some((objects) =>
+        sameName(objects.release, release)
+          ? namesIn(objects, kind).some(isIt)
+          : kind !== 'service' && objects.external[`${kind}s`].some(isIt),
+      ),
+  )
+  const last = declared.applications
+    .filter(({ plan }) => plan?.clusterId === clusterId && plan.releases.some((one) => sameName(one, release)))
+    .filter((one) => rule !== 'undeclared' || one.application !== application)
+  const externals = externalsOf(records, kind)
+  return {
+    target: { clusterId, release, uid, kind, name, id },
+    claim:
+      doubts.length > 0
+        ? unread(doubts.map((one) => one.why).join('; '))
+        : known(claimsOf(records).find((one) => one.kind === kind && one.name === name) ?? null),
+    external: externals.read ? known(externals.value.some(isIt)) : externals,
+    freshPlan: known(fresh.map((one) => one.application)),
+    lastPlans: known(last.map((one) => one.application)),
+    references: usersOf(object, users),
+    leaving,
+  }
+}

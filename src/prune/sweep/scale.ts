@@ -1,0 +1,106 @@
+/** The first step of a removal, and its reversal: services run nothing and are marked, for one more grace (prune 7.1). */
+import { event } from '../../engine/record.ts'
+import { iso } from '../../engine/views.ts'
+import type { SeenObject } from '../../model/prune/diff/observed.ts'
+import { newestOf } from '../../model/prune/history.ts'
+import { known, type FindingStage } from '../../model/prune/sweep/facts.ts'
+import { markText, readMark, scaleFirst, type ScaleChange, type ScaleStep } from '../../model/prune/sweep/scale-first.ts'
+import { scaledService, scaledSpec, stopGraceMs } from '../../model/prune/sweep/specs.ts'
+import { isReversible } from '../../model/prune/sweep/unit.ts'
+import type { NamedSpec } from '../../providers/swarm/index.ts'
+import { appendEvents } from '../../store/events.ts'
+import { savePruneRemoval } from '../../store/prune-removals.ts'
+import { observeServices } from '../apply/observe.ts'
+import type { ReleaseRecords } from '../records/read.ts'
+import { moveHead } from '../records/release.ts'
+import { Paused } from './context.ts'
+import { aboutRemoval, audit, permitted, save, written, type Journal, type Work } from './journal.ts'
+import { refusalText, serviceIds, verdictOn } from './member.ts'
+import { beforeScaling } from './volume-stage.ts'
+
+const servicesOf = async (work: Journal) => {
+  const readMs = work.sweep.loop.time.monotonic()
+  const users = await observeServices(work.context.swarm, work.context.signal)
+  if (!users.services.ok) throw new Error(`the services could not be listed: ${users.services.why}`)
+  const ids = serviceIds(work)
+  return { readMs, users, services: users.services.list.filter((one) => ids.includes(one.ID)) }
+}
+
+const stepOf = ({ removal, sweep }: Journal, finding: FindingStage, seen: readonly SeenObject[], now: number): ScaleStep => {
+  const services = seen
+    .map(scaledService)
+    // Any update runs a job once more, even one that only marks it.
+    .filter((one) => one.mode.kind !== 'job')
+    .map((one) => {
+      // No two open removals share a service: another one's mark is from a removal that a restored database has forgotten.
+      const mark = readMark(one.mark ?? '')
+      return mark === null ? one : { ...one, mark: markText({ ...mark, removal: removal.id }) }
+    })
+  return scaleFirst({ finding, scaledAt: removal.body.scaledAt, services: known(services), graceMs: sweep.pruning.graceMs, now })
+}
+
+const update = async ({ context }: Journal, services: readonly SeenObject[], change: ScaleChange): Promise<void> => {
+  const { Spec, Version } = services.find((one) => one.ID === change.id) as SeenObject
+  if (!context.stands()) throw new Paused('this process no longer holds the lease on the Swarm')
+  const outcome = await context.swarm.services.update(change.id, Version?.Index ?? 0, scaledSpec(Spec, change) as NamedSpec, context)
+  if (outcome.kind === 'stale') throw new Paused(`${change.name} changed while it was being scaled: it is read again`)
+  if (outcome.kind === 'rejected' || outcome.kind === 'uncertain')
+    throw new Error(`${change.name} could not be scaled: ${'why' in outcome ? outcome.why : outcome.error}`)
+}
+
+/** While its head says `removing`, a release that is declared again counts as out of sync, and an apply makes it whole (case prune 14). */
+const markHead = async (work: Work): Promise<void> => {
+  const { records, removal, sweep } = work
+  const { body } = removal
+  const claims = newestOf(records.revisions)?.body.claims ?? []
+  const deployed =
+    body.rule !== 'undeclared' || body.members.some(({ kind, name }) => claims.some((one) => one.kind === kind && one.name === name))
+  if (!deployed || records.head?.state.state !== 'active') return
+  body.markedHead = true
+  await permitted(work, (tx) => savePruneRemoval(tx, sweep.controllerId, removal))
+  work.records = { ...records, head: written(await moveHead(work.context, records.head, { state: 'removing' })) }
+}
+
+/** @returns ms: until when it stays at zero; null: that has passed @throws Paused; any other error where it failed */
+export const scaleDown = async (work: Work): Promise<number | null> => {
+  const { removal, sweep, context } = work
+  const { body } = removal
+  const { services, users, readMs } = await servicesOf(work)
+  for (const member of body.members) {
+    const seen = services.find((one) => one.ID === member.id)
+    const verdict = seen && verdictOn(work, member, seen, users, readMs)
+    if (verdict?.kind === 'spared' || verdict?.kind === 'held') throw new Error(`${member.name}: ${refusalText(verdict)}`)
+  }
+  const step = stepOf(work, { stage: 'begun', removal: removal.id }, services, await context.now())
+  if (step.kind === 'held') throw new Error(`${step.why}: scale it to zero again, or keep it by a hold or by declaring it`)
+  await markHead(work)
+  if (step.kind === 'delete') return null
+  if (step.kind === 'wait') return step.until
+  await beforeScaling(work)
+  for (const change of step.kind === 'scale' ? step.changes : []) {
+    await permitted(work, (tx) => audit(tx, removal, 'operator', { action: 'prune-scale', ...change }))
+    await update(work, services, change)
+  }
+  if (isReversible(removal.state)) removal.state = 'scaled'
+  body.scaledAt = await context.now()
+  body.stopGraceMs = Math.max(0, ...services.map((one) => stopGraceMs(one.Spec)))
+  const until = body.scaledAt + sweep.pruning.graceMs
+  await save(work, (tx) => appendEvents(tx, [event(tx, 'removal.scaled', { until: iso(until) }, aboutRemoval(removal))]))
+  return until
+}
+
+/** What is left of it runs as before. Holds and freezes don't stand in the way of that. @throws as `scaleDown` */
+export const restore = async (work: Journal, records: ReleaseRecords | undefined, why: string): Promise<void> => {
+  const { removal, context } = work
+  const { services } = await servicesOf(work)
+  const step = stepOf(work, { stage: 'withdrawn', removal: removal.id, why }, services, await context.now())
+  // Should this be cut short and the removal go on after all, it scales anew and waits a whole grace.
+  if (isReversible(removal.state)) removal.state = 'begun'
+  removal.body.scaledAt = null
+  for (const change of step.kind === 'restore' ? step.changes : []) {
+    await save(work, (tx) => audit(tx, removal, 'operator', { action: 'prune-restore', ...change, why }))
+    await update(work, services, change)
+  }
+  if (isReversible(removal.state) && removal.body.markedHead && records?.head?.state.state === 'removing')
+    written(await moveHead(context, records.head, { state: 'active' }))
+}

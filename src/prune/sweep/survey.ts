@@ -1,0 +1,230 @@
+/** One look at a Swarm beside what is declared: what could go, and what is spared and why. No call and no write; found anew by every sweep (prune R14). */
+import { sha256 } from '../../lib/sha256.ts'
+import { labelOf, type Seen } from '../../model/prune/diff/observed.ts'
+import { asObjects, type ListedKind } from '../../model/prune/diff/plan.ts'
+import type { JsonMap } from '../../model/prune/document.ts'
+import { newestOf } from '../../model/prune/history.ts'
+import { applicationOf } from '../../model/prune/owner.ts'
+import { placeKey } from '../../model/prune/places.ts'
+import { namespaceLabel } from '../../model/prune/swarm/stamp.ts'
+import { departed, stampForSweep, type Candidate, type OwnedRelease, type SparedRelease } from '../../model/prune/sweep/departed.ts'
+import { known, listedKinds, type ByKind, type RunningObject } from '../../model/prune/sweep/facts.ts'
+import type { Gate } from '../../model/prune/sweep/gate.ts'
+import { networksLeft, removalOf } from '../../model/prune/sweep/removal-order.ts'
+import { turnOf } from '../../model/prune/sweep/turn.ts'
+import { beginWalk, byKind, endWalk, isDone, undeclaredIn, walk, walkFolded } from '../../model/prune/sweep/undeclared.ts'
+import { objectText, ruleTexts, type PruneRemoval, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
+import { against } from '../../model/prune/sweep/verdict.ts'
+import type { Observation } from '../apply/observe.ts'
+import { applicationBehind } from '../loop/ownership.ts'
+import { claimsOf, type ReleaseRecords, type SwarmRecords } from '../records/read.ts'
+import type { Sweep, SweepParts } from './context.ts'
+import { namesIn, sameName, type Declaration } from './declarations.ts'
+import { externalsOf, factsOf, runningOf } from './judge.ts'
+
+export interface Survey {
+  /** In the order in which they would go. */
+  units: Unit[]
+  candidates: readonly Candidate[]
+  spared: SparedRelease[]
+  /** By uid, of releases that are declared: on what terms dropped objects go. */
+  terms: Map<string, Unit>
+  /** Releases of this controller there. */
+  ours: number
+  /** Kinds that could not be listed, and why. */
+  unlisted: string[]
+}
+
+export interface Ground {
+  gate: Exclude<Gate, { kind: 'held' }>
+  observation: Observation
+  records: SwarmRecords
+  open: readonly PruneRemoval[]
+  appSetChanged: boolean
+}
+
+/** By the setting, or by the task whose container this process runs in (prune R27). */
+export const ownStackOn = ({ pruning, hostname }: SweepParts, { tasks, objects: { services } }: Observation): string | null => {
+  if (pruning.ownStack !== null || !/^[0-9a-f]{12,64}$/.test(hostname) || !tasks.ok || !services.ok) return pruning.ownStack
+  const task = tasks.list.find((one) => one.containerId?.startsWith(hostname))
+  const service = services.list.find((one) => one.ID === task?.serviceId)
+  return service === undefined ? null : labelOf(service.Spec, namespaceLabel)
+}
+
+const ownedOf = ({ clusterId, controllerId }: Sweep, one: ReleaseRecords): OwnedRelease => ({
+  clusterId,
+  release: one.release,
+  uid: one.uid,
+  application: applicationBehind({ ...one, stamp: stampForSweep(one.stamp, one.head?.state ?? null) }, controllerId),
+  state: one.head?.state.state ?? 'active',
+  wave: newestOf(one.revisions)?.body.wave ?? null,
+  createdAt: one.head?.body.createdAt ?? 0,
+  doubts: one.doubts.map(({ why }) => why),
+})
+
+type Near = ByKind<Seen<RunningObject & { spec: JsonMap }>>
+
+/** What carries its uid or its name, or has a name that it claims. */
+const nearTo = (records: ReleaseRecords, observation: Observation): Near => {
+  const claims = claimsOf(records)
+  const claimed = (kind: ListedKind): string[] => claims.filter((one) => one.kind === kind).map((one) => one.name)
+  const names = { services: claimed('service'), networks: claimed('network'), configs: claimed('config'), secrets: claimed('secret') }
+  const observed = observation.releases.of({ release: records.release, uid: records.uid, names })
+  return byKind((kind) => {
+    const seen = kind === 'network' ? asObjects(observed.networks) : observed[`${kind}s`]
+    return seen.ok ? { ok: true, list: seen.list.map((one) => ({ ...runningOf(kind, one), spec: one.Spec })) } : seen
+  })
+}
+
+const allIn = (near: Near) => Object.values(near).flatMap((seen) => (seen.ok ? seen.list : []))
+
+interface Found extends Pick<Unit, 'rule' | 'application' | 'mode' | 'volumes' | 'notes'> {
+  records: ReleaseRecords
+  objects: ReturnType<typeof allIn>
+}
+
+/** Each object needs its own proof, also where the whole release goes (prune R40). */
+const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, found: Found): Unit => {
+  const { records, rule, application, mode, volumes } = found
+  const { clusterId, release, uid, wave, createdAt } = ownedOf(sweep, records)
+  const users = { services: observation.objects.services, tasks: observation.tasks }
+  const notes = [...found.notes]
+  // Services come first: what only they use is free once they are gone.
+  const leaving = new Set<string>()
+  const ours = found.objects.filter((one) => {
+    const facts = factsOf(sweep, found, one, users, leaving)
+    const spared = against(facts, one)
+    if (spared === null && one.kind === 'service') leaving.add(one.id)
+    if (spared === null) return true
+    notes.push(`${objectText(one)} stays: ${spared.why}`)
+    // Ours, and only needed by others: it keeps the records of a release alive until it can go.
+    return rule !== 'undeclared' && against({ ...facts, freshPlan: known([]), references: known([]) }, one) === null
+  })
+  const order = removalOf({ clusterId, release, uid, objects: ours, records: [], volumes: 'keep', ownStack: null })
+  const objects = order.kind === 'members' ? (order.members as readonly UnitObject[]) : []
+  const declaration = sweep.declared.applications.find((one) => one.application === application)
+  const inSet = declaration && { name: application, automated: declaration.policy.automated, progress: declaration.progress }
+  const turn = turnOf({ rule, application: inSet ?? null, emptySet: gate.kind === 'needs-approval', appSetChanged })
+  const newest = newestOf(records.revisions)
+  const proof = [
+    `${ruleTexts[rule]}${declaration?.commit ? ` (commit ${declaration.commit})` : ''}`,
+    `its signed records (uid ${uid}, revision ${records.highest}, commit ${newest?.body.commit ?? 'unknown'}) name the application ${application}`,
+    ...objects.map((one) => `they claim the ${objectText(one)} (${one.id})`),
+    ...(volumes === 'delete' ? ['its volumes go with it'] : []),
+    ...gate.ground.overridden.map((one) => `a person let the hold of ${one.application} pass (${one.id})`),
+  ]
+  const shape = ours.map(({ id, kind, spec }) => JSON.stringify([id, kind === 'service' ? spec : null])).toSorted()
+  const fingerprint = sha256(JSON.stringify([uid, application, rule, volumes, shape]))
+  const refusal = order.kind === 'refused' && { waitsFor: order.why }
+  return {
+    clusterId,
+    release,
+    uid,
+    application,
+    rule,
+    objects,
+    notes,
+    proof,
+    fingerprint,
+    wave: wave ?? 0,
+    createdAt,
+    mode,
+    volumes,
+    ...turn,
+    ...refusal,
+  }
+}
+
+const volumesOf = (records: ReleaseRecords): string[] => claimsOf(records).flatMap((one) => (one.kind === 'volume' ? [one.name] : []))
+
+const wholeRelease = (sweep: Sweep, ground: Ground, candidate: Candidate, records: ReleaseRecords): Unit => {
+  const { networks } = ground.observation.objects
+  const externals = externalsOf(records, 'network')
+  const left = networksLeft(externals.read ? externals.value : [], networks.ok ? networks.list.map((one) => one.Name) : null)
+  const notes = [
+    ...left.map((name) => `network ${name} stays: the release used it as external, and others may too`),
+    ...(candidate.volumes === 'keep' ? volumesOf(records).map((name) => `volume ${name} stays: pruning of volumes is off`) : []),
+  ]
+  return unitOf(sweep, ground, {
+    ...candidate,
+    rule: candidate.reason,
+    records,
+    notes,
+    objects: allIn(nearTo(records, ground.observation)),
+  })
+}
+
+/** prune R55-R65. Null: this process has not rendered the release. */
+const droppedObjects = (sweep: Sweep, ground: Ground, declaration: Declaration, records: ReleaseRecords): Unit | null => {
+  const { application, policy, progress } = declaration
+  const wanted = declaration.releases.find((one) => one.release === records.release)
+  if (wanted === undefined) return null
+  const running = nearTo(records, ground.observation)
+  const { candidates } = undeclaredIn({
+    release: records.release,
+    action: records.revisions.length === 0 ? 'install' : 'unchanged',
+    barred: null,
+    running,
+    declared: known(byKind((kind) => namesIn(wanted, kind))),
+    history: known(true),
+  })
+  let state = beginWalk(application, candidates)
+  for (const { body, objects } of records.revisions.toReversed()) {
+    if (isDone(state)) break
+    state = walk(state, { ...body, objects, read: true, application: applicationOf(body.owner, sweep.controllerId) })
+  }
+  const { proved, unexpected } = endWalk(isDone(state) ? state : walkFolded(state, records.folded?.claims ?? []))
+  const bound = new Set(ground.open.flatMap((one) => one.body.members.map(({ id }) => id)))
+  // Only services go before an apply (prune R67).
+  const servicesOnly = policy.pruneFirst && progress !== 'applied'
+  const objects = allIn(running).filter(
+    ({ id, kind }) => proved.some((one) => one.object.id === id) && !bound.has(id) && (kind === 'service' || !servicesOnly),
+  )
+  const volumes = volumesOf(records).filter((name) => !wanted.volumes.some((one) => one.Name === name))
+  const notes = [
+    ...unexpected.map(({ object, why }) => `${objectText(object)} stays: ${why}`),
+    ...volumes.map((name) => `volume ${name} stays: volumes go only with their whole release`),
+  ]
+  const mode = policy.pruneResources ? 'delete' : 'report'
+  return unitOf(sweep, ground, { rule: 'undeclared', application, mode, volumes: 'keep', records, notes, objects })
+}
+
+export const surveyOf = (sweep: Sweep, ground: Ground): Survey => {
+  const { observation, gate } = ground
+  const { applications } = sweep.declared
+  const ownStack = ownStackOn(sweep, observation)
+  const unlisted = listedKinds.flatMap((kind) => {
+    const seen = observation.objects[`${kind}s`]
+    return seen.ok ? [] : [`the ${kind}s could not be listed: ${seen.why}`]
+  })
+  const survey: Survey = { units: [], candidates: [], spared: [], terms: new Map(), ours: 0, unlisted }
+  const declaring = Map.groupBy(gate.ground.declared, placeKey)
+  const byName = new Map(applications.map((one) => [one.application, one]))
+  const rest: OwnedRelease[] = []
+  for (const records of ground.records.releases) {
+    const owned = ownedOf(sweep, records)
+    if (owned.application !== null) survey.ours++
+    const [first, second] = declaring.get(placeKey(owned)) ?? []
+    const declaration = second === undefined && first?.application === owned.application ? byName.get(first.application) : undefined
+    const spare = (code: SparedRelease['code'], why: string): void => void survey.spared.push({ ...owned, code, why, warn: false })
+    if (declaration === undefined) rest.push(owned)
+    else if (owned.doubts.length > 0) spare('doubtful', `nothing in it is pruned: ${owned.doubts.join('; ')}`)
+    else if (sameName(ownStack ?? '', owned.release)) spare('own-stack', 'this controller runs as this stack: nothing in it is pruned')
+    else {
+      const unit = droppedObjects(sweep, ground, declaration, records)
+      if (unit === null) continue
+      survey.terms.set(unit.uid, unit)
+      if (unit.objects.length > 0) survey.units.push(unit)
+      else if (unit.notes.length > 0) spare('declared', unit.notes.join('; '))
+    }
+  }
+  const policies = applications.map(({ application, policy, converged }) => ({ ...policy, application, converged }))
+  const { candidates, spared } = departed({ ground: gate.ground, owned: rest, policies, optIn: sweep.pruning, ownStack })
+  for (const one of candidates) {
+    const records = ground.records.releases.find(({ uid }) => uid === one.uid)
+    // Its records go last, so all of it must have been seen (I5).
+    if (records === undefined || unlisted.length > 0) survey.spared.push({ ...one, code: 'unknown', why: unlisted.join('; '), warn: true })
+    else survey.units.push(wholeRelease(sweep, ground, one, records))
+  }
+  return { ...survey, candidates, spared: [...survey.spared, ...spared] }
+}

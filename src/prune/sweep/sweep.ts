@@ -1,0 +1,140 @@
+/** One sweep of one Swarm: the gate, a look, findings and plan, then the removals that are open. */
+import { emptiedBy, type Emptied, type ReleaseOutcome } from '../../model/prune/sweep/emptied.ts'
+import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
+import { countsAsPlan, gateOf, gateText, type Gate, type HoldOverride } from '../../model/prune/sweep/gate.ts'
+import type { PruneRemoval } from '../../model/prune/sweep/unit.ts'
+import { endOverrides, standingOverrides } from '../../store/prune-overrides.ts'
+import { openPruneRemovals, recentPruneRemovals } from '../../store/prune-removals.ts'
+import { advanceAll } from './advance.ts'
+import { fenced, type Sweep } from './context.ts'
+import { basisOf, declaresAgain } from './declarations.ts'
+import { surveyOf, type Survey } from './survey.ts'
+import { removalItem, sparedItem, waitingItem, watchedItem, type PruneItemView, type PruneSweepView } from './views.ts'
+import { approveCommand, endFindings, openFindings, unitIn, watch } from './watch.ts'
+
+/** ms between two sweeps while nothing happens; a look of that age will do for what is only reported. */
+export const sweepEveryMs = 60_000
+
+type Begun = Omit<Sweep, 'declared' | 'basis'>
+
+interface Seen {
+  sweep: Sweep
+  gate: Gate
+  survey: Read<Survey>
+  at: number
+}
+
+const see = async (begun: Begun, overrides: HoldOverride[], open: readonly PruneRemoval[], withinMs: number): Promise<Seen> => {
+  const declared = begun.declarations()
+  const sweep = { ...begun, declared, basis: basisOf(declared) }
+  const gate = gateOf({ ...declared, overrides }, sweep.clusterId)
+  const at = await sweep.loop.store.now()
+  const nothing = (why: string): Seen => ({ sweep, gate, at, survey: unread(why) })
+  if (gate.kind === 'held' && open.length === 0) return nothing(gateText(gate, null))
+  const { observation, records } = await sweep.place.looks.within(withinMs)
+  if (gate.kind === 'held') return nothing(gateText(gate, null))
+  if (records.kind !== 'read') return nothing(`the records could not be listed: ${records.error}`)
+  if (!observation.objects.services.ok) return nothing(`the services could not be listed: ${observation.objects.services.why}`)
+  if (!observation.tasks.ok) return nothing(`the tasks could not be listed: ${observation.tasks.why}`)
+  const standing = sweep.swarms.views().find((one) => one.name === sweep.place.name)?.standing
+  if (standing?.mode !== 'act')
+    return nothing(`this controller may not write on the Swarm: ${standing?.why ?? 'it has not registered yet'}`)
+  const ground = { gate, observation, records: records.records, open, appSetChanged: standing.appSetChanged }
+  return { sweep, gate, at, survey: known(surveyOf(sweep, ground)) }
+}
+
+/** What was found before stands still, but for what is declared again: that starts afresh, whatever holds the sweep. */
+const standStill = async (sweep: Sweep, why: string): Promise<PruneItemView[]> => {
+  const rows = [...(await sweep.loop.store.read((session) => openFindings(session, sweep))).values()]
+  const releases = sweep.declared.applications.flatMap((one) => (one.clusterId === sweep.clusterId ? one.releases : []))
+  const back = rows.filter((row) => {
+    const { release, rule, objects } = unitIn(row)
+    return declaresAgain(releases, { release, body: { rule, members: objects } })
+  })
+  if (back.length > 0)
+    await fenced(sweep, (tx) =>
+      endFindings(
+        tx,
+        back.map((row) => row.target_id),
+      ),
+    )
+  return rows.filter((row) => !back.includes(row)).map((row) => waitingItem(unitIn(row), row.id, why))
+}
+
+const plan = async ({ sweep, survey, at }: Seen, open: readonly PruneRemoval[]): Promise<Pick<PruneSweepView, 'items' | 'plan'>> => {
+  if (!survey.read) return { items: await standStill(sweep, survey.why), plan: null }
+  const { units, spared, unlisted } = survey.value
+  const fresh = units.filter(
+    (unit) => !open.some(({ body }) => body.uid === unit.uid && (body.rule !== 'undeclared' || unit.rule !== 'undeclared')),
+  )
+  const seen = await fenced(sweep, (tx) => watch(tx, sweep, survey.value, fresh, at))
+  const rest = seen.watched.filter((one) => !seen.begin.some((begun) => begun.one === one))
+  // Nothing is left that departed with the app set before this one (prune 7.3).
+  const undecided = unlisted.length > 0 || spared.some(({ code }) => code === 'unknown' || code === 'not-converged' || code === 'doubtful')
+  if (rest.length === 0 && !undecided) sweep.swarms.confirmAppSet(sweep.place)
+  for (const { warn, application, release, why } of spared) if (warn) sweep.loop.log.warn({ application, release }, why)
+  const { waiting } = seen
+  return {
+    items: [
+      ...rest.map((one) => watchedItem(one, seen, sweep.pruning.graceMs, at)),
+      ...spared.filter((one) => one.code !== 'unowned').map(sparedItem),
+    ],
+    plan: waiting && { id: waiting.id, why: waiting.why, command: approveCommand(waiting.id) },
+  }
+}
+
+/** With the journal, so that a restart forgets nothing (prune R29). */
+const emptied = async ({ sweep, survey }: Seen, worked: readonly PruneRemoval[]): Promise<Emptied> => {
+  if (!survey.read) return { pruned: [], residual: [], orphaned: [] }
+  const { candidates, spared } = survey.value
+  const past = (await sweep.loop.store.read((session) => recentPruneRemovals(session, sweep))).filter(
+    ({ state, body, application }) =>
+      state === 'gone' && body.rule === 'departed' && !sweep.declared.applications.some((one) => one.application === application),
+  )
+  const outcomes = new Map<string, ReleaseOutcome>(
+    [...past, ...worked].map(({ state, body }) => [body.uid, state === 'gone' || state === 'residual' ? state : 'under-way']),
+  )
+  return emptiedBy(
+    [...candidates, ...past.map(({ application, body }) => ({ application, uid: body.uid, reason: 'departed' as const }))],
+    spared,
+    outcomes,
+  )
+}
+
+/**
+ * @returns with the declarations that it stood on, and whether another sweep has something to do at once
+ * @throws Paused where another process works now
+ */
+export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; basis: string; again: boolean }> => {
+  const { loop, place, controllerId, clusterId } = begun
+  const now = await loop.store.now()
+  const overrides = await loop.store.read((session) => standingOverrides(session, controllerId, now))
+  const before = await loop.store.read((session) => openPruneRemovals(session, begun))
+  let seen = before.length > 0 ? null : await see(begun, overrides, before, sweepEveryMs)
+  // Whatever may lead to a change stands on git and on the Swarm as they are now.
+  if (seen === null || (seen.survey.read && seen.survey.value.units.some((one) => one.mode === 'delete'))) {
+    await begun.refresh(clusterId)
+    seen = await see(begun, overrides, before, 0)
+  }
+  const { sweep, gate, survey, at } = seen
+  const spent = overrides
+    .map((one) => one.application)
+    .filter((name) => sweep.declared.applications.some((one) => one.application === name && countsAsPlan(one)))
+  if (spent.length > 0) await fenced(sweep, (tx) => endOverrides(tx, controllerId, spent))
+  const planned = await plan(seen, before)
+  const open = await loop.store.read((session) => openPruneRemovals(session, begun))
+  await sweep.swarms.during(place, () => advanceAll(sweep, open, survey))
+  const view: PruneSweepView = {
+    swarm: place.name,
+    clusterId,
+    sweptAt: at,
+    mode: sweep.pruning.prune ? 'delete' : 'report',
+    gate: survey.read || gate.kind === 'held' ? gate.kind : 'unknown',
+    why: survey.read ? [gateText(gate, planned.plan?.id ?? null), ...survey.value.unlisted].join('; ') : survey.why,
+    heldBy: gate.kind === 'held' ? gate.by : [],
+    plan: planned.plan,
+    items: [...open.filter((one) => one.endedAt === null).map(removalItem), ...planned.items],
+    ...(await emptied(seen, open)),
+  }
+  return { view, basis: sweep.basis, again: open.some((one) => one.endedAt !== null) }
+}

@@ -1,0 +1,119 @@
+/** What prune would do, does and did, as people see it. Times are ms. */
+import { iso } from '../../engine/views.ts'
+import type { Watched } from '../../model/prune/sweep/admit.ts'
+import type { Emptied } from '../../model/prune/sweep/emptied.ts'
+import type { GateHold } from '../../model/prune/sweep/gate.ts'
+import type { Place } from '../../model/prune/places.ts'
+import { releaseKey, type PruneRemoval, type PruneRule, type PruneState, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
+import { eligibleAt, isEligible } from '../../model/quarantine.ts'
+import { approveCommand, type Watch } from './watch.ts'
+import { counted } from '../../lib/counted.ts'
+
+/** One release, or what one release dropped. */
+export interface PruneItemView {
+  target: string
+  release: string
+  application: string | null
+  /** Null: it is not to go. */
+  rule: PruneRule | null
+  /** `reported`: it would go, and nobody opted in. `waiting`: for a person, a hold, an apply or its turn. */
+  stage: 'spared' | 'reported' | 'quarantine' | 'waiting' | PruneState
+  why: string
+  /** When its next step is expected; null: that depends on no clock. */
+  nextAt: number | null
+  objects: readonly (UnitObject & { gone: boolean })[]
+  notes: readonly string[]
+  proof: readonly string[]
+  finding: string | null
+  removal: string | null
+}
+
+/** The newest sweep of one Swarm. */
+export interface PruneSweepView extends Emptied {
+  swarm: string
+  clusterId: string
+  sweptAt: number
+  /** The controller's own opt-in. */
+  mode: 'report' | 'delete'
+  /** `unknown`: the Swarm could not be read. */
+  gate: 'open' | 'needs-approval' | 'held' | 'unknown'
+  why: string
+  heldBy: readonly GateHold[]
+  /** What waits for a person. */
+  plan: { id: string; why: string; command: string } | null
+  items: readonly PruneItemView[]
+}
+
+export const sparedItem = (one: Place & { application: string | null; why: string }): PruneItemView => ({
+  target: releaseKey(one),
+  release: one.release,
+  application: one.application,
+  rule: null,
+  stage: 'spared',
+  why: one.why,
+  nextAt: null,
+  objects: [],
+  notes: [],
+  proof: [],
+  finding: null,
+  removal: null,
+})
+
+export const removalItem = (removal: PruneRemoval): PruneItemView => {
+  const { rule, why, until, members, notes, proof, finding } = removal.body
+  const objects = members.map(({ kind, name, id, gone }) => ({ kind, name, id, gone }))
+  return {
+    ...sparedItem({ ...removal, why }),
+    rule,
+    stage: removal.state,
+    nextAt: until,
+    objects,
+    notes,
+    proof,
+    finding,
+    removal: removal.id,
+  }
+}
+
+export const waitingItem = (unit: Unit, finding: string, why: string): PruneItemView => {
+  const { rule, notes, proof } = unit
+  return {
+    ...sparedItem({ ...unit, why }),
+    rule,
+    stage: 'waiting',
+    objects: unit.objects.map((one) => ({ ...one, gone: false })),
+    notes,
+    proof,
+    finding,
+  }
+}
+
+const optIns: Readonly<Record<PruneRule, string>> = {
+  departed: '--prune',
+  moved: '--prune',
+  orphaned: 'syncPolicy.prune',
+  undeclared: 'syncPolicy.pruneResources',
+}
+
+export const watchedItem = (one: Watched, { waiting }: Watch, graceMs: number, now: number): PruneItemView => {
+  const { unit, quarantine, heldBy } = one
+  const item = (why: string): PruneItemView => waitingItem(unit, one.finding, why)
+  if (unit.mode === 'report') return { ...item(`nothing is touched: ${optIns[unit.rule]} is off`), stage: 'reported' }
+  if (heldBy !== null) return item(`held back by ${heldBy}`)
+  if (unit.waitsFor !== null) return item(unit.waitsFor)
+  if (waiting?.entries.includes(one))
+    return item(`a person must approve its plan of ${counted(waiting.entries.length, 'removal')}: ${approveCommand(waiting.id)}`)
+  if (isEligible(quarantine, graceMs, now)) return item('the first removals of its kind must finish before more begin')
+  const nextAt = eligibleAt(quarantine, graceMs)
+  return { ...item(`it is only watched until ${iso(nextAt)}`), stage: 'quarantine', nextAt }
+}
+
+/** Only what is this application's (case C9). The plan that waits may be about others too, and is left out. */
+export const sweepOfApplication = (sweep: PruneSweepView, application: string): PruneSweepView => ({
+  ...sweep,
+  items: sweep.items.filter((one) => one.application === application),
+  plan: null,
+  pruned: [],
+  residual: [],
+  orphaned: [],
+})

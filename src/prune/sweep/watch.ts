@@ -1,0 +1,179 @@
+/** From what a survey found to findings in quarantine, a plan, and removals: one transaction, and no call to the Swarm. */
+import { event, reportFinding, resolveAbout, systemActor } from '../../engine/record.ts'
+import { approvalOf, loadApproved, settleGranted, writeShownPlan } from '../../engine/sweep/approved.ts'
+import { quarantineOf } from '../../engine/sweep/findings.ts'
+import { iso } from '../../engine/views.ts'
+import { uuidv7Hex } from '../../lib/ids.ts'
+import { sha256 } from '../../lib/sha256.ts'
+import { shortPlanId } from '../../model/limits.ts'
+import { noProject } from '../../model/plans.ts'
+import { admit, entryOf, type Admitted, type Watched } from '../../model/prune/sweep/admit.ts'
+import { releaseKey, ruleTexts, swarmProvider, swarmScope, type PruneRemoval, type Unit } from '../../model/prune/sweep/unit.ts'
+import { advance } from '../../model/quarantine.ts'
+import { appendEvents } from '../../store/events.ts'
+import { unswept, type FindingRow } from '../../store/findings.ts'
+import { readObstacles } from '../../store/obstacles.ts'
+import { pruneRemovalsBegun, recentPruneRemovals, savePruneRemoval, type PrunePlace } from '../../store/prune-removals.ts'
+import { lockScope } from '../../store/scopes.ts'
+import type { Session, Tx } from '../../store/store.ts'
+import { applicationTarget } from '../loop/told.ts'
+import { obstacleTo, type Sweep } from './context.ts'
+import { aboutRemoval } from './journal.ts'
+import type { Survey } from './survey.ts'
+
+const dayMs = 86_400_000
+
+/** Plans and findings are kept by backend; for prune that is one controller on one Swarm. */
+export const backendOf = ({ controllerId, clusterId }: PrunePlace) => ({
+  project: noProject,
+  name: `${controllerId}@${clusterId}`,
+  provider: swarmProvider,
+})
+
+export const approveCommand = (plan: string): string => `leasehold prune apply --approve ${shortPlanId(plan)}`
+
+/** By target. */
+export const openFindings = async (session: Session, place: PrunePlace): Promise<Map<string, FindingRow>> => {
+  const query = session.db.selectFrom('findings').selectAll().where('project', 'is', null).where('backend', '=', backendOf(place).name)
+  return new Map((await query.where('state', '=', 'open').where('code', '=', 'undeclared').execute()).map((row) => [row.target_id, row]))
+}
+
+/** The unit as it was seen last. */
+export const unitIn = (row: FindingRow): Unit => JSON.parse(row.evidence) as Unit
+
+export const endFindings = (tx: Tx, targets: readonly string[]): Promise<void> => resolveAbout(tx, 'release', targets, 'undeclared')
+
+const sight = async (tx: Tx, sweep: Sweep, unit: Unit, before: FindingRow | undefined, at: number): Promise<void> => {
+  const { fingerprint, release, application } = unit
+  const moved = advance(quarantineOf(before), { kind: 'orphan', fingerprint, at, complete: true })
+  if (moved.kind === 'ended') return
+  // A change within the same millisecond counts as no sighting, but what stood before it counts no more either.
+  const quarantine = moved.quarantine?.fingerprint === fingerprint ? moved.quarantine : { firstSeenAt: at, lastSeenAt: at, timesSeen: 1 }
+  await reportFinding(tx, {
+    code: 'undeclared',
+    project: null,
+    scope: swarmScope(sweep.clusterId),
+    target: { type: 'release', id: releaseKey(unit), name: release },
+    alsoTargets: [applicationTarget(application)],
+    message: `${release} of ${application}: ${ruleTexts[unit.rule]}; "leasehold prune explain ${release}" says what happens next`,
+    evidence: { ...unit },
+    fingerprint,
+    sweep: {
+      ...unswept,
+      backend: backendOf(sweep).name,
+      standing_since: quarantine.firstSeenAt,
+      complete_sightings: quarantine.timesSeen,
+      last_complete_at: quarantine.lastSeenAt,
+    },
+  })
+}
+
+const open = async (tx: Tx, sweep: Sweep, { one, plan, by }: Admitted['begin'][number]): Promise<void> => {
+  const { clusterId, release, application, objects, mode: _mode, waitsFor: _waitsFor, needsPerson: _needsPerson, ...bound } = one.unit
+  const removal: PruneRemoval = {
+    id: `rm_${uuidv7Hex(tx.now)}`,
+    clusterId,
+    release,
+    application,
+    state: 'begun',
+    openedAt: tx.now,
+    endedAt: null,
+    body: {
+      ...bound,
+      members: objects.map((object) => ({ ...object, calls: 0, gone: false })),
+      finding: one.finding,
+      firstSeenAt: one.quarantine.firstSeenAt,
+      timesSeen: one.quarantine.timesSeen,
+      plan,
+      approval: by === 'person' ? await approvalOf(tx, plan) : null,
+      markedHead: false,
+      scaledAt: null,
+      servicesGoneAt: null,
+      stopGraceMs: 0,
+      failures: 0,
+      why: 'its services are about to be scaled to zero',
+      until: null,
+    },
+  }
+  await savePruneRemoval(tx, sweep.controllerId, removal)
+  await appendEvents(tx, [event(tx, 'removal.opened', { cause: ruleTexts[bound.rule] }, aboutRemoval(removal))])
+  await endFindings(tx, [one.target])
+}
+
+const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], oursInScope: number): Promise<void> => {
+  const backend = backendOf(sweep)
+  if (waiting === null) return resolveAbout(tx, 'controller', [backend.name], 'plan-waiting')
+  const { id, why } = waiting
+  const scope = swarmScope(sweep.clusterId)
+  const entries = waiting.entries.map(({ unit, finding, quarantine }) => ({
+    ...entryOf(unit),
+    name: `${unit.release} of ${unit.application}`,
+    ref: unit.uid,
+    findingID: finding,
+    firstSeenAt: iso(quarantine.firstSeenAt),
+    lastSeenAt: iso(quarantine.lastSeenAt),
+    timesSeen: quarantine.timesSeen,
+    proof: [...unit.proof, ...unit.notes],
+  }))
+  await writeShownPlan(tx, backend, { id, scope, oursInScope, why, madeBy: systemActor }, entries)
+  await reportFinding(tx, {
+    code: 'plan-waiting',
+    project: null,
+    scope,
+    target: { type: 'controller', id: backend.name, name: sweep.controllerId },
+    message: `${why}; look through it with "leasehold plans ${shortPlanId(id)}", then "${approveCommand(id)}" begins it`,
+    evidence: { plan: id },
+  })
+}
+
+export interface Watch extends Admitted {
+  watched: Watched[]
+}
+
+/**
+ * @param units those of the survey that no removal has yet
+ * @param at ms: when the Swarm was looked at
+ */
+export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonly Unit[], at: number): Promise<Watch> => {
+  // Whoever drops a plan takes the same lock.
+  await lockScope(tx, swarmScope(sweep.clusterId))
+  const complete = survey.unlisted.length === 0
+  const before = await openFindings(tx, sweep)
+  for (const unit of units) await sight(tx, sweep, unit, before.get(releaseKey(unit)), at)
+  const seen = new Set(units.map(releaseKey))
+  if (complete)
+    await endFindings(
+      tx,
+      [...before.keys()].filter((key) => !seen.has(key)),
+    )
+
+  const findings = await openFindings(tx, sweep)
+  const obstacles = await readObstacles(tx, tx.now)
+  const watched = units.flatMap((unit): Watched[] => {
+    const row = findings.get(releaseKey(unit))
+    const quarantine = quarantineOf(row)
+    const heldBy = obstacleTo(unit, unit.objects, unit.createdAt, obstacles)
+    return row === undefined || quarantine === null ? [] : [{ ...entryOf(unit), unit, finding: row.id, quarantine, heldBy }]
+  })
+  const owner = { backend: backendOf(sweep) }
+  const admitted = admit({
+    ...sweep.pruning,
+    watched,
+    complete,
+    approved: await loadApproved(tx, owner),
+    past: await recentPruneRemovals(tx, sweep),
+    begunInLastDay: await pruneRemovalsBegun(tx, sweep, tx.now - dayMs),
+    oursInScope: survey.ours,
+    hash: sha256,
+    now: tx.now,
+  })
+  for (const one of admitted.begin) await open(tx, sweep, one)
+  await settleGranted(
+    tx,
+    owner,
+    admitted.granted,
+    new Map(watched.flatMap((one) => (one.heldBy === null ? [] : [[one.target, one.heldBy]]))),
+  )
+  if (complete || admitted.waiting !== null) await showPlan(tx, sweep, admitted.waiting, survey.ours)
+  return { ...admitted, watched }
+}

@@ -1,0 +1,77 @@
+/** What a person asks of prune, and says to it. Answered from the database, by any replica. */
+import type { Actor } from '../../engine/actor.ts'
+import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { uuidv7Hex } from '../../lib/ids.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import { approvalMs } from '../../model/plans.ts'
+import { saveOverride } from '../../store/prune-overrides.ts'
+import { pruneRemovalsNamed, recentPruneRemovals } from '../../store/prune-removals.ts'
+import type { Store } from '../../store/store.ts'
+import type { StatusView } from '../loop/service.ts'
+import { removalItem, sparedItem, type PruneItemView } from './views.ts'
+
+/** Releases that no sweep has anything to say about. */
+const bystanders = ({ applications, leftovers }: StatusView): PruneItemView[] => [
+  ...applications.flatMap(({ name, clusterId, declared }) =>
+    clusterId === null
+      ? []
+      : (declared ?? []).map((release) => sparedItem({ clusterId, release, application: name, why: `${name} declares the release` })),
+  ),
+  ...leftovers.flatMap(({ clusterId, unmanaged }) =>
+    unmanaged.map(({ release }) =>
+      sparedItem({ clusterId, release, application: null, why: 'no signed record says that it is this controller’s' }),
+    ),
+  ),
+]
+
+/**
+ * Where something stands, then the removals of it that have ended, newest first.
+ * @param key an application, a release, `swarm/CLUSTER/RELEASE`, an object by name or id, a finding or a removal
+ * @throws LeaseholdError not_found
+ */
+export const explainPrune = async (store: Store, status: StatusView, key: string): Promise<PruneItemView[]> => {
+  const isNamed = (one: PruneItemView): boolean =>
+    [one.target, one.release, one.application, one.finding, one.removal, ...one.objects.flatMap(({ name, id }) => [name, id])].includes(key)
+  const removals = await store.read(async (session) => {
+    const found = await pruneRemovalsNamed(session, key)
+    for (const { clusterId } of status.sweeps)
+      found.push(...(await recentPruneRemovals(session, { controllerId: status.controllerId, clusterId })))
+    return [...new Map(found.map((one) => [one.id, removalItem(one)])).values()]
+  })
+  const swept = status.sweeps.flatMap((one) => one.items).filter((one) => one.removal === null)
+  const all = [...swept, ...bystanders(status).filter((one) => !swept.some(({ target }) => target === one.target)), ...removals]
+  const exact = all.filter(isNamed)
+  // An object that is not to go is told by the release whose name it carries.
+  const items = exact.length > 0 ? exact : all.filter((one) => key.startsWith(`${one.release}_`))
+  if (items.length > 0) return items
+  const blind = status.sweeps.find(({ gate }) => gate === 'held' || gate === 'unknown')
+  const hint =
+    blind === undefined ? 'name an application, a release, an object, a finding or a removal' : `nothing can be judged now (${blind.why})`
+  throw new LeaseholdError('not_found', `prune knows nothing called "${key}": ${hint}`)
+}
+
+/**
+ * Lets sweeps go on although one application can't be planned (prune R30): for a day, and only while its spec and commit stay as they were shown.
+ * @throws LeaseholdError bad_request
+ */
+export const letPass = async (
+  store: Store,
+  status: StatusView,
+  actor: Actor,
+  application: string,
+  reason: string,
+): Promise<{ application: string; endsAt: number }> => {
+  if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: say why, for those who ask what was deleted afterwards')
+  const [hold] = status.sweeps
+    .flatMap((one) => one.heldBy)
+    .flatMap((one) => (one.application === application ? (one.overridable ?? []) : []))
+  if (hold === undefined)
+    throw new LeaseholdError('bad_request', `"${application}" holds no sweep for lack of a plan; "leasehold prune status" shows what does`)
+  return store.write(async (tx) => {
+    const override = { ...hold, id: `ov_${uuidv7Hex(tx.now)}` }
+    const endsAt = tx.now + approvalMs
+    await saveOverride(tx, status.controllerId, override, endsAt)
+    await auditOperator(tx, actor, { project: null, scope: null }, { action: 'prune-let-pass', ...override, reason })
+    return { application, endsAt }
+  })
+}

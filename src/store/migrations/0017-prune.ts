@@ -1,0 +1,19 @@
+import type { Migration } from './index.ts'
+
+/** Removals on Swarms, and holds of the gate that a person let pass. Findings, plans and audit of prune are in the tables that sweeps use. */
+export const prune: Migration = {
+  number: 17,
+  name: 'prune',
+  mark: 'expand',
+  statements: [
+    `create table prune_removals (
+      id text primary key, controller_id text not null, cluster_id text not null, release_name text not null, application text not null,
+      state text not null, body text not null, opened_at bigint not null, ended_at bigint)`,
+    'create index prune_removals_opened on prune_removals (controller_id, cluster_id, opened_at)',
+    'create index prune_removals_open on prune_removals (controller_id, cluster_id) where ended_at is null',
+    'create index prune_removals_release on prune_removals (release_name)',
+    `create table prune_overrides (
+      controller_id text not null, application text not null, body text not null, until_at bigint not null,
+      primary key (controller_id, application))`,
+  ],
+}

@@ -1,0 +1,59 @@
+/** Prune from the command line, over a real API: from the preview to the receipt. */
+import { expect, it, onTestFinished } from 'vitest'
+import type { PlanAnswerView } from '../../src/prune/wire.ts'
+import { makeBench } from '../api/support.ts'
+import { pruneWorld } from '../support/prune-sweeps.ts'
+import { sandbox } from './run-cli.ts'
+
+it(
+  'shows a plan, takes a hold and an approval, and explains what became of each release (cases C6, C7, C9)',
+  { timeout: 120_000 },
+  async () => {
+    const w = await pruneWorld()
+    const bench = await makeBench(w.store, { start: false, prune: w.prune() })
+    const box = sandbox(await bench.api.listen({ host: '127.0.0.1', port: 0 }))
+    box.environment['LEASEHOLD_TOKEN'] = bench.admin
+    onTestFinished(async () => {
+      box.remove()
+      await bench.close()
+    })
+    const run = (line: string) => box.run(line.split(' '))
+    const out = async (line: string): Promise<string> => {
+      const result = await run(line)
+      expect(result, line).toMatchObject({ status: 0 })
+      expect(result.out).not.toContain('hunter2')
+      return result.out
+    }
+    const kinds = async (line: string) => (JSON.parse(await out(line)) as PlanAnswerView[]).map((one) => one.kind)
+
+    w.declare({ name: 'broken' })
+    await w.pass()
+    expect(await out('prune status')).toContain('held: broken: it has not been planned yet')
+    expect(await out('prune let-pass broken --reason new')).toContain('holds no sweep until')
+    w.declare()
+    await w.pass()
+    expect(await kinds('prune plan --json')).toEqual(['plan', 'prune'])
+    expect(await kinds('prune plan keep --json')).toEqual(['plan'])
+    expect(await out('prune explain shop_key')).toContain('shop of shop (departed): quarantine')
+    expect(await out(`prune explain swarm/${w.fake.clusterId}/keep`)).toContain('keep declares the release')
+    expect(await out(`explain ${(await w.sweep()).items[0]?.finding}`)).toContain('left the app set')
+    expect((await run('prune explain nothing')).err).toContain('prune knows nothing called "nothing"')
+
+    w.scratch.appSet()
+    await w.pass()
+    const [, command = '', id = ''] = /^leasehold (prune apply --approve (pl_\w+))/m.exec(await out('prune plan')) ?? []
+    expect(await out(`plans ${id}`)).toContain('they claim the secret shop_key')
+    expect(await out('findings')).toContain('plan-waiting')
+    await out(`hold add swarm/${w.fake.clusterId}/keep --reason needed`)
+    expect(await out(command)).toContain('approved: 2 removals begin')
+    await w.pass(3)
+    expect([w.names(), w.replicas('keep_app')]).toEqual([[], 1])
+    expect(await out('prune status')).toMatch(/held back by hold[^]*pruned: shop/)
+    expect(await out('receipt shop')).toMatch(/approved by [^]*proved absent: secret shop_key/)
+
+    for (const line of ['prune apply', 'prune let-pass keep', 'prune apply keep --reason x']) expect((await run(line)).status, line).toBe(2)
+    // prune R44
+    const half = await run(`prune controller --appset-file ${w.scratch.appSetPath} --prune-volumes`)
+    expect([half.status, half.err]).toEqual([2, expect.stringContaining('needs --prune')])
+  },
+)

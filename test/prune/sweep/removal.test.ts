@@ -1,0 +1,224 @@
+/** The way of a release whose application left: watched, scaled to zero, deleted in order, and every way back from there. */
+import { describe, expect, it } from 'vitest'
+import { addFreeze, removeFreeze } from '../../../src/engine/admin/freezes.ts'
+import { addHold, removeHold } from '../../../src/engine/admin/holds.ts'
+import { readReceipt } from '../../../src/engine/receipt/index.ts'
+import { removalsOfIntents, removalsWithoutRow } from '../../../src/store/audit-chain.ts'
+import { addStop, endStops } from '../../../src/store/stops.ts'
+import { root } from '../../support/engine.ts'
+import { downNode, graceMs, pruneWorld, wholeShop, type WorldOptions } from '../../support/prune-sweeps.ts'
+import { compose, releaseFile, toldOf } from '../../support/prune-world.ts'
+import { eachStore } from '../../support/stores.ts'
+import { EngineSaysNo } from '../../support/swarm-engine.ts'
+
+const slow = { timeout: 120_000 }
+
+/** `shop` has left, and is scaled to zero. */
+const scaled = async (options?: WorldOptions) => {
+  const w = await pruneWorld(options)
+  w.declare()
+  await w.pass(2)
+  expect(await w.stages()).toEqual(['shop scaled'])
+  return w
+}
+
+eachStore('a departed release', (open) => {
+  it(
+    'is watched, then runs nothing, then goes with its records last, and leaves a receipt (prune R14, R15, R29, R31, R39)',
+    slow,
+    async () => {
+      const w = await pruneWorld({ store: await open() })
+      w.declare()
+      await w.pass()
+      await w.pass(1, graceMs - 1)
+      expect([await w.stages(), w.replicas('shop_app')]).toEqual([['shop quarantine'], 2])
+      await w.pass(1, 1)
+      expect([await w.stages(), w.replicas('shop_app')]).toEqual([['shop scaled'], 0])
+      await w.pass(1, graceMs - 1)
+      expect(w.wire.deleted).toEqual([])
+      await w.pass(1, 1)
+      expect(w.wire.deleted.join(' ')).toMatch(/^shop_app shop_conf shop_key shop_default leasehold\.rev\.\w+\.1 leasehold\.rel\.\w+$/)
+      await w.restart()
+      expect(await w.sweep()).toMatchObject({ gate: 'open', items: [], pruned: ['shop'], orphaned: [] })
+      expect((await toldOf(w.store, 'shop')).slice(-3)).toEqual(['removal.scaled', 'application.pruned', 'removal.gone'])
+
+      const receipt = await readReceipt(w.context, root, 'shop')
+      expect(receipt).toMatchObject({ whole: true, removals: [{ verdict: 'deleted', cause: 'departed' }] })
+      expect(receipt.removals[0]?.calls.map((one) => one.resource.nativeID).toSorted()).toEqual(w.wire.deleted.toSorted())
+      const id = receipt.removals[0]?.removalID ?? ''
+      expect(await w.store.read((session) => removalsWithoutRow(session, [id, 'rm_0']))).toEqual(new Set(['rm_0']))
+      expect((await w.store.read((session) => removalsOfIntents(session, [id]))).get(id)).toMatchObject({ state: 'gone', explained: true })
+      await expect(readReceipt(w.context, { ...root, project: 'default' }, id)).rejects.toMatchObject({ code: 'not_found' })
+      await w.store.write((tx) => tx.db.deleteFrom('audit').where('kind', '=', 'proof').execute())
+      expect((await readReceipt(w.context, root, id)).whole).toBe(false)
+    },
+  )
+})
+
+describe('a removal', slow, () => {
+  it('is only shown until the controller opts in, and taken back when it opts out (prune R13)', async () => {
+    const w = await pruneWorld({ pruning: { prune: false } })
+    w.declare()
+    await w.pass(4)
+    expect(await w.sweep()).toMatchObject({ orphaned: ['shop'], items: [{ stage: 'reported', objects: { length: 4 } }] })
+    expect(w.replicas('shop_app')).toBe(2)
+    await w.restart({ prune: true })
+    expect(w.replicas('shop_app')).toBe(0)
+    await w.restart({ prune: false })
+    expect([w.replicas('shop_app'), w.wire.deleted]).toEqual([2, []])
+  })
+
+  it('gives everything back as it was when the application returns, also a manual one (case prune 14)', async () => {
+    const services = { app: { image: 'a:1', deploy: { replicas: 3 } }, agent: { image: 'a:1', deploy: { mode: 'global' } } }
+    const w = await scaled({ files: { 'shop.yml': JSON.stringify({ services }) } })
+    expect(JSON.stringify(w.service('shop_agent')?.spec)).toContain('node.id==leasehold-removing')
+    w.declare({ name: 'shop', automated: false })
+    await w.pass(2)
+    expect([w.replicas('shop_app'), w.wire.deleted]).toEqual([3, []])
+    expect(await w.prune().service.application('shop')).toMatchObject({ sync: 'synced', drift: 'none', error: null })
+  })
+
+  it('waits for slow tasks without errors, and not for a node that is down (prune R41; case prune 12)', async () => {
+    const w = await scaled()
+    w.linger('shop_app')
+    await w.pass()
+    expect((await w.sweep()).items).toMatchObject([{ stage: 'draining', nextAt: (await w.store.now()) + 70_000 }])
+    await w.pass(2)
+    expect(w.wire.deleted).toEqual(['shop_app'])
+    expect(await toldOf(w.store, 'shop')).not.toContain('application.prune-failed')
+    w.wire.nodes.push(downNode)
+    await w.pass()
+    expect(await w.prune().service.explain('shop')).toMatchObject([{ stage: 'gone', notes: [expect.stringContaining('far-away')] }])
+  })
+
+  it.each([1, 4, 5])('leaves no half stack when the application returns after %i deletions (case prune 14)', async (count) => {
+    const w = await scaled()
+    w.wire.before = (call) => {
+      if (call.startsWith('DELETE') && w.wire.deleted.length >= count) throw new EngineSaysNo(500, 'busy')
+    }
+    await w.pass()
+    w.wire.before = () => null
+    w.declare({ name: 'shop' })
+    await w.pass(2)
+    expect([w.names(), w.replicas('shop_app'), w.wire.deleted.length]).toEqual([wholeShop, 2, count])
+    expect(await w.prune().service.application('shop')).toMatchObject({ sync: 'synced', drift: 'none', error: null })
+  })
+
+  it('spares a stranger and an adopted secret, and keeps its records while the stranger uses its network (prune R40; cases prune 7, prune 8)', async () => {
+    const w = await pruneWorld()
+    const { Labels, TaskTemplate } = w.service('shop_app')?.spec ?? { Name: '' }
+    await w.byHand('service', { Name: 'shop_debug', Labels, TaskTemplate: { Networks: (TaskTemplate as { Networks: unknown }).Networks } })
+    w.fake.change('secret', 'shop_key', (spec) => delete spec.Labels?.['leasehold.created'])
+    const stranger = w.service('shop_debug')
+    w.declare()
+    await w.pass(4)
+    expect([w.wire.deleted, w.service('shop_debug')]).toEqual([['shop_app', 'shop_conf'], stranger])
+    expect(await w.sweep()).toMatchObject({ pruned: [], residual: ['shop'] })
+    expect((await w.sweep()).items[0]?.why).toBe('network shop_default is left: it is in use by the service shop_debug')
+    w.fake.take('service', 'shop_debug')
+    await w.restart()
+    expect([w.names(), (await w.sweep()).pruned]).toEqual([['shop_key'], ['shop']])
+  })
+
+  it('keeps a network that another application declares as external, even before that is deployed; and reports such networks (prune R36)', async () => {
+    const guest = compose('a:1', { networks: { default: { external: true, name: 'shop_default' } } })
+    const w = await pruneWorld({ files: { 'guest.releases.yaml': releaseFile({ guest: {} }), 'guest.yml': guest } })
+    w.declare({ name: 'guest', automated: false, more: { allow: { networks: ['shop_default'] } } })
+    await w.pass(3)
+    expect([w.names(), await w.stages()]).toEqual([['shop_default'], ['shop residual']])
+    await w.prune().service.apply('guest', { actor: root })
+    await w.pass()
+    w.declare()
+    await w.pass(4)
+    expect((await w.prune().service.explain('guest'))[0]?.notes).toEqual([expect.stringMatching(/^network shop_default stays: .*external/)])
+    expect(w.names()).toEqual([])
+  })
+
+  it('tries everything, keeps its records after a failure, and finishes with the next sweep (prune R25, R28, R32, R34)', async () => {
+    const w = await scaled()
+    w.wire.before = (call) => {
+      if (call.startsWith('DELETE /configs')) throw new EngineSaysNo(500, 'disk full')
+    }
+    await w.pass(2)
+    expect(w.wire.deleted).toEqual(['shop_app', 'shop_key', 'shop_default'])
+    expect(await w.sweep()).toMatchObject({ orphaned: ['shop'], items: [{ why: 'the config shop_conf: disk full' }] })
+    expect((await toldOf(w.store, 'shop')).filter((code) => code === 'application.prune-failed')).toHaveLength(1)
+    w.wire.before = () => null
+    await w.pass()
+    expect((await w.sweep()).pruned).toEqual(['shop'])
+  })
+
+  it('stops asking after three answers of "in use", until a restart (prune R68)', async () => {
+    const w = await scaled()
+    let asked = 0
+    w.wire.before = (call) => {
+      if (call.startsWith('DELETE /networks') && ++asked <= 3) throw new EngineSaysNo(400, 'network is in use by task x')
+    }
+    await w.pass(5)
+    expect([asked, await w.stages()]).toEqual([3, ['shop residual']])
+    await w.restart()
+    expect(w.names()).toEqual([])
+  })
+
+  it('does not delete what somebody scaled up again', async () => {
+    const w = await scaled()
+    w.fake.change('service', 'shop_app', (spec) => (spec['Mode'] = { Replicated: { Replicas: 1 } }))
+    await w.pass(2)
+    expect([w.wire.deleted, w.replicas('shop_app')]).toEqual([[], 1])
+    expect((await w.sweep()).items[0]?.why).toContain('somebody changed shop_app')
+  })
+
+  it('is taken back by a hold, and begins anew when that ends', async () => {
+    const w = await scaled()
+    const hold = await addHold(w.context, root, { targetType: 'resource', targetID: `swarm/${w.fake.clusterId}/shop`, reason: 'wait' })
+    await w.pass(3)
+    expect([w.replicas('shop_app'), await w.stages(), hold.warning]).toEqual([2, ['shop waiting'], undefined])
+    await removeHold(w.context, root, hold.id)
+    await w.pass(2)
+    expect(w.names()).toEqual([])
+  })
+
+  it('is not begun by a database that may be a copy, and a freeze stops it between two deletions (decisions 6)', async () => {
+    const w = await pruneWorld()
+    await w.store.write((tx) => addStop(tx, { scope: '*', code: 'elsewhere', why: 'copied', evidence: '{}', epoch: null }))
+    w.declare()
+    await w.pass(3)
+    expect(w.replicas('shop_app')).toBe(2)
+    await w.store.write(endStops)
+    const scope = `swarm:${w.fake.clusterId}`
+    w.wire.before = (call) => call.startsWith('DELETE /services') && addFreeze(w.context, root, { scope, reason: 'stop' })
+    await w.pass(3)
+    expect(w.wire.deleted).toEqual(['shop_app'])
+    await removeFreeze(w.context, root, scope)
+    await w.settle()
+    expect(w.names()).toEqual([])
+  })
+
+  it('deletes nothing more once another process has the lock, and still writes down the answer that it got (I3, I7)', async () => {
+    const w = await scaled()
+    const taken = { lock_owner: 'another', lock_fence: 99, lock_until: Number.MAX_SAFE_INTEGER }
+    w.wire.before = (call) => call.startsWith('DELETE') && w.store.write((tx) => tx.db.updateTable('app_sets').set(taken).execute())
+    await w.pass(2)
+    expect(w.wire.deleted).toEqual(['shop_app'])
+    expect((await readReceipt(w.context, root, 'shop')).removals[0]?.calls).toMatchObject([{ answer: { kind: 'accepted' } }])
+  })
+
+  it('takes the last wave first, and the next when that is gone (prune R43)', async () => {
+    const files = {
+      'shop.releases.yaml': releaseFile({ a: { wave: 0 }, b: { wave: 2 }, c: { wave: 1 } }),
+      'a.yml': compose(),
+      'b.yml': compose(),
+      'c.yml': compose(),
+    }
+    const w = await pruneWorld({ files })
+    w.linger('b_app')
+    w.declare()
+    await w.pass()
+    await w.approve()
+    await w.pass(3)
+    expect(w.wire.deleted).toEqual(['b_app'])
+    w.wire.tasks = []
+    await w.pass()
+    expect(w.wire.deleted.filter((name) => name.endsWith('_app'))).toEqual(['b_app', 'c_app', 'a_app'])
+  })
+})
