@@ -41,7 +41,7 @@ export const define = (command: Command, cli: Cli): void => {
     for (const { leaseID, outcome, error } of report.decisions) {
       if (outcome !== 'failed' && outcome !== 'pending') continue
       const what = outcome === 'failed' ? 'failed' : 'is not proved yet'
-      cli.warn(`the removal of ${leaseID} ${what}${error === null ? '' : `: ${error}`}. Its claim stays, and the next cleanup tries again`)
+      cli.warn(`the removal of ${leaseID} ${what}${error === null ? '' : `: ${error}`}. Its claim stays for the next cleanup`)
     }
     cli.say(summaryOf(report))
   })

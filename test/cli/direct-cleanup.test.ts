@@ -100,6 +100,17 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     })
   })
 
+  it('waits for a person where a part of a group is gone unexplained, and then goes on (leases R80)', async () => {
+    const world = directWorld()
+    const lease = await world.expired()
+    world.fault('delete', 'error-after', { count: 1 })
+    for (let tries = 0; tries < 3; tries++) expect([(await world.cleanup()).status, world.cloud.all().length]).toEqual([7, 3])
+    const { removalID } = (await world.json<LeaseView>(`status ${lease.id}`)).cleanup
+    const { fingerprint } = await world.json<{ fingerprint: string }>(`removal show ${removalID}`)
+    await world.json(`removal acknowledge-absence ${removalID} --fingerprint ${fingerprint} --reason ours`)
+    expect([(await world.cleanup()).status, world.cloud.all(), world.claims.ids()]).toEqual([0, [], []])
+  })
+
   it('removes no claim for a box that is not found in another account (case leases 19)', async () => {
     const world = directWorld()
     await world.json('backend add sim --provider simulated --set path=account.db')
