@@ -1,4 +1,4 @@
-/** `leasehold doctor`: what works and what does not, with a remedy each; local checks first, then the coordinator's. */
+/** `leasehold doctor`: what works and what does not, with a remedy each; local checks first, then the coordinator's or, without one, those of direct leases. */
 import { accessSync, constants, statSync } from 'node:fs'
 import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
@@ -7,19 +7,27 @@ import { unknownVariables, unknownVariableText } from '../model/environment.ts'
 import type { DoctorCheck } from '../model/wire.ts'
 import { openClaims } from '../store/claims.ts'
 import { act, type Cli } from './support/cli.ts'
-import { CliError, exitCodes, messageOf } from './support/errors.ts'
+import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { ApiError } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { providerNames } from './support/provider-names.ts'
-import { connect, readAdminToken } from './support/session.ts'
+import { connect, findCoordinator, readAdminToken } from './support/session.ts'
 import { stateStyle } from './support/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
+  command.option('--provider <provider>', 'without a coordinator: only this provider (default: every one that was used from here)')
   withJson(withConnection(command))
-  examples(command, 'doctor', 'doctor --json')
+  examples(command, 'doctor', 'doctor --json', 'doctor --direct --provider docker')
   act(command, async (flags) => {
     const settings = await cli.settings(flags)
-    const checks = [...localChecks(settings), environmentCheck(cli), ...(await coordinatorChecks(settings))]
+    const provider = flags['provider'] as string | undefined
+    const direct = flags['direct'] === true || !hasCoordinator(settings)
+    if (provider !== undefined && !direct) throw usageError('--provider is for direct leases: add --direct, or leave it out')
+    const checks = [
+      ...localChecks(settings),
+      environmentCheck(cli),
+      ...(await (direct ? directChecks(cli, settings, provider) : coordinatorChecks(settings))),
+    ]
     if (checks.some(({ level }) => level === 'error')) cli.exitCode = exitCodes.failure
     cli.list(
       flags,
@@ -86,6 +94,26 @@ const claimsCheck = (data: string): DoctorCheck => {
     level: 'warning',
     message: `${counted(bad, 'claim file')} can't be used`,
     remedy: 'see "leasehold claims list"',
+  }
+}
+
+/** One whose settings can't be read counts too: its own check says what is wrong with them. */
+const hasCoordinator = (settings: Settings): boolean => {
+  try {
+    return findCoordinator(settings) !== null
+  } catch {
+    return true
+  }
+}
+
+const directChecks = async (cli: Cli, settings: Settings, provider: string | undefined): Promise<DoctorCheck[]> => {
+  try {
+    const { direct } = await cli.direct(settings)
+    return [good('coordinator', 'none is used: leases are direct'), ...(await direct.doctor(provider))]
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 400) throw error
+    const remedy = `see that your user can read and write ${settings.data.value}, and that the database in it is whole`
+    return [{ name: 'direct leases', level: 'error', message: messageOf(error), remedy }]
   }
 }
 

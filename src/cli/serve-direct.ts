@@ -6,6 +6,7 @@ import { silentLog } from '../engine/context.ts'
 import { adoptDirect, adoptionEvidence } from '../engine/direct/adopt.ts'
 import { cleanupDirect } from '../engine/direct/cleanup.ts'
 import { createDirect } from '../engine/direct/create.ts'
+import { doctorDirect } from '../engine/direct/doctor.ts'
 import { openDoor } from '../engine/direct/door.ts'
 import { touchDirect } from '../engine/direct/touch.ts'
 import { createEngine } from '../engine/engine.ts'
@@ -92,6 +93,7 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
       create: (input, signal) => answer(createDirect(door, input, signal)),
       touch: (leaseID, input) => answer(touchDirect(door, leaseID, input)),
       cleanup: (input) => answer(cleanupDirect(door, input)),
+      doctor: (provider) => answer(doctorDirect(door, provider)),
       evidence: (leaseID, provider) => answer(adoptionEvidence(door, leaseID, provider)),
       adopt: (shown) => answer(adoptDirect(door, shown)),
     },

@@ -7,7 +7,7 @@ import type { Claim } from '../../model/claim.ts'
 import type { Settings } from '../../model/config.ts'
 import type { AdoptionEvidence } from '../../model/direct-adopt.ts'
 import type { CleanupReport } from '../../model/direct-cleanup.ts'
-import type { LeaseView } from '../../model/wire.ts'
+import type { DoctorCheck, LeaseView } from '../../model/wire.ts'
 import type { Client } from './http.ts'
 
 /** Each throws `ApiError` for a refusal. */
@@ -15,6 +15,7 @@ export interface Direct {
   create(input: CreateInput, signal: AbortSignal): Promise<DirectCreated>
   touch(leaseID: string, input: DirectTouch): Promise<LeaseView>
   cleanup(input: CleanupInput): Promise<CleanupReport>
+  doctor(provider: string | undefined): Promise<DoctorCheck[]>
   evidence(leaseID: string, provider: string | undefined): Promise<AdoptionEvidence>
   adopt(shown: AdoptionEvidence): Promise<Claim>
 }

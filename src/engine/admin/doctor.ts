@@ -55,8 +55,11 @@ const cannotProve = (provider: Provider): DoctorCheck[] =>
       ]
     : []
 
-const checkProvider = async (context: EngineContext, backends: readonly BackendRow[]): Promise<DoctorCheck[]> => {
-  const [first] = backends as [BackendRow]
+type Backend = Pick<BackendRow, 'project' | 'name' | 'provider' | 'config'>
+
+/** @param backends at least one, all configured alike */
+export const checkProvider = async (context: EngineContext, backends: readonly Backend[]): Promise<DoctorCheck[]> => {
+  const [first] = backends as [Backend]
   const names = backends.map((row) => `${row.project}/${row.name}`).join(', ')
   const failed = (message: string, remedy: string): DoctorCheck[] => [
     { name: `${first.provider}: backend`, level: 'error', message: `backend ${names}: ${message}`, remedy },
@@ -109,7 +112,7 @@ const checkClocks = async (session: Session, now: number, self: string): Promise
   }
 }
 
-const checkRemovals = async (session: Session, project: string | null): Promise<DoctorCheck[]> => {
+export const checkRemovals = async (session: Session, project: string | null): Promise<DoctorCheck[]> => {
   const { failing, stuck, gaveUp } = await countTroubles(session, project)
   const rows = await troubles(session, project)
   const said = (row: TroubleView | undefined): string =>
@@ -177,7 +180,7 @@ const checkCircuits = async (session: Session, actor: Actor, now: number): Promi
     remedy: 'mend the account\'s credentials or network; "leasehold sweep" tries at once',
   }))
 
-const checkFreezes = async (session: Session, actor: Actor, runs: boolean): Promise<DoctorCheck> => {
+export const checkFreezes = async (session: Session, actor: Actor, runs: boolean): Promise<DoctorCheck> => {
   const frozen = await visibleFreezes(session, actor)
   // What a copy stops is told by its own check, and is no freeze of a person: that removals run would be untrue.
   if (frozen.length === 0)
@@ -189,7 +192,7 @@ const checkFreezes = async (session: Session, actor: Actor, runs: boolean): Prom
   return { name: 'freezes', level: 'warning', message: `removals are stopped in ${list}`, remedy: '"leasehold unfreeze" lets them go on' }
 }
 
-const checkInstallation = async (session: Session, actor: Actor): Promise<DoctorCheck> => {
+export const checkInstallation = async (session: Session, actor: Actor): Promise<DoctorCheck> => {
   const name = 'installation'
   const stops = await visibleStops(session, actor)
   if (stops.length > 0)

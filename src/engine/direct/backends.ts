@@ -26,6 +26,14 @@ export const ensureBackend = async (door: Door, provider: string): Promise<void>
   }
 }
 
+export type DirectPlace = Pick<BackendRow, 'name' | 'provider' | 'config'>
+
+/** Every backend, or one provider's. A provider without one is looked at with its default configuration. */
+export const placesOf = async (door: Door, only: string | undefined): Promise<DirectPlace[]> => {
+  const rows = await backendsOf(door, only)
+  return rows.length > 0 || only === undefined ? rows : [{ name: only, provider: only, config: '{}' }]
+}
+
 /** What one attempt made. */
 export interface ListedBox {
   /** The box itself or, if that is gone, what is left of its group. */
@@ -93,8 +101,7 @@ const list = async (...where: Parameters<typeof listOnce>): Promise<Listing> => 
  * @throws LeaseholdError bad_request for an unknown provider
  */
 export const listDirect = async (door: Door, only: string | undefined): Promise<Listing[]> => {
-  const rows = await backendsOf(door, only)
-  const places = rows.length > 0 || only === undefined ? rows : [{ name: only, provider: only, config: '{}' }]
+  const places = await placesOf(door, only)
   const listings = await Promise.all(
     places.map((row) => list(row.name, providerNamed(door.context, row.provider), JSON.parse(row.config) as Listing['config'])),
   )

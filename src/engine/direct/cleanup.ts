@@ -25,7 +25,7 @@ import { lookAtBox } from './box.ts'
 import type { Door } from './door.ts'
 import { resume } from './drive.ts'
 import { finish, orderExpiry, orderRollback } from './end.ts'
-import { findRecord, heldBack, isGone, recordedOf, unfinishedLeases, type LeaseRecord } from './record.ts'
+import { findRecord, heldBack, isGone, leaseOfRef, recordedOf, unfinishedLeases, type LeaseRecord } from './record.ts'
 
 export interface CleanupInput {
   mode: 'report' | 'delete'
@@ -134,8 +134,10 @@ const strangers = async ({ door, listings, claims }: Pass, told: readonly Cleanu
   const rows: CleanupRow[] = []
   for (const { provider, boxes } of listings) {
     for (const box of boxes) {
-      const { labels, resource, guard = null } = box.head
-      const said = labels?.['lease'] ?? told.find((row) => row.cloudID === resource.nativeId)?.leaseID ?? ''
+      const { labels, tags, resource, guard = null } = box.head
+      // A box that another command removed during the listing shows no labels, and is ours all the same.
+      const said =
+        labels?.['lease'] ?? (await leaseOfRef(door, tags.ref)) ?? told.find((row) => row.cloudID === resource.nativeId)?.leaseID ?? ''
       const leaseID = isLeaseId(said) ? said : null
       const record = await findRecord(door, said)
       if (record === null ? claims.get(said)?.cloudImmutableID === resource.immutableId : isOf(box, record)) continue

@@ -2,7 +2,7 @@
 import { claimTime, directAddress, isDirectClaim, isReady, sharedSlug, type Claim } from '../../model/claim.ts'
 import { authorityOf, type Recorded } from '../../model/direct-claim.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { isLeaseId } from '../../model/ids.ts'
+import { isLeaseId, isRef } from '../../model/ids.ts'
 import { heldBy, isOverRemoval, resourceKey } from '../../model/removal.ts'
 import type { LeaseView } from '../../model/wire.ts'
 import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
@@ -39,6 +39,20 @@ export const findRecord = ({ context }: Door, leaseID: string): Promise<LeaseRec
     const backend = await findBackend(session, lease.project, lease.backend)
     return { lease, instance, attempt, attempts, removals, config: JSON.parse(backend?.config ?? '{}') as Record<string, unknown> }
   })
+
+/** The lease that this database issued the ref for; null: none. */
+export const leaseOfRef = async ({ context }: Door, ref: string | null): Promise<string | null> => {
+  if (ref === null || !isRef(ref)) return null
+  const row = await context.store.read(({ db }) =>
+    db
+      .selectFrom('instances')
+      .innerJoin('leases', 'leases.instance_id', 'instances.id')
+      .select('leases.id')
+      .where('instances.ref', '=', ref)
+      .executeTakeFirst(),
+  )
+  return row?.id ?? null
+}
 
 const notFound = (key: string): LeaseholdError =>
   new LeaseholdError('not_found', `there is no direct lease "${key}" here; "leasehold cleanup --dry-run" shows every direct box`)

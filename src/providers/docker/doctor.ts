@@ -9,11 +9,11 @@ const ok = (name: string, message: string): DoctorCheck => ({ name, level: 'ok',
 
 const remedyFor = (api: Api, error: unknown): string => {
   const reason = error instanceof EngineUnreachable ? error.reason : undefined
-  if (reason === 'EACCES') return 'let the user that runs the coordinator use the socket: put it into the group docker, and start it again'
+  if (reason === 'EACCES') return 'let the user that runs Leasehold use the socket: put it into the group docker, and start it again'
   if (reason === 'ENOENT' || reason === 'ECONNREFUSED')
     return "start Docker there, or give the backend the right address (its setting 'host')"
   if (api.client.address.kind === 'ssh')
-    return 'see that "ssh HOST docker version" works there without a question, as the user that runs the coordinator'
+    return 'see that "ssh HOST docker version" works there without a question, as the user that runs Leasehold'
   if (api.client.address.kind === 'tcp') return 'check address, certificates (tlsCa, tlsCert, tlsKey) and what is between'
   return "see whether Docker runs there, and give the backend the right address (its setting 'host')"
 }

@@ -46,7 +46,7 @@ const checkProc = async (signal: AbortSignal): Promise<DoctorCheck> => {
   const { entries, denied, incomplete } = await readTable(signal)
   const name = 'process: /proc'
   if (incomplete !== null)
-    return { name, level: 'error', message: incomplete, remedy: 'mount /proc, and let the user that runs the coordinator list it' }
+    return { name, level: 'error', message: incomplete, remedy: 'mount /proc, and let the user that runs Leasehold list it' }
   const unseen = denied === 0 ? '' : `; ${denied} of them may not be examined, so a copy of a tag on them is not reported`
   return ok(name, `/proc shows ${entries.size} processes${unseen}`)
 }
@@ -65,7 +65,7 @@ const checkFolder = async (dataFolder: string): Promise<DoctorCheck> => {
       name,
       level: 'error',
       message: `${folder} is not writable: ${errorText(error)}`,
-      remedy: `give it to the user that runs the coordinator, or set LEASEHOLD_DATA`,
+      remedy: `give it to the user that runs Leasehold, or set LEASEHOLD_DATA`,
     }
   }
 }
@@ -83,7 +83,7 @@ export const checkHost = async (
         name: 'process: boxes',
         level: 'error',
         message: unsupported,
-        remedy: 'use a backend of another provider, or run the coordinator on Linux',
+        remedy: 'use a backend of another provider, or run Leasehold on Linux',
       },
     ]
   const namespaces = config.mode === 'session' ? ({ kind: 'impossible', why: 'not tried' } as const) : await probe()

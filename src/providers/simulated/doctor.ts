@@ -21,7 +21,7 @@ export const checkCloud = (open: () => Cloud, path: string): DoctorCheck[] => {
         name: 'simulated: account',
         level: 'error',
         message: `${path} can't be used: ${error instanceof Error ? error.message : String(error)}`,
-        remedy: 'let the user that runs the coordinator write it, or give the backend another path',
+        remedy: 'let the user that runs Leasehold write it, or give the backend another path',
       },
     ]
   }

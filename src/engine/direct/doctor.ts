@@ -1,0 +1,45 @@
+/** `doctor` without a coordinator: credentials, permissions, and what claims and boxes say of each other. It changes no box, claim or lease. */
+import { redact } from '../../lib/redact.ts'
+import { directChecks } from '../../model/direct-doctor.ts'
+import type { DoctorCheck } from '../../model/wire.ts'
+import { providerNamed, scopeOf } from '../admin/backends.ts'
+import { defaultProject } from '../admin/bootstrap.ts'
+import { checkFreezes, checkInstallation, checkProvider, checkRemovals } from '../admin/doctor.ts'
+import { placesOf, type DirectPlace } from './backends.ts'
+import { cleanupDirect } from './cleanup.ts'
+import type { Door } from './door.ts'
+
+const checkBackend = async ({ context }: Door, place: DirectPlace): Promise<DoctorCheck[]> => {
+  const name = `${place.provider}: credentials`
+  const backend = `backend ${defaultProject}/${place.name}`
+  const account = await scopeOf(providerNamed(context, place.provider), JSON.parse(place.config) as Record<string, unknown>)
+  const credentials: DoctorCheck =
+    account.kind === 'known'
+      ? { name, level: 'ok', message: `${backend}: they lead to ${account.scope}`, remedy: null }
+      : {
+          name,
+          level: 'error',
+          message: `${backend}: ${redact(account.error)}`,
+          remedy: 'check its address and credentials: "leasehold backend list"',
+        }
+  return [credentials, ...(await checkProvider(context, [{ ...place, project: defaultProject }]))]
+}
+
+/**
+ * @param provider only this one, even if it was never used from here
+ * @throws LeaseholdError bad_request for an unknown provider
+ */
+export const doctorDirect = async (door: Door, provider: string | undefined): Promise<DoctorCheck[]> => {
+  const { context, actor } = door
+  const backends = await Promise.all((await placesOf(door, provider)).map((place) => checkBackend(door, place)))
+  const report = await cleanupDirect(door, { mode: 'report', provider, waitMs: 0 })
+  const records = await context.store.read(async (session) => {
+    const installation = await checkInstallation(session, actor)
+    // Nothing retries a direct removal in the background.
+    const removals = (await checkRemovals(session, null)).map((check) =>
+      check.level === 'ok' ? check : Object.assign(check, { remedy: 'fix the cause, then run "leasehold cleanup"' }),
+    )
+    return [...removals, await checkFreezes(session, actor, installation.level !== 'error'), installation]
+  })
+  return [...backends.flat(), ...directChecks(report), ...records]
+}
