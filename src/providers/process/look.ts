@@ -1,4 +1,5 @@
 /** The two reads: everything that carries a ref, and one box by its identity. */
+import { existsSync } from 'node:fs'
 import type { ScopeId } from '../../model/ids.ts'
 import type { Contradiction, FindOutcome, ReadOutcome, ResourceIdentity } from '../contract.ts'
 import { type Box, listBoxes, readBox } from './folder.ts'
@@ -47,6 +48,19 @@ export const findBoxes = async (dataFolder: string, scope: ScopeId, ref: string,
   return { kind: 'complete', found, contradictions: look.contradictions }
 }
 
+/** A replica or a restored database may have another data folder than the box's maker. Nothing outside of our own is touched, so what stands there is reported. */
+const absent = ({ nativeId, facts }: ResourceIdentity, proof: string, contradictions: Contradiction[]): ReadOutcome => {
+  const folder = facts['folder']
+  if (folder === undefined || !existsSync(folder)) return { kind: 'absent', proof, contradictions }
+  const left = `its folder ${folder} is still there, outside of this coordinator's data folder`
+  const why = `${nativeId} has ended, and ${left}: delete it by hand, and give all replicas one data folder`
+  return {
+    kind: 'absent',
+    proof: `nothing of it is found here; ${left}`,
+    contradictions: [...contradictions, { nativeId: `folder:${nativeId}`, location: localLocation, why }],
+  }
+}
+
 /** Throws as `findBoxes`. */
 export const readBoxOf = async (
   dataFolder: string,
@@ -60,12 +74,12 @@ export const readBoxOf = async (
   const look = await lookAt(dataFolder, ref, located.kind === 'box' ? located.box : null, signal)
   if (look.incomplete !== null) return { kind: 'unknown', error: look.incomplete }
   const { inspections, contradictions } = look
-  if (located.kind === 'absent') return { kind: 'absent', proof: located.proof, contradictions }
+  if (located.kind === 'absent') return absent(resource, located.proof, contradictions)
   const inspection = inspections.find((one) => one.box.nativeId === resource.nativeId)
   if (inspection === undefined) return { kind: 'unknown', error: `${resource.nativeId} was not seen` }
   if (inspection.init === 'foreign') return { kind: 'replaced', why: mistaken(inspection).why }
   if (!located.folder && inspection.state !== 'running' && inspection.alive.length === 0) {
-    return { kind: 'absent', proof: 'its folder is gone, and all that is left of its processes waits to be collected', contradictions }
+    return absent(resource, 'its folder is gone, and all that is left of its processes waits to be collected', contradictions)
   }
   const found = foundOf(inspection, scope)
   // Under the identity that was asked for: a box whose start was never seen is known by its token.

@@ -1,0 +1,20 @@
+import { existsSync, rmSync } from 'node:fs'
+import { expect, it, onTestFinished } from 'vitest'
+import { context } from '../../conformance/request.ts'
+import { openBoxes } from './support.ts'
+
+it('the folder of a box that was made under another data folder is reported, and not called gone', async () => {
+  const [maker, other] = [openBoxes(), openBoxes()]
+  onTestFinished(async () => void (await Promise.all([maker.dispose(), other.dispose()])))
+  const { resource, folder } = await maker.make()
+  await other.provider.remove(resource, other.config, context())
+  expect(existsSync(folder)).toBe(true)
+  const read = () => other.provider.read(resource, other.config, context())
+  await expect.poll(read).toMatchObject({
+    kind: 'absent',
+    proof: expect.stringContaining(`${folder} is still there`) as string,
+    contradictions: [{ why: expect.stringContaining(folder) as string }],
+  })
+  rmSync(folder, { recursive: true })
+  expect(await read()).toMatchObject({ kind: 'absent', proof: expect.stringMatching(/folder (is|are) gone/) as string, contradictions: [] })
+})
