@@ -11,7 +11,7 @@ export const defineStatus = (command: Command, cli: Cli): void => {
   command
     .summary('where applications stand, or one of them')
     .description(
-      'Shows the app set, each application by three axes (sync: git beside the records on the Swarm; health; drift: the Swarm beside what was deployed), the Swarms and who may write there, and what stands beside what is declared.',
+      'Shows the app set, each application by three axes (sync: git beside the records on the Swarm; health; drift: the Swarm beside what was deployed), the Swarms and who may write there, and what stands beside what is declared. All of it as of the newest pass of each application (every 3 minutes by default); "prune plan --check" looks now.',
     )
     .argument('[application]')
     .option('--check', 'exit code 3 if anything is not as declared, or not known to be')

@@ -197,6 +197,7 @@ describe('sweep, orphans, sweeps and explain', () => {
       [['instances', '--state', 'nope'], 'state'],
       [['findings', '--state', 'nope'], 'state'],
       [['orphans', '--code', 'nope'], 'code'],
+      [['orphans', '--owner', 'nope', '--owner', 'admin'], 'give it once'],
       [['orphans', '--label', 'team'], '--label must be key=value'],
       [['orphans', '--label', 'team=nobody'], 'nothing with the label "team=nobody" is known here'],
       [['admin', 'leases', '--label', 'team=nobody'], 'nothing with the label "team=nobody" is known here'],

@@ -1,5 +1,5 @@
 /** The filters of reports, in every command that lists: what is shown, never what is deleted. */
-import type { Command } from 'commander'
+import { InvalidArgumentError, type Command } from 'commander'
 import { counted } from '../../lib/counted.ts'
 import { parseLabel } from '../../model/report-filter.ts'
 import type { Cli, Flags } from './cli.ts'
@@ -9,10 +9,15 @@ import type { Column } from './table.ts'
 
 type Row = { unknown?: string[] }
 
+const once = (value: string, before: string | undefined): string => {
+  if (before !== undefined) throw new InvalidArgumentError('A filter takes one value: give it once.')
+  return value
+}
+
 /** Unless the command has them already: `--project`, `--owner`. */
 export const withReportFilters = (command: Command, age: string): Command => {
   const known = new Set(command.options.map((option) => option.attributeName()))
-  const add = (name: string, flags: string, text: string): void => void (known.has(name) || command.option(flags, text))
+  const add = (name: string, flags: string, text: string): void => void (known.has(name) || command.option(flags, text, once))
   add('project', '--project <project>', 'only of this project')
   add('owner', '--owner <owner>', 'only of this owner')
   add('kind', '--kind <kind>', 'only about this kind of resource')

@@ -14,7 +14,7 @@ const unavailable = (message: string): never => {
   throw new LeaseholdError('backend_unavailable', message)
 }
 
-/** Without `backend` and `provider`: the project's default. With a provider: the default if it fits, else the first that does. */
+/** Without `backend` and `provider`: the project's default. With a provider: the default if it fits, else the only one that does. */
 const pick = (rows: readonly BackendRow[], project: string, wanted: { backend?: string; provider?: string }): BackendRow => {
   const usable = rows.filter((row) => row.deleted_at === null)
   if (wanted.backend !== undefined) {
@@ -23,14 +23,20 @@ const pick = (rows: readonly BackendRow[], project: string, wanted: { backend?: 
       unavailable(`backend "${named.name}" is of provider ${named.provider}, not ${wanted.provider}`)
     return named
   }
-  const byDefault = usable.toSorted((a, b) => b.is_default - a.is_default)
-  if (wanted.provider !== undefined)
-    return (
-      byDefault.find((row) => row.provider === wanted.provider) ??
+  if (wanted.provider !== undefined) {
+    const fitting = usable.filter((row) => row.provider === wanted.provider)
+    const chosen = fitting.length === 1 ? fitting[0] : fitting.find((row) => row.is_default === 1)
+    if (chosen) return chosen
+    if (fitting.length === 0)
       unavailable(`project "${project}" has no backend of provider "${wanted.provider}"; "leasehold backend add" makes one`)
+    const names = fitting.map((row) => row.name).join(', ')
+    throw new LeaseholdError(
+      'bad_request',
+      `project "${project}" has several backends of provider "${wanted.provider}" (${names}); name one with --backend`,
     )
+  }
   return (
-    byDefault.find((row) => row.is_default === 1) ??
+    usable.find((row) => row.is_default === 1) ??
     unavailable(`project "${project}" has no default backend; name one with "backend", or set one`)
   )
 }

@@ -10,12 +10,29 @@ import {
   listTokens,
   revokeToken,
 } from '../../../src/engine/admin/index.ts'
+import { choosePlace } from '../../../src/engine/leases/backend.ts'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { ConfigError } from '../../../src/providers/contract.ts'
 import { eachStore } from '../../support/stores.ts'
 import { actor, eventsOf, openOffice, root } from './support.ts'
 
 eachStore('tokens, projects and backends', (open) => {
+  test('a provider alone names its default backend or its only one, and never one of several', async () => {
+    const { context } = await openOffice(await open())
+    await createProject(context, root, 'many')
+    const chosen = async () => (await choosePlace(context, root, 'many', { provider: 'process' })).backend.name
+    const makeDefault = (name: string, value: 0 | 1) =>
+      context.store.write((tx) => tx.db.updateTable('backends').set({ is_default: value }).where('name', '=', name).execute())
+    await addBackend(context, root, { project: 'many', name: 'near', provider: 'process' })
+    await makeDefault('near', 0)
+    expect(await chosen()).toBe('near')
+    await addBackend(context, root, { project: 'many', name: 'far', provider: 'process' })
+    await makeDefault('far', 0)
+    await expect(chosen()).rejects.toThrow('several backends of provider "process" (far, near)')
+    await makeDefault('near', 1)
+    expect(await chosen()).toBe('near')
+  })
+
   test('a token of a name that somebody has already is made with a warning: both are one owner', async () => {
     const { context } = await openOffice(await open())
     const make = (project: string | null) => createToken(context, root, { name: 'ann', role: 'user', project })
