@@ -16,6 +16,9 @@ const patterns: readonly [RegExp, string][] = [
 ]
 const longest = 2000
 
+/** Whether `redact` would mask something in it. */
+export const holdsSecret = (text: string): boolean => patterns.some(([pattern]) => text.search(pattern) >= 0)
+
 /** Without secrets, cut at 2000 characters, and storable everywhere: PostgreSQL refuses NUL and half characters. */
 export const redact = (text: string): string => {
   let clean = text.replaceAll('\0', '')

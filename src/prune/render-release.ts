@@ -166,6 +166,6 @@ const assemble = async (input: RenderInput, { files, composes, folder }: Files, 
     content: (file) => contents.get(file),
   })
   for (const one of problems) blame(one)
-  if (input.allow) for (const one of reachProblems(merged.compose, input.allow)) blame(one)
+  if (input.allow) for (const one of reachProblems(input.release.name, merged.compose, input.allow)) blame(one)
   return faults.length > 0 ? { ok: false, faults: inOrder(faults) } : { ok: true, objects, compose: merged.compose }
 }

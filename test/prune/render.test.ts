@@ -129,6 +129,21 @@ describe('a release from Compose files', () => {
     }
   })
 
+  it.each([
+    ['{driver_opts: {type: none, o: bind, device: /etc}}', { hostPaths: ['/etc'] }],
+    ['{driver: local, driver_opts: {type: ext4, device: /dev/sda1}}', { hostPaths: ['/dev/sda1'] }],
+    ['{driver_opts: {type: nfs, o: "ro,rbind", device: //etc}}', { hostPaths: ['/etc'] }],
+    ['{driver_opts: {type: overlay, o: "lowerdir=/etc:/root", device: /srv}}', { hostPaths: ['/'] }],
+    ['{name: payroll_data}', { volumes: ['payroll_data'] }],
+    ['{name: app_data2}', null],
+    ['{driver_opts: {type: nfs, o: addr=10.0.0.1, device: ":/export"}}', null],
+  ])('does not get around that by a volume %s (prune 2.2)', async (volume, needed) => {
+    const text = `${web('volumes: ["data:/d"]\n')}volumes: {data: ${volume}}\n`
+    const allow = { hostPaths: ['/srv'], secrets: [], configs: [], volumes: [], networks: [] }
+    expect(await renderFaults([text], { allow })).toHaveLength(needed === null ? 0 : 1)
+    expect(await renderFaults([text], { allow: { ...allow, ...needed } })).toEqual([])
+  })
+
   it('stamps every object with what never changes, the same in every revision (prune 7.1, R64)', async () => {
     const text = `${web('networks: [net]\nvolumes: ["data:/d"]\nconfigs: [c]\nsecrets: [s]\n')}networks: {net: }\nvolumes: {data: }\nconfigs: {c: {file: f}}\nsecrets: {s: {file: f}}\n`
     const options = { files: { f: 'x' }, stamp: { uid: 'u1' } }

@@ -2,7 +2,8 @@
  * What a release declares, as one text: the same text is the same declaration. It stands in the records on the Swarm for as long as the history does, so no
  * content of a secret or config is in it, and no value that looks like a secret: keyed digests stand in their place.
  */
-import { isHushed } from './diff/changes.ts'
+import { holdsSecret } from '../../lib/redact.ts'
+import { hushCommand, isHushed } from './diff/changes.ts'
 import { withoutDigests, type Digest } from './digest.ts'
 import { isMap, type Json, type JsonMap } from './document.ts'
 import { claimLabel, uidLabel } from './swarm/stamp.ts'
@@ -29,18 +30,22 @@ const sortedText = (value: Json): string => {
 const maps = new Set(['Labels', 'Options'])
 const encoder = new TextEncoder()
 
-/** Values that look like secrets by their names, in variables, labels and options, are replaced by digests for just that place. */
+/** Values that look like secrets by name or by form, in variables, labels, options and commands, are replaced by digests for just that place. */
 export const hush = (spec: JsonMap, where: string, digest: Digest): JsonMap => {
   const of = (name: string, value: string): string => digest(`${where} ${name}`, encoder.encode(value))
   const text = (one: Json): Json => {
     if (typeof one !== 'string' || !one.includes('=')) return one
     const name = one.slice(0, one.indexOf('='))
-    return isHushed(name) ? `${name}=${of(name, one.slice(name.length + 1))}` : one
+    return isHushed(name) || holdsSecret(one) ? `${name}=${of(name, one.slice(name.length + 1))}` : one
   }
   const entry = (name: string, value: Json, inMap: boolean): Json => {
-    if (inMap) return typeof value === 'string' && isHushed(name) && !name.startsWith('leasehold.') ? of(name, value) : value
+    if (inMap)
+      return typeof value === 'string' && (isHushed(name) || holdsSecret(value)) && !name.startsWith('leasehold.') ? of(name, value) : value
     if (name === 'Env' && Array.isArray(value)) return value.map(text)
-    return walk(value, maps.has(name))
+    return walk(
+      hushCommand(name, value, (word) => of(name, word)),
+      maps.has(name),
+    )
   }
   const walk = (value: Json, inMap: boolean): Json => {
     if (Array.isArray(value)) return value.map((one) => walk(one, false))

@@ -6,7 +6,7 @@ import type { PlannedKind } from '../../model/prune/diff/plan.ts'
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { deployRecorded } from '../records/deploy.ts'
-import type { RecordsContext, WriteFailure } from '../records/write.ts'
+import { confirmSwarm, type RecordsContext, type WriteFailure } from '../records/write.ts'
 import { plannedClaims } from './claims.ts'
 import { observe, presentIn, recordsIn } from './observe.ts'
 import { goneClaims, isRecorded, situationOf } from './situation.ts'
@@ -64,6 +64,8 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
   const observation = await observe(context.swarm, context.signal)
   const read = recordsIn(observation, context.clusterId, context.own)
   if (read.kind === 'unknown') return read
+  const confirmed = await confirmSwarm(context)
+  if (confirmed.kind !== 'done') return confirmed
   const { clusterId, controllerId, signer } = context
   const asked = { clusterId, controllerId, signer, application: input.application, objects: input.objects, records: read.records }
   const situation = situationOf(observation, asked)

@@ -232,6 +232,8 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
   const planned = planApplication(application, rendered.rendered, await look(place), around())
   signal.throwIfAborted()
   const writer = await swarms.writer(place, () => context.holder.holds(), signal)
+  // Its source, its Swarm or its policy may be another by now: the old plan is neither shown nor applied (prune R30).
+  if (entry.specHash !== specHash) return { end: outcomeEnd({ kind: 'hurried', said: [] }), synced: false }
   const decision = decideSync({
     automated: application.syncPolicy.automated,
     requested: request,

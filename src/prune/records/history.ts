@@ -51,8 +51,9 @@ export const trimHistory = async (context: RecordsContext, records: ReleaseRecor
   let { folded } = records
   // The head must know the current one before anything older goes.
   if (records.head === null || currentOf(records.revisions)?.number !== records.head.state.revision) return { kind: 'done', value: gone }
-  // A record of it that can't be read may speak of any of its claims; what is nobody's is not folded into what proves ownership.
-  if (records.doubts.some(({ code }) => code === 'unreadable-record' || code === 'unstamped')) return { kind: 'done', value: gone }
+  // A record of it that can't be read may speak of any of its claims; what is nobody's, or a stranger's, is not folded into what proves ownership.
+  if (records.doubts.some(({ code }) => code === 'unreadable-record' || code === 'unstamped' || code === 'foreign-key'))
+    return { kind: 'done', value: gone }
   for (const revision of tooMany(records.revisions, historyMax)) {
     const kept = await foldRevision(context, { ...records, folded }, revision)
     if (kept.kind !== 'done') return kept

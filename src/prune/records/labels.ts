@@ -88,10 +88,17 @@ export const revisionLabels = (body: RevisionBody, data: string, state: Revision
 })
 
 /**
+ * @param author the key that signed the body
  * @returns with `stamped`: whether the stamp is there. One that is missing is no forgery, and makes the revision nobody's (prune R2, R6, R11)
  * @throws PoisonError
  */
-export const readRevisionLabels = (body: RevisionBody, data: string, labels: Labels, keys: Keys): RevisionLabels & { stamped: boolean } => {
+export const readRevisionLabels = (
+  body: RevisionBody,
+  data: string,
+  labels: Labels,
+  keys: Keys,
+  author: KnownKey,
+): RevisionLabels & { stamped: boolean } => {
   const state = labels[label.state]
   const objects = parseObjects(json(labels[label.objects]), body)
   if ((state !== 'intent' && state !== 'committed') || objects === null) throw bad('its labels are not those of a revision')
@@ -100,7 +107,13 @@ export const readRevisionLabels = (body: RevisionBody, data: string, labels: Lab
   if (stamped && labels[label.owner] !== stampOf(body.owner, body.release)) throw bad('its stamp is not the one that it was signed with')
   if (labels[label.revision] !== String(body.number)) throw bad('its number is not the one that it was signed with')
   const read: RevisionLabels = { state, objects }
-  signedBy(labels, revisionLabelsText(body, data, read), keys)
+  const key = signedBy(labels, revisionLabelsText(body, data, read), keys)
+  // Anybody can register a key, and these labels say which objects are ours (prune R12).
+  if (author.standing === 'own' && key.standing !== 'own')
+    throw new PoisonError(
+      'wrong-controller',
+      `it is ours, but its labels are signed by a key of the controller ${key.controllerId} that is not`,
+    )
   return { ...read, stamped }
 }
 

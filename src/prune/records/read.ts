@@ -114,7 +114,7 @@ const readRevision = (config: Config, uid: ReleaseUid, number: number, clusterId
   if (body.number !== number) throw new PoisonError('copied', `it was written as revision ${body.number}`)
   const key = verifyOpened('revision', opened, keys)
   speaksFor(key, controllerOf(body.owner))
-  return { ...placed(config), body, number, hash, key, ...readRevisionLabels(body, hash, config.labels, keys) }
+  return { ...placed(config), body, number, hash, key, ...readRevisionLabels(body, hash, config.labels, keys, key) }
 }
 
 interface Found {
@@ -224,9 +224,13 @@ const doubtsOf = (read: Omit<ReleaseRecords, 'doubts'>, poison: readonly Poison[
   return doubts
 }
 
-/** What the release claims by all that is readable of it. */
-export const claimsOf = ({ revisions, folded }: Pick<ReleaseRecords, 'revisions' | 'folded'>): HeldClaim[] =>
-  liveClaims(
-    revisions.map((one) => ({ number: one.number, claims: one.body.claims, carried: one.body.carried, objects: one.objects })),
-    folded?.claims ?? [],
+/** What the release claims by all that is readable of it. Under a head of ours a stranger's record claims nothing: the next revision would sign it (prune R12). */
+export const claimsOf = ({ head, revisions, folded }: Pick<ReleaseRecords, 'head' | 'revisions' | 'folded'>): HeldClaim[] => {
+  const counts = ({ key }: { key: KnownKey }): boolean => key.standing === 'own' || head?.key.standing !== 'own'
+  return liveClaims(
+    revisions
+      .filter(counts)
+      .map((one) => ({ number: one.number, claims: one.body.claims, carried: one.body.carried, objects: one.objects })),
+    folded !== null && counts(folded) ? folded.claims : [],
   )
+}

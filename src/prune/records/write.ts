@@ -42,6 +42,19 @@ export const refused = (why: string): WriteFailure => ({ kind: 'refused', why })
 
 const leaseLost = lost('the lease of the controller on the Swarm is not held any more')
 
+/**
+ * An address may lead to another Swarm at any time (a moved name, a new tunnel), where everything of ours looks absent. Ask after a listing and before
+ * acting on it (prune 7.2).
+ */
+export const confirmSwarm = async (
+  context: Pick<RecordsContext, 'swarm' | 'clusterId' | 'signal'>,
+): Promise<Exclude<Write<null>, { kind: 'refused' }>> => {
+  const info = await context.swarm.info(context)
+  if (info.kind !== 'manager') return { kind: 'unknown', error: info.kind === 'unknown' ? info.error : info.why }
+  if (info.clusterId === context.clusterId) return { kind: 'done', value: null }
+  return { kind: 'lost', why: `the address now leads to the Swarm ${info.clusterId}, not to ${context.clusterId}` }
+}
+
 export interface NewRecord {
   name: string
   labels: Labels

@@ -1,4 +1,4 @@
-import { redact } from '../../../lib/redact.ts'
+import { holdsSecret, redact } from '../../../lib/redact.ts'
 import { isMap, type Json, type JsonMap } from '../document.ts'
 
 /** One field that differs. Null: it is not there. Values that look like secrets are masked. */
@@ -8,10 +8,25 @@ export interface Change {
   to: string | null
 }
 
-const hushed = /pass|secret|token|credential|private|api_?key|auth|_key$|^key$|dsn|salt/i
+const hushed = /pass|_pwd|secret|token|credential|private|api_?key|auth|_key$|^key$|dsn|salt/i
 /** Whether what has this name is shown to nobody. */
 export const isHushed = (name: string): boolean => hushed.test(name)
 const longest = 200
+
+const commands: ReadonlySet<string> = new Set(['Command', 'Args', 'Test'])
+/** The names of options and assignments: `--password x`, `TOKEN=x`. */
+const namesIn = (word: string): string[] =>
+  word.split(/\s+/).flatMap((part) => (part.startsWith('-') || part.includes('=') ? part.split('=', 1) : []))
+
+/** If the field is a command line: with `mask` in the place of each word that holds a secret, or follows an option that names one. */
+export const hushCommand = (field: string, value: Json, mask: (word: string) => string): Json => {
+  if (!commands.has(field) || !Array.isArray(value)) return value
+  const announces = (word: Json | undefined): boolean => typeof word === 'string' && /^-[^\s=]+$/.test(word) && isHushed(word)
+  return value.map((word, index) => {
+    if (typeof word !== 'string') return word
+    return announces(value[index - 1]) || holdsSecret(word) || (!announces(word) && namesIn(word).some(isHushed)) ? mask(word) : word
+  })
+}
 
 /** Every leaf that differs, by the path to it, in order. */
 export const changesBetween = (from: Json | undefined, to: Json | undefined, path: readonly string[] = []): Change[] => {
@@ -34,6 +49,7 @@ const shown = (value: Json | undefined, path: readonly string[]): string | null 
   if (path.at(-1) === 'there') return 'there'
   const inEnvironment = path.includes('Env')
   if ((inEnvironment || path.includes('Options') || path.includes('Labels')) && isHushed(path.at(-1) ?? '')) return '***'
-  const text = redact(typeof value === 'string' ? (inEnvironment ? value.replace(/^=/, '') : value) : JSON.stringify(value))
+  const masked = hushCommand(path.at(-1) ?? '', value, () => '***')
+  const text = redact(typeof value === 'string' ? (inEnvironment ? value.replace(/^=/, '') : value) : JSON.stringify(masked))
   return text.length > longest ? `${text.slice(0, longest)}…` : text
 }

@@ -1,16 +1,18 @@
 /** What a release reaches outside of itself, held against what its application may (prune 2.2): nothing unless it is named there. */
 import type { Allow } from '../app-set.ts'
-import type { Compose, Problem } from '../compose/types.ts'
+import type { Compose, Problem, VolumeDef } from '../compose/types.ts'
 
 const sections = ['networks', 'volumes', 'configs', 'secrets'] as const
 
-export const reachProblems = (compose: Compose, allow: Allow): Problem[] => {
+export const reachProblems = (release: string, compose: Compose, allow: Allow): Problem[] => {
   const problems: Problem[] = []
   const blame = (path: Problem['path'], message: string, list: keyof Allow, name: string): void =>
     void problems.push({ path, message, fix: `If it may, add "${name}" to allow.${list} of the application`, of: 'key' })
   for (const section of sections) {
     for (const [key, { external, name }] of Object.entries(compose[section])) {
-      if (!external || name === undefined || allow[section].includes(name)) continue
+      if (name === undefined || allow[section].includes(name)) continue
+      // Of the other kinds a plan sees that the name is taken; a node just mounts the volume that has it.
+      if (!external && (section !== 'volumes' || name.startsWith(`${release}_`))) continue
       blame(
         [section, key],
         `the ${section.slice(0, -1)} "${name}" is not of this release, and the application may not reach it`,
@@ -25,7 +27,23 @@ export const reachProblems = (compose: Compose, allow: Allow): Problem[] => {
       blame(['services', name, 'volumes', index], `the application may not reach ${source} of the nodes`, 'hostPaths', source)
     }
   }
+  for (const [key, volume] of Object.entries(compose.volumes)) {
+    const path = hostPathOf(volume)
+    if (path === null || allow.hostPaths.some((one) => isWithin(path, one))) continue
+    blame(['volumes', key], `the application may not reach ${path} of the nodes`, 'hostPaths', path)
+  }
   return problems
+}
+
+const notOfTheNode: ReadonlySet<string> = new Set(['nfs', 'nfs4', 'cifs', 'smb3', 'ceph', 'tmpfs'])
+
+/** What of a node the `local` driver would mount, whose options are those of mount(8). `/`: it could be anything. Null: nothing. */
+const hostPathOf = ({ driver = '', driver_opts: options = {} }: VolumeDef): string | null => {
+  const { device, type = '', o: flags = '' } = options
+  if (!['', 'local'].includes(driver) || device === undefined) return null
+  const binds = flags.split(',').some((flag) => flag === 'bind' || flag === 'rbind')
+  if (!binds && notOfTheNode.has(type)) return null
+  return device.startsWith(binds ? '/' : '/dev/') && type !== 'overlay' ? device : '/'
 }
 
 /** `/srv` allows `/srv` and `/srv/data`, and neither `/srv2` nor `/srv/../etc`. */
