@@ -96,11 +96,18 @@ const moveRelease = async (context: RecordsContext, one: ReleaseRecords, from: s
   const intent = { owner, manifest, commit, wave, claims: source.body.claims.filter(({ id }) => Object.hasOwn(source.objects, id)) }
   const begun: Write<typeof newest> = saysSame(newest, intent) ? { kind: 'done', value: newest } : await beginRevision(context, one, intent)
   if (begun.kind !== 'done') return begun
-  const committed: Write<typeof newest> = begun.value.state === 'committed' ? begun : await commitRevision(context, begun.value, new Map())
+  // A first deploy that was only begun stays an intent, so that the next apply makes what is missing.
+  const unfinished = source.state === 'intent'
+  const committed: Write<typeof newest> =
+    unfinished || begun.value.state === 'committed' ? begun : await commitRevision(context, begun.value, new Map())
   if (committed.kind !== 'done') return committed
   if (one.folded !== null) {
     const folded = await writeFolded(context, one, one.folded.claims)
     if (folded.kind !== 'done') return folded
   }
-  return moveHead(context, one.head, { stamp: stampOf(owner, one.release), revision: committed.value.number, state: one.head.state.state })
+  return moveHead(context, one.head, {
+    stamp: stampOf(owner, one.release),
+    revision: unfinished ? one.head.state.revision : committed.value.number,
+    state: one.head.state.state,
+  })
 }

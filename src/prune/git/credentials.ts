@@ -12,6 +12,14 @@ export interface CredentialLine {
 
 export type CredentialsResult = { ok: true; lines: CredentialLine[] } | { ok: false; line: number; message: string }
 
+const decoded = (url: URL): GitCredential | null => {
+  try {
+    return { username: decodeURIComponent(url.username), password: decodeURIComponent(url.password) }
+  } catch {
+    return null
+  }
+}
+
 /** Never repeats what stands in a line. */
 export const parseCredentials = (text: string): CredentialsResult => {
   const lines: CredentialLine[] = []
@@ -22,7 +30,8 @@ export const parseCredentials = (text: string): CredentialsResult => {
     if (url?.protocol !== 'https:' || url.password === '') {
       return { ok: false, line: index + 1, message: 'it must be https://user:password@host, or the same with a path' }
     }
-    const credential = { username: decodeURIComponent(url.username), password: decodeURIComponent(url.password) }
+    const credential = decoded(url)
+    if (credential === null) return { ok: false, line: index + 1, message: 'it is not percent-encoded: write a "%" as "%25"' }
     if (/[\r\n\0]/.test(credential.username + credential.password))
       return { ok: false, line: index + 1, message: 'it has a line break in it' }
     lines.push({ origin: url.origin, path: url.pathname.replace(/\/$/, ''), credential })

@@ -5,7 +5,8 @@ import { known, unread } from '../../model/prune/sweep/facts.ts'
 import type { BoundObject } from '../../model/prune/sweep/unit.ts'
 import { objectVerdict, type ObjectVerdict } from '../../model/prune/sweep/verdict.ts'
 import { seenObject } from '../apply/observe.ts'
-import { answer, intend, proveGone, type Journal, type Work } from './journal.ts'
+import { confirmSwarm } from '../records/write.ts'
+import { answer, intend, proveGone, written, type Journal, type Work } from './journal.ts'
 import { factsOf, runningOf, type Users } from './judge.ts'
 
 /** After so many refusals in a row as "in use" it is tried once an hour (prune R68). */
@@ -19,6 +20,7 @@ export const inspect = async (work: Journal, member: BoundObject): Promise<SeenO
   const found = await apiOf(work, member).inspect(member.id, work.context)
   if (found.kind === 'unknown') throw new Error(`${member.name} could not be read: ${found.error}`)
   if (found.kind === 'present') return seenObject(found.object)
+  written(await confirmSwarm(work.context))
   await proveGone(work, member)
   return null
 }

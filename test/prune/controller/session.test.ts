@@ -214,6 +214,19 @@ eachStore('a controller on a Swarm', (open) => {
     ).rejects.toMatchObject({ code: 'not_found' })
   })
 
+  it('finishes a first deploy that the other id only began (prune R75, R79)', async () => {
+    const fake = new FakeSwarm()
+    const old = await testController(fake.engine, await open(), { controllerId: 'old' })
+    await old.session.tick()
+    await deployTest(await old.records(), web, { apply: () => Promise.resolve({ kind: 'failed', error: 'stopped' }) })
+    const store = await open()
+    const heir = await testController(fake.engine, store, { controllerId: 'new' })
+    await heir.session.tick()
+    await adoptFromController(store, await heir.records(), root, { from: 'old', originalIsStopped: true, reason: 'the id was changed' })
+    expect(await deployTest(await heir.records(), web)).toMatchObject({ kind: 'deployed' })
+    expect(fake.objects('service')).toHaveLength(1)
+  })
+
   it('killed at any call of such a take-over goes on with it by the same word', async () => {
     const [theirs, store] = [await open(), await open()]
     for (let at = 1; ; at++) {

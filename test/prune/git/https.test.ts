@@ -114,7 +114,7 @@ it('a credential is for its host and what lies below its path, and no other', ()
   expect(credentialFor('/srv/x', lines)).toBeNull()
 })
 
-it.each(['http://a:hunter22@h', 'https://h', 'hunter22', 'https://a@h', 'https://a:hunter22%0ax@h'])(
+it.each(['http://a:hunter22@h', 'https://h', 'hunter22', 'https://a@h', 'https://a:hunter22%@h', 'https://a:hunter22%0ax@h'])(
   'a line of credentials that is none is named by its number only',
   (line) => {
     const parsed = parseCredentials(`https://a:b@h\n${line}`)
