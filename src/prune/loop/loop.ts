@@ -74,6 +74,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
   let looking: Promise<void> | null = null
   let loadAt = 0
   let lookAt = 0
+  let swept = ''
   let leftovers: LeftoversView[] = []
   let shown = ''
   let shownAt = 0
@@ -280,6 +281,13 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     if (now >= loadAt && loading === null) void beginLoad(now)
     await takeRequests(now)
     beginDue(now)
+    // What is shown as left over keeps up with what the sweeps find, and take away.
+    const targets = sweeper
+      .views()
+      .flatMap(({ items }) => items.map((one) => one.target))
+      .join()
+    if (targets !== swept) lookAt = 0
+    swept = targets
     if (now >= lookAt && looking === null && loading === null && appSet !== null && swarms.places().length > 0) {
       lookAt = now + leftoversMs
       looking = background('what is left over could not be looked at', lookAround()).finally(() => (looking = null))

@@ -10,7 +10,7 @@ const withPolicy = (policy: Record<string, unknown>, files = {}) => pruneWorld({
 const two = { 'shop.releases.yaml': releaseFile({ shop: {}, extra: {} }), 'extra.yml': compose() }
 
 describe('what an application drops', { timeout: 120_000 }, () => {
-  it('is reported in that pass if it is a release, and goes by its policy alone (prune R13, R72; case prune 19)', async () => {
+  it('is reported in that pass if it is a release, and goes by its policy alone (prune R13, R38, R72; case prune 19)', async () => {
     const w = await withPolicy({}, two)
     w.repo.commit(shop)
     await w.pass()
@@ -78,6 +78,16 @@ describe('what an application drops', { timeout: 120_000 }, () => {
     }
     await w.pass(4)
     expect(w.wire.deleted).toEqual(['shop_app', 'shop_conf'])
+  })
+
+  it('is proved by names alone, also when what its revision used is gone (prune R62)', async () => {
+    const w = await withPolicy({ pruneResources: true })
+    w.fake.change('service', 'shop_app', (spec) => (spec['TaskTemplate'] = { ContainerSpec: { Image: 'app:1' } }))
+    w.fake.take('config', 'shop_conf')
+    w.fake.take('secret', 'shop_key')
+    w.repo.commit(next())
+    await w.pass(3)
+    expect(w.wire.deleted).toEqual(['shop_app'])
   })
 
   it('stays while two applications declare its release (prune R69)', async () => {

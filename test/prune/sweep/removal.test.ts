@@ -8,8 +8,10 @@ import { addStop, endStops } from '../../../src/store/stops.ts'
 import { root } from '../../support/engine.ts'
 import { downNode, graceMs, pruneWorld, wholeShop, type WorldOptions } from '../../support/prune-sweeps.ts'
 import { compose, releaseFile, toldOf } from '../../support/prune-world.ts'
-import { eachStore } from '../../support/stores.ts'
+import { advance, eachStore } from '../../support/stores.ts'
 import { EngineSaysNo } from '../../support/swarm-engine.ts'
+import { until } from '../../support/until.ts'
+import { silentLog } from '../../../src/engine/context.ts'
 
 const slow = { timeout: 120_000 }
 
@@ -38,6 +40,7 @@ eachStore('a departed release', (open) => {
       expect(w.wire.deleted).toEqual([])
       await w.pass(1, 1)
       expect(w.wire.deleted.join(' ')).toMatch(/^shop_app shop_conf shop_key shop_default leasehold\.rev\.\w+\.1 leasehold\.rel\.\w+$/)
+      expect((await w.prune().service.status()).leftovers).toMatchObject([{ left: [] }])
       await w.restart()
       expect(await w.sweep()).toMatchObject({ gate: 'open', items: [], pruned: ['shop'], orphaned: [] })
       expect((await toldOf(w.store, 'shop')).slice(-3)).toEqual(['removal.scaled', 'application.pruned', 'removal.gone'])
@@ -201,6 +204,50 @@ describe('a removal', slow, () => {
     await w.pass(2)
     expect(w.wire.deleted).toEqual(['shop_app'])
     expect((await readReceipt(w.context, root, 'shop')).removals[0]?.calls).toMatchObject([{ answer: { kind: 'accepted' } }])
+  })
+
+  it('stops between two deletions when the application returns in the middle of a sweep (I10; case prune 14)', async () => {
+    const w = await scaled()
+    w.wire.before = async (call) => {
+      if (!call.startsWith('DELETE /services')) return
+      w.declare({ name: 'shop' })
+      await advance(w.store, 10_000)
+      await until(async () => {
+        await w.prune().tick()
+        return (await w.prune().service.applications()).find((one) => one.error?.includes('is taken back'))
+      }, 'its apply waits for the removal')
+    }
+    await w.pass(2)
+    expect([w.wire.deleted, w.names(), w.replicas('shop_app')]).toEqual([['shop_app'], wholeShop, 2])
+  })
+
+  it('of a new kind goes alone and from the last wave, and a day’s limit stops the next (I8; prune R43)', async () => {
+    const files = { 'shop.releases.yaml': releaseFile({ a: { wave: 0 }, b: { wave: 1 } }), 'a.yml': compose(), 'b.yml': compose() }
+    const limits = { perSweep: 10, sharePercent: 100, perDay: 2 }
+    const w = await pruneWorld({ files, pruning: { limits } })
+    w.declare()
+    await w.pass(2)
+    expect(await w.stages()).toEqual(['b scaled', 'a waiting'])
+    await w.restart({ limits: { ...limits, perDay: 1 } })
+    await w.pass(2)
+    expect([w.names('b_'), w.replicas('a_app'), (await w.sweep()).plan?.why]).toEqual([
+      [],
+      1,
+      expect.stringContaining('1 of 1 removals a day'),
+    ])
+    await w.pass(2, 86_400_000)
+    expect(w.names('a_')).toEqual([])
+  })
+
+  it('logs each deletion as a warning with application and release (prune R37)', async () => {
+    const lines: unknown[] = []
+    const w = await scaled({ controller: { log: { ...silentLog, warn: (...line) => void lines.push(line) } } })
+    expect(lines).toEqual([])
+    await w.pass()
+    expect(lines).toMatchObject(
+      w.wire.deleted.map((name) => [{ application: 'shop', release: 'shop' }, expect.stringContaining(name) as string]),
+    )
+    expect(lines).toHaveLength(6)
   })
 
   it('takes the last wave first, and the next when that is gone (prune R43)', async () => {

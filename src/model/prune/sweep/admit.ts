@@ -38,13 +38,14 @@ export interface Admitted {
   waiting: { id: string; entries: readonly Watched[]; why: string } | null
 }
 
-const canariesAfter = (past: readonly PruneRemoval[]): PlanContext['canaries'] =>
+const canariesAfter = ({ past, graceMs, now }: AdmitInput): PlanContext['canaries'] =>
   canariesOf(
     past.map(({ state, openedAt, body }) => ({
       ...kindOf(body.rule),
       openedAt,
       gone: state === 'gone',
-      stopped: state === 'withdrawn' || state === 'residual',
+      // One that is overdue and waits for no clock, but for a person or an apply, holds no other back.
+      stopped: state === 'withdrawn' || state === 'residual' || (body.until === null && now > openedAt + 2 * graceMs),
       failed: body.failures > 0,
     })),
   )
@@ -52,7 +53,7 @@ const canariesAfter = (past: readonly PruneRemoval[]): PlanContext['canaries'] =
 /** A plan that will need a person is shown at once, and may be approved during the quarantine; nothing begins before that has passed. */
 export const admit = (input: AdmitInput): Admitted => {
   const { watched, approved, limits, graceMs, now } = input
-  const context = { ...input, canaries: canariesAfter(input.past) }
+  const context = { ...input, canaries: canariesAfter(input) }
   const wanted = watched.filter((one) => one.unit.mode === 'delete' && !isHold(one.heldBy))
   const ready = wanted.filter((one) => one.unit.waitsFor === null)
   const isDue = (one: Watched): boolean => one.heldBy === null && isEligible(one.quarantine, graceMs, now)
