@@ -95,6 +95,14 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     flag: null,
     text: 'The stack that the controller itself runs as, which is never pruned. Not set: found by its container, unless the service sets a `hostname`.',
   },
+  volumeJobImage: {
+    flag: '--volume-job-image',
+    text: 'An image with Node.js 22 or later, for the one-shot job that deletes volumes on other nodes. It gets their Docker socket, so pin it by digest. Not set: no job is run ([volumes](../guide/volumes.md)).',
+  },
+  nodeEngines: {
+    flag: '--node-engines',
+    text: 'The Engines of single nodes, for volumes that the job does not reach. Written like `swarms`; the names are only for the log.',
+  },
   gitCredentials: {
     flag: '--git-credentials',
     text: 'A file of lines `https://user:password@host`, or with a path: for repositories at that host, or below that path. Read at the start, and never shown.',

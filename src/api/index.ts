@@ -30,6 +30,7 @@ import { tokenRoutes } from './routes/tokens.ts'
 import { Access, Lease } from './schemas/leases.ts'
 import { installationComponents } from './schemas/installation.ts'
 import { planComponents } from './schemas/plans.ts'
+import { VolumeCoverage } from './schemas/prune-volumes.ts'
 import { pruneComponents } from './schemas/prune.ts'
 import { removalComponents } from './schemas/removals.ts'
 import { auditComponents } from './schemas/audit.ts'
@@ -192,6 +193,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     ...removalComponents,
     ...installationComponents,
     ...pruneComponents,
+    VolumeCoverage,
   ])
     app.addSchema(schema)
   addFirstLook(app, host)

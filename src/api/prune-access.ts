@@ -34,3 +34,6 @@ export const mayLetPass = (actor: Actor): void => {
 }
 
 export const mayChangeControllers = requireGlobalAdmin
+
+/** After it nobody looks for that data any more. */
+export const mayGiveUpVolumes = requireGlobalAdmin

@@ -6,6 +6,7 @@ import { defineAdopt, defineController } from './prune-controller.ts'
 import { defineDiff, defineHistory, definePlan } from './prune-plan.ts'
 import { defineList, defineStatus } from './prune-status.ts'
 import { defineValidate } from './prune-validate.ts'
+import { defineAcknowledge, defineVolumes } from './prune-volumes.ts'
 import type { Cli } from './support/cli.ts'
 import { defineExplain, defineLetPass } from './prune-explain.ts'
 
@@ -22,4 +23,6 @@ export const define = (command: Command, cli: Cli): void => {
   defineController(command.command('controller'), cli)
   defineAdopt(command.command('adopt'), cli)
   defineClaim(command.command('claim'), cli)
+  defineVolumes(command.command('volumes'), cli)
+  defineAcknowledge(command.command('acknowledge'), cli)
 }

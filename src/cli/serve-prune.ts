@@ -60,8 +60,9 @@ export const openPrune = async (
 ): Promise<ServedPrune> => {
   const { cache, unlock } = await lockCache(data)
   const clients = settings.swarms.map(({ name, address }) => [name, createEngineClient(address)] as const)
+  const nodes = settings.nodeEngines.map(({ name, address }) => [name, createEngineClient(address)] as const)
   const end = (): void => {
-    for (const [, client] of clients) client.close()
+    for (const [, client] of [...clients, ...nodes]) client.close()
     unlock()
   }
   try {
@@ -75,6 +76,7 @@ export const openPrune = async (
       appSet: settings.appSet,
       intervalMs: appSetIntervalMs(settings),
       swarms: new Map(clients),
+      reach: { image: settings.volumeJobImage, engines: new Map(nodes) },
       cache,
       pruning: { ...settings.pruning, limits },
       credentials: readCredentials(settings.credentialsFile),

@@ -110,8 +110,8 @@ const readControllerId = (value: string): Read<string> => {
   return problem === null ? good(value) : bad(`is none: ${problem}`)
 }
 
-const readSwarms = (value: string): Read<string> => {
-  const read = parseSwarms(value)
+const readEngines = (what: 'Swarm' | 'node', value: string): Read<string> => {
+  const read = parseSwarms(value, what)
   return read.ok ? good(value) : bad(read.problem)
 }
 
@@ -229,8 +229,27 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     read: readControllerId,
     fallback: () => defaultControllerId,
   },
+  volumeJobImage: {
+    environment: 'LEASEHOLD_VOLUME_JOB_IMAGE',
+    flag: '--volume-job-image',
+    read: text(/^\w[\w.:/@-]*$/, 'must name an image, such as node:24-alpine'),
+    fallback: () => null,
+  },
+  nodeEngines: {
+    environment: 'LEASEHOLD_NODE_ENGINES',
+    flag: '--node-engines',
+    mapping: true,
+    read: (value) => readEngines('node', value),
+    fallback: () => null,
+  },
   gitCredentials: path('LEASEHOLD_GIT_CREDENTIALS', '--git-credentials', 'a file'),
-  swarms: { environment: 'LEASEHOLD_SWARMS', flag: '--swarms', mapping: true, read: readSwarms, fallback: () => null },
+  swarms: {
+    environment: 'LEASEHOLD_SWARMS',
+    flag: '--swarms',
+    mapping: true,
+    read: (value) => readEngines('Swarm', value),
+    fallback: () => null,
+  },
   prune: { environment: 'LEASEHOLD_PRUNE', flag: '--prune', read: readSwitch, fallback: () => false },
   pruneVolumes: { environment: 'LEASEHOLD_PRUNE_VOLUMES', flag: '--prune-volumes', read: readSwitch, fallback: () => false },
   pruneGraceSeconds: {

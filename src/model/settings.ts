@@ -60,6 +60,10 @@ export interface Settings {
   controllerId: Setting<string>
   /** A file of lines `https://user:password@host`. */
   gitCredentials: Setting<string | null>
+  /** For the job that reaches volumes on other nodes; null: none is run. */
+  volumeJobImage: Setting<string | null>
+  /** Written like `swarms`. */
+  nodeEngines: Setting<string | null>
   /** As `parseSwarms` reads it; null: `LEASEHOLD_DOCKER_HOST`, else the Engine of this machine. */
   swarms: Setting<string | null>
   /** Takes away the releases of applications that left the app set or moved (prune R13). */

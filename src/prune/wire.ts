@@ -1,6 +1,7 @@
 /** What the doors answer: the service's views with times as ISO 8601 UTC and lengths in seconds, as everywhere in the API. */
 import type * as service from './loop/service.ts'
 import type * as sweep from './sweep/views.ts'
+import type * as volumes from './volumes/service.ts'
 
 type IsTime<K> = K extends 'at' | 'holderUntil' | `${string}At` ? true : false
 type Time<V> = V extends number ? string : V
@@ -26,6 +27,7 @@ export type EndedSyncRequestView = Wire<service.EndedRequestView>
 export type ApplicationPlanView = Wire<service.PlanView>
 export type ReleasePlanView = Wire<service.ReleasePlanView>
 export type PlanAnswerView = Wire<service.PlanAnswer>
+export type VolumeCoverageView = Wire<volumes.VolumeCoverageView>
 export type DiffView = Wire<service.DiffView>
 export type HistoryView = Wire<service.HistoryView>
 export type RevisionView = Wire<service.RevisionView>

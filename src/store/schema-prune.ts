@@ -1,6 +1,7 @@
 /** The tables of prune's controllers; see `schema.ts`. What is deployed stands on the Swarm and not here. */
 import type { Generated } from 'kysely'
 import type { Drift, Health, Sync } from '../model/prune/application.ts'
+import type { VolumeCoverageTable, VolumePlacesTable } from './schema-volumes.ts'
 import type { PruneState } from '../model/prune/sweep/unit.ts'
 
 export interface ControllerKeysTable {
@@ -96,6 +97,8 @@ export interface PruneOverridesTable {
 export interface PruneTables {
   controller_keys: ControllerKeysTable
   controller_leases: ControllerLeasesTable
+  volume_places: VolumePlacesTable
+  volume_coverage: VolumeCoverageTable
   app_sets: AppSetsTable
   applications: ApplicationsTable
   prune_removals: PruneRemovalsTable

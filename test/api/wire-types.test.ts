@@ -21,6 +21,7 @@ import type {
   Token,
 } from '../../src/api/schemas/views.ts'
 import type { Plan } from '../../src/api/schemas/plans.ts'
+import type { VolumeCoverage } from '../../src/api/schemas/prune-volumes.ts'
 import type * as prune from '../../src/api/schemas/prune.ts'
 import type { Removal } from '../../src/api/schemas/removals.ts'
 import type { Explanation, HeldBack, Sweep, SweepCell, SweepOrphan } from '../../src/api/schemas/sweeps.ts'
@@ -78,6 +79,7 @@ describe('the schemas of the API', () => {
     expectTypeOf<Static<typeof prune.SwarmPlace>>().branded.toEqualTypeOf<wirePrune.SwarmView>()
     expectTypeOf<Static<typeof prune.Leftovers>>().branded.toEqualTypeOf<wirePrune.LeftoversView>()
     expectTypeOf<Static<typeof prune.PlanAnswer>>().branded.toEqualTypeOf<wirePrune.PlanAnswerView>()
+    expectTypeOf<Static<typeof VolumeCoverage>>().branded.toEqualTypeOf<wirePrune.VolumeCoverageView>()
     expectTypeOf<Static<typeof prune.Diff>>().branded.toEqualTypeOf<wirePrune.DiffView>()
     expectTypeOf<Static<typeof prune.History>>().branded.toEqualTypeOf<wirePrune.HistoryView>()
     expectTypeOf<Static<typeof prune.applied>>().branded.toEqualTypeOf<wirePrune.ApplyAnswerView>()

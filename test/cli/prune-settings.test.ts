@@ -34,6 +34,16 @@ const shown = ({ out }: Result, name: string): string | undefined =>
     ?.replace(/ {2,}/g, ' | ')
 
 describe('the settings of applications', () => {
+  it.each([
+    ['volumeJobImage: node:24-alpine\nnodeEngines:\n  w2: ssh://ops@w2\n', 0, 'ssh://ops@w2'],
+    ['volumeJobImage: two words\n', 2, 'must name an image'],
+    ['nodeEngines:\n  w2: tcp://w2:2375\n', 2, 'wrong address for the node "w2"'],
+  ])('say how nodes are reached: %j', async (text, status, said) => {
+    writeFileSync(join(box.root, 'repository', 'leasehold.yml'), text)
+    const result = await box.run(['config'])
+    expect([result.status, result.out + result.err]).toEqual([status, expect.stringContaining(said)])
+  })
+
   it('are shown by config with where they come from, also those of a mapping in leasehold.yml', async () => {
     writeFileSync(
       join(box.root, 'repository', 'leasehold.yml'),

@@ -77,6 +77,8 @@ const commands = [
   ['prune', 'controller', 'reclaim'],
   ['prune', 'adopt'],
   ['prune', 'claim'],
+  ['prune', 'volumes'],
+  ['prune', 'acknowledge'],
 ]
 
 describe('every command', () => {

@@ -48,6 +48,8 @@ describe('the generated pages', () => {
       prune: 'on',
       pruneVolumes: 'on',
       pruneGraceSeconds: '1m',
+      volumeJobImage: 'node:24',
+      nodeEngines: 'a=unix:///a',
       gitCredentials: '/g',
       swarms: 'unix:///s',
     } as const

@@ -51,6 +51,8 @@ export class FakeSwarm {
   /** `POST /configs/create`, in order. */
   readonly calls: string[] = []
   nodes = 1
+  /** Answers for the volumes and containers of the manager's own node. */
+  local: EngineCalls | null = null
   /** ms: what the Swarm's clock says. */
   clock = Date.parse('2026-11-30T12:00:00Z')
   #objects = new Map<string, Stored>()
@@ -120,7 +122,7 @@ export class FakeSwarm {
     if (this.#dead) throw new KilledError('dead')
     if (fault === 'refuse') throw new EngineSaysNo(500, rpc('DeadlineExceeded', 'context deadline exceeded'))
     this.between?.(`${request.method} ${request.path}`)
-    const answer = this.#answer(request)
+    const answer = this.local && /^\/(volumes|containers)/.test(request.path) ? await this.local.call(request) : this.#answer(request)
     if (fault === 'die-after') {
       this.#dead = true
       throw new KilledError('dead')

@@ -7,6 +7,7 @@ import { mayApply, mayChangeControllers, mayLetPass, mayPlan, mayRead } from '..
 import { answer, nothing, ref, withoutNulls } from '../schemas/kinds.ts'
 import * as schemas from '../schemas/prune.ts'
 import { byKey, explained, letPassBody, passed } from '../schemas/prune-sweeps.ts'
+import { volumeRoutes } from './prune-volumes.ts'
 
 const tags = ['applications']
 /** A plan fetches, renders and lists: more of them at once would only be slower. */
@@ -21,6 +22,7 @@ export const pruneRoutes = (app: Api, wiring: Wiring): void => {
     )
   }
   readRoutes(app, door)
+  volumeRoutes(app, door)
   planRoute(app, wiring, door)
   applyRoute(app, door)
   sweepRoutes(app, door)

@@ -53,7 +53,7 @@ export const planBody = closed({
 })
 const swarm = () =>
   may(textOrNull({ maxLength: 63, description: 'As the settings call it. Missing or null: the one that is meant where none is named.' }))
-const reason = () => text({ minLength: 1, maxLength: 500, description: 'Why; kept in the audit.' })
+export const reason = () => text({ minLength: 1, maxLength: 500, description: 'Why; kept in the audit.' })
 export const reclaimBody = closed({
   instance: text({ minLength: 1, maxLength: 100, description: 'The instance that holds the id now, as the status shows it.' }),
   swarm: swarm(),

@@ -57,6 +57,8 @@ const settingFlags = (flags: Flags): SettingFlags => {
     appsetPath: text('appsetPath'),
     appsetIntervalSeconds: text('appsetInterval'),
     controllerId: text('controllerId'),
+    volumeJobImage: text('volumeJobImage'),
+    nodeEngines: text('nodeEngines'),
     gitCredentials: text('gitCredentials'),
     swarms: text('swarms'),
     prune: flags['prune'] === true ? 'on' : undefined,

@@ -73,6 +73,8 @@ export const withAppSet = (command: Command): Command =>
         'Engines of Swarms, as address or name=address, with commas between (default $LEASEHOLD_DOCKER_HOST, else this machine)',
       ),
     )
+    .addOption(new Option('--volume-job-image <image>', 'an image with Node.js, for the job that deletes volumes on other nodes'))
+    .addOption(new Option('--node-engines <list>', 'Engines of nodes that the job does not reach, as name=address, with commas between'))
     .addOption(new Option('--git-credentials <file>', 'lines of https://user:password@host for repositories'))
     .addOption(new Option('--prune', 'take away the releases of applications that left the app set or moved (default: only show them)'))
     .addOption(new Option('--prune-volumes', 'and their volumes; needs --prune'))

@@ -14,7 +14,17 @@ const defaultPath = 'applications.yaml'
 const places = ['appsetFile', 'appsetDir', 'appsetRepo'] as const
 const beside = ['appsetRevision', 'appsetPath', 'appsetIntervalSeconds'] as const
 /** Set without an app set they do nothing, and nobody would know. */
-const useless = ['controllerId', 'gitCredentials', 'swarms', 'prune', 'pruneVolumes', 'pruneGraceSeconds', 'controllerStack'] as const
+const useless = [
+  'controllerId',
+  'gitCredentials',
+  'volumeJobImage',
+  'nodeEngines',
+  'swarms',
+  'prune',
+  'pruneVolumes',
+  'pruneGraceSeconds',
+  'controllerStack',
+] as const
 
 const isGiven = (setting: Setting<unknown>): boolean => setting.origin !== 'default'
 const said = (settings: Settings, name: SettingName): string => `${name} (${settings[name].origin})`
@@ -113,6 +123,8 @@ export const readPruneSettings = (settings: Settings, environment: Environment):
       appSet,
       intervalMs: seconds === null ? null : seconds * 1000,
       swarms: swarms ?? [theOne(environment)],
+      volumeJobImage: settings.volumeJobImage.value,
+      nodeEngines: settings.nodeEngines.value === null ? [] : swarmsOf(settings.nodeEngines.value),
       credentialsFile: settings.gitCredentials.value,
       pruning: { ...optIn, graceMs: settings.pruneGraceSeconds.value * 1000, ownStack: settings.controllerStack.value },
     },

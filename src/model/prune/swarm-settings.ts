@@ -20,7 +20,10 @@ const wrong = (problem: string): never => {
   throw new Wrong(problem)
 }
 
-const calledIn = (name: string): string => (name === '' ? 'the Swarm without a name' : `the Swarm "${name}"`)
+/** The Engines of single nodes are written the same way. */
+type What = 'Swarm' | 'node'
+
+const calledIn = (what: What, name: string): string => (name === '' ? `the ${what} without a name` : `the ${what} "${name}"`)
 
 const listed = (text: string): Given[] =>
   text
@@ -35,59 +38,59 @@ const listed = (text: string): Given[] =>
 const tlsKeys = ['tlsCa', 'tlsCert', 'tlsKey'] as const
 const known = ['host', ...tlsKeys] as const
 
-const ofMapping = (name: string, value: unknown): Given => {
+const ofMapping = (what: What, name: string, value: unknown): Given => {
   if (typeof value === 'string') return { name, host: value, tls: null }
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    return wrong(`has nothing for ${calledIn(name)} that is an address, or a mapping of ${known.join(', ')}`)
+    return wrong(`has nothing for ${calledIn(what, name)} that is an address, or a mapping of ${known.join(', ')}`)
   const fields = value as Record<string, unknown>
   const stranger = Object.keys(fields).find((key) => !known.some((one) => one === key))
-  if (stranger !== undefined) return wrong(`has the unknown key "${stranger}" for ${calledIn(name)}; known are ${known.join(', ')}`)
+  if (stranger !== undefined) return wrong(`has the unknown key "${stranger}" for ${calledIn(what, name)}; known are ${known.join(', ')}`)
   const text = (key: string): string | null => {
     const field = fields[key] ?? null
     if (field === null) return null
-    return typeof field === 'string' && field !== '' ? field : wrong(`has a ${key} for ${calledIn(name)} that is no text`)
+    return typeof field === 'string' && field !== '' ? field : wrong(`has a ${key} for ${calledIn(what, name)} that is no text`)
   }
-  const host = text('host') ?? wrong(`has no host for ${calledIn(name)}`)
+  const host = text('host') ?? wrong(`has no host for ${calledIn(what, name)}`)
   const [ca = null, cert = null, key = null] = tlsKeys.map(text)
   if (ca === null && cert === null && key === null) return { name, host, tls: null }
   if (ca === null || cert === null || key === null)
-    return wrong(`has only some of tlsCa, tlsCert and tlsKey for ${calledIn(name)}: give all three`)
+    return wrong(`has only some of tlsCa, tlsCert and tlsKey for ${calledIn(what, name)}: give all three`)
   const relative = [ca, cert, key].find((path) => !path.startsWith('/'))
-  if (relative !== undefined) return wrong(`has "${relative}" for ${calledIn(name)}: write the whole path, from /`)
+  if (relative !== undefined) return wrong(`has "${relative}" for ${calledIn(what, name)}: write the whole path, from /`)
   return { name, host, tls: { ca, cert, key } }
 }
 
-const mapped = (text: string): Given[] => {
+const mapped = (what: What, text: string): Given[] => {
   let parsed: unknown
   try {
     parsed = JSON.parse(text)
   } catch {
     return wrong('begins like JSON and is none')
   }
-  return Object.entries(parsed as Record<string, unknown>).map(([name, value]) => ofMapping(name, value))
+  return Object.entries(parsed as Record<string, unknown>).map(([name, value]) => ofMapping(what, name, value))
 }
 
-const addressOf = ({ name, host, tls }: Given): NamedSwarm => {
+const addressOf = (what: What, { name, host, tls }: Given): NamedSwarm => {
   try {
     return { name, address: parseAddress(host, tls) }
   } catch (error) {
     if (!(error instanceof AddressError)) throw error
     const hint = tls === null && host.startsWith('tcp:') ? ' (host, tlsCa, tlsCert and tlsKey of a mapping in leasehold.yml)' : ''
-    return wrong(`has a wrong address for ${calledIn(name)}: ${error.message}${hint}`)
+    return wrong(`has a wrong address for ${calledIn(what, name)}: ${error.message}${hint}`)
   }
 }
 
 /** @returns at least one; what is wrong, without the name of the setting, and without a password */
-export const parseSwarms = (text: string): SwarmsResult => {
+export const parseSwarms = (text: string, what: What = 'Swarm'): SwarmsResult => {
   try {
-    const given = text.trim().startsWith('{') ? mapped(text) : listed(text)
-    if (given.length === 0) return { ok: false, problem: 'names no Swarm: write an address, or name=address with commas between' }
+    const given = text.trim().startsWith('{') ? mapped(what, text) : listed(text)
+    if (given.length === 0) return { ok: false, problem: `names no ${what}: write an address, or name=address with commas between` }
     for (const [index, { name }] of given.entries()) {
       if (name !== '' && !swarmName.test(name))
         wrong(`has "${name}" for a name: write letters, digits, ".", "_" and "-", beginning with a letter or digit`)
-      if (given.findIndex((one) => one.name === name) !== index) wrong(`has ${calledIn(name)} twice`)
+      if (given.findIndex((one) => one.name === name) !== index) wrong(`has ${calledIn(what, name)} twice`)
     }
-    return { ok: true, swarms: given.map(addressOf) }
+    return { ok: true, swarms: given.map((one) => addressOf(what, one)) }
   } catch (error) {
     if (error instanceof Wrong) return { ok: false, problem: error.message }
     throw error

@@ -5,8 +5,8 @@
 import { redact } from '../../lib/redact.ts'
 import type { CallContext } from '../contract.ts'
 import { type EngineCalls, failureOf } from './calls.ts'
-import { type ChangingObjects, type Labels, type Objects, type SwarmObject, objectsOf } from './objects.ts'
-import type { InfoOutcome, ListOutcome } from './outcomes.ts'
+import { type ChangingObjects, type Labels, type Objects, type SwarmObject, objectsOf, segment } from './objects.ts'
+import type { InfoOutcome, InspectOutcome, ListOutcome } from './outcomes.ts'
 
 export type * from './calls.ts'
 export type * from './objects.ts'
@@ -75,6 +75,10 @@ export interface Swarm {
   volumes: Objects<NamedSpec>
   nodes(context: CallContext): Promise<ListOutcome<SwarmNode>>
   tasks(wanted: { service?: string; label?: { key: string; value: string } }, context: CallContext): Promise<ListOutcome<SwarmTask>>
+  /** What a task printed, with the Engine's frame headers between its lines. */
+  taskLog(id: string, context: CallContext): Promise<InspectOutcome<string>>
+  /** The manager's own Engine, for what belongs to its node. */
+  engine: EngineCalls
 }
 
 type Raw = Record<string, unknown>
@@ -194,6 +198,15 @@ export const createSwarm = (engine: EngineCalls): Swarm => {
       read: plain,
       listed: (body) => rawOf(body)['Volumes'] ?? (Object.hasOwn(rawOf(body), 'Volumes') ? [] : body),
     }),
+    engine,
+    async taskLog(id, { signal }) {
+      try {
+        const { body } = await engine.call({ method: 'GET', path: `/tasks/${segment(id)}/logs`, query: { stdout: true }, signal })
+        return { kind: 'present', object: text(body) }
+      } catch (error) {
+        return { kind: 'unknown', error: failureOf(error).text }
+      }
+    },
     nodes: ({ signal }) => listed('/nodes', undefined, signal, nodeOf),
     tasks({ service, label }, { signal }) {
       if (service === '' || label?.value === '') throw new Error('an empty filter would select everything')

@@ -4,6 +4,7 @@ import type { EngineCalls } from '../../providers/swarm/index.ts'
 import type { Store } from '../../store/store.ts'
 import type { Identity } from '../controller/identity.ts'
 import type { GitLimits } from '../git/run.ts'
+import type { ReachOptions } from '../volumes/reach.ts'
 import type { AppSetLocation } from './options.ts'
 import type { Pruning } from '../sweep/context.ts'
 
@@ -25,6 +26,8 @@ export interface LoopOptions {
   intervalMs: number
   /** By name; `''`: the one that is meant where none is named. */
   swarms: ReadonlyMap<string, EngineCalls>
+  /** Missing: volumes are reached on the manager's own node only. */
+  reach?: ReachOptions
   /** A folder of this process alone. */
   cache: string
   /** The text of the file of credentials; null: there is none. */

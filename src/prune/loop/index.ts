@@ -10,6 +10,8 @@ import type { Store } from '../../store/store.ts'
 import { identityOf } from '../controller/identity.ts'
 import { parseCredentials } from '../git/credentials.ts'
 import { loadAppSet } from '../load-app-set.ts'
+import { createReach } from '../volumes/reach.ts'
+import { createVolumeService, type VolumeService } from '../volumes/service.ts'
 import { createAppSetKeeper, placeOf, sourceOf } from './app-set.ts'
 import type { LoopContext, LoopOptions } from './context.ts'
 import { createControllerWords, type ControllerWords } from './controllers.ts'
@@ -28,6 +30,7 @@ export type { LoopOptions } from './context.ts'
 export interface Prune extends Pick<Loop, 'tick' | 'settled' | 'holds'> {
   service: PruneService
   controllers: ControllerWords
+  volumes: VolumeService
   /** Then ticks once a second. @throws PruneSettingsError where the app set is a file that can't be read (prune 2.1) */
   start(): Promise<void>
   stop(graceMs?: number): Promise<void>
@@ -68,6 +71,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
     swarms,
     intervalMs: options.intervalMs,
     pruning: options.pruning ?? noPruning,
+    reach: createReach(context, options.reach ?? { image: null, engines: new Map() }),
     hostname: options.environment['HOSTNAME'] ?? '',
     appSetUrl: appSet.mode === 'git' ? appSet.url : null,
   })
@@ -75,6 +79,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
   return {
     service: createPruneService({ context, keeper, sources, swarms, wake: () => loop.wake() }),
     controllers: createControllerWords(context, swarms, () => loop.holds()),
+    volumes: createVolumeService(context),
     tick: () => loop.tick(),
     settled: () => loop.settled(),
     holds: () => loop.holds(),

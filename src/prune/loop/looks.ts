@@ -26,6 +26,8 @@ export interface LooksOptions {
   swarm: Swarm
   clusterId: string
   own(): Promise<readonly KnownKey[]>
+  /** Told of every observation before anybody else sees it. */
+  seen(observation: Observation): Promise<void>
   monotonic(): number
   signal: AbortSignal
 }
@@ -36,6 +38,7 @@ export const createLooks = (options: LooksOptions): Looks => {
   let last: Look | null = null
   const begin = async (begunMs: number): Promise<Look> => {
     const observation = await observe(swarm, signal)
+    await options.seen(observation)
     const look = { begunMs, observation, records: recordsIn(observation, clusterId, await options.own()) }
     if (last === null || last.begunMs <= begunMs) last = look
     return look

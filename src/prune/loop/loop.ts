@@ -50,7 +50,7 @@ export interface Loop {
   stop(graceMs: number): Promise<void>
 }
 
-export interface LoopParts extends Pick<SweepParts, 'pruning' | 'hostname'> {
+export interface LoopParts extends Pick<SweepParts, 'pruning' | 'reach' | 'hostname'> {
   context: LoopContext
   keeper: AppSetKeeper
   sources: Sources
@@ -60,7 +60,7 @@ export interface LoopParts extends Pick<SweepParts, 'pruning' | 'hostname'> {
   appSetUrl: string | null
 }
 
-export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSetUrl, pruning, hostname }: LoopParts): Loop => {
+export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSetUrl, pruning, reach, hostname }: LoopParts): Loop => {
   const { store, log, controllerId } = context
   const holder = createHolder(context)
   const entries = new Map<string, Entry>()
@@ -96,6 +96,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     holder,
     swarms,
     pruning,
+    reach,
     hostname,
     declarations: () =>
       declarationsOf({ entries, swarms, appSet, followed, unloaded: broken ?? keeper.view().faults.map(faultLine).join('; ') }),

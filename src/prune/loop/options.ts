@@ -26,6 +26,10 @@ export interface PruneSettings {
   intervalMs: number | null
   /** At least one. */
   swarms: readonly SwarmSetting[]
+  /** For the job that reaches volumes on other nodes; null: none is run. */
+  volumeJobImage: string | null
+  /** Engines of single nodes, of any of the Swarms. */
+  nodeEngines: readonly SwarmSetting[]
   /** A file of `https://user:password@host` lines; null: none. Read when the process begins. */
   credentialsFile: string | null
   /** The limits are those of all sweeps. */

@@ -13,6 +13,7 @@ import { createSwarm, type EngineCalls, type InfoOutcome, type Swarm } from '../
 import { ownKeys } from '../controller/identity.ts'
 import { createController, type ControllerSession } from '../controller/session.ts'
 import type { RecordsContext } from '../records/write.ts'
+import { recordPlaces } from '../volumes/places.ts'
 import type { LoopContext } from './context.ts'
 import { createLooks, type Looks } from './looks.ts'
 import { createSlots, type Slots } from './slots.ts'
@@ -155,7 +156,14 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
     await closeSession(one)
     const { clusterId } = info
     const { swarm, name } = one
-    const looks = createLooks({ swarm, clusterId, own, monotonic: () => time.monotonic(), signal })
+    const looks = createLooks({
+      swarm,
+      clusterId,
+      own,
+      seen: ({ tasks }) => recordPlaces(store, { swarm, clusterId, signal }, tasks.ok ? tasks.list : []),
+      monotonic: () => time.monotonic(),
+      signal,
+    })
     one.place = { name, swarm, clusterId, looks, slots: createSlots(writesAtOnce) }
   }
 

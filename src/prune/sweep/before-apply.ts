@@ -11,7 +11,7 @@ import { claimsOf } from '../records/read.ts'
 import type { SweepParts } from './context.ts'
 import { declaresAgain, sameName } from './declarations.ts'
 import { readOf, runningOf } from './judge.ts'
-import { nodesOn } from './remove.ts'
+import { nodesOn } from '../volumes/nodes.ts'
 import { ownStackOn } from './survey.ts'
 import type { PruneItemView } from './views.ts'
 

@@ -10,6 +10,7 @@ import type { Tx } from '../../store/store.ts'
 import type { LoopContext } from '../loop/context.ts'
 import type { Holder } from '../loop/holder.ts'
 import type { SwarmPlace, Swarms } from '../loop/swarms.ts'
+import type { Reach } from '../volumes/reach.ts'
 import type { Declarations } from './declarations.ts'
 
 export interface Pruning {
@@ -30,6 +31,7 @@ export interface SweepParts {
   holder: Holder
   swarms: Swarms
   pruning: Pruning
+  reach: Reach
   /** Of this process; in a container it is the beginning of the container's id. */
   hostname: string
   declarations(): Declarations

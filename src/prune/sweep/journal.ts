@@ -87,7 +87,7 @@ export const permitted = async <T>(work: Journal, record: (tx: Tx) => Promise<T>
 }
 
 type Named = { kind: string; name: string; id: string }
-const identityOf = ({ clusterId }: PruneRemoval, { kind, name, id }: Named) => ({
+export const identityOf = ({ clusterId }: PruneRemoval, { kind, name, id }: Named) => ({
   location: clusterId,
   kind,
   nativeId: name,

@@ -5,13 +5,13 @@
 import { errorText } from '../../lib/redact.ts'
 import { newestOf } from '../../model/prune/history.ts'
 import { drainOf, drainText, type Drain } from '../../model/prune/sweep/drain.ts'
-import { known, unread, type Read, type SwarmNode } from '../../model/prune/sweep/facts.ts'
+import { known, unread } from '../../model/prune/sweep/facts.ts'
 import { removalOf } from '../../model/prune/sweep/removal-order.ts'
 import { nextStage, type ResidualRow, type StageInput } from '../../model/prune/sweep/removal-stage.ts'
 import { objectText, type BoundObject, type PruneState } from '../../model/prune/sweep/unit.ts'
 import { observeServices } from '../apply/observe.ts'
 import { moveHead, shrinkRevision } from '../records/release.ts'
-import type { RecordsContext } from '../records/write.ts'
+import { nodesOn } from '../volumes/nodes.ts'
 import { Paused } from './context.ts'
 import { note, written, type Work } from './journal.ts'
 import { readOf, type Users } from './judge.ts'
@@ -26,14 +26,6 @@ export interface Reached {
 }
 
 export const gone: Reached = { state: 'gone', why: 'everything that it was to take away is proved gone' }
-
-export const nodesOn = async (context: Pick<RecordsContext, 'swarm' | 'signal'>): Promise<Read<SwarmNode[]>> => {
-  const listed = await context.swarm.nodes(context)
-  if (listed.kind !== 'complete') return unread(listed.why)
-  return known(
-    listed.objects.map(({ id, hostname, state, spec }) => ({ id, hostname, state, availability: spec.Availability }) as SwarmNode),
-  )
-}
 
 const drainNow = async (work: Work, { tasks }: Users): Promise<Drain> => {
   const { body } = work.removal

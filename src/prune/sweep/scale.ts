@@ -76,7 +76,7 @@ export const scaleDown = async (work: Work): Promise<number | null> => {
   await markHead(work)
   if (step.kind === 'delete') return null
   if (step.kind === 'wait') return step.until
-  await beforeScaling(work)
+  await beforeScaling(work, users)
   for (const change of step.kind === 'scale' ? step.changes : []) {
     await permitted(work, (tx) => audit(tx, removal, 'operator', { action: 'prune-scale', ...change }))
     await update(work, services, change)

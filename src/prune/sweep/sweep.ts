@@ -10,6 +10,7 @@ import { fenced, type Sweep } from './context.ts'
 import { basisOf, declaresAgain } from './declarations.ts'
 import { surveyOf, type Survey } from './survey.ts'
 import { removalItem, sparedItem, waitingItem, watchedItem, type PruneItemView, type PruneSweepView } from './views.ts'
+import { clearJobs } from './volume-stage.ts'
 import { approveCommand, endFindings, openFindings, unitIn, watch } from './watch.ts'
 
 /** ms between two sweeps while nothing happens; a look of that age will do for what is only reported. */
@@ -117,6 +118,7 @@ export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; b
     seen = await see(begun, overrides, before, 0)
   }
   const { sweep, gate, survey, at } = seen
+  await clearJobs(sweep)
   const spent = overrides
     .map((one) => one.application)
     .filter((name) => sweep.declared.applications.some((one) => one.application === name && countsAsPlan(one)))

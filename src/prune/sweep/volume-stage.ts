@@ -1,13 +1,90 @@
-/** The stage of a removal that concerns volumes: after the stack is gone, and before the records go (prune R31, R33). */
-import type { StageInput } from '../../model/prune/sweep/removal-stage.ts'
+/** The stage of a removal that concerns volumes: after the stack is gone, and before the records go (prune R31, R33). The work is done in `../volumes`. */
+import { bodyOf } from '../../engine/admin/audit.ts'
+import { inner, textIn } from '../../engine/receipt/bodies.ts'
+import type { RemovalId } from '../../model/ids.ts'
+import { labelOf } from '../../model/prune/diff/observed.ts'
+import { auditOfRemoval } from '../../store/audit.ts'
 import { claimsOf } from '../records/read.ts'
-import type { Work } from './journal.ts'
+import { jobLabel } from '../volumes/job-spec.ts'
+import { recordPlaces } from '../volumes/places.ts'
+import { purgeVolumes, type Purged } from '../volumes/purge.ts'
+import type { VolumeJournal } from '../volumes/visit.ts'
+import { fenced, type Sweep } from './context.ts'
+import { declaresAgain } from './declarations.ts'
+import { audit, identityOf, intend, note, type Work } from './journal.ts'
+import type { Users } from './judge.ts'
 
-/** The last moment at which the release's tasks show which nodes have its data. */
-export const beforeScaling = (_work: Work): Promise<void> => Promise.resolve()
+/** The last moment at which the release's tasks show which nodes have its data. @throws where they could not be listed */
+export const beforeScaling = async ({ sweep, context }: Work, { tasks }: Users): Promise<void> => {
+  if (!tasks.ok) throw new Error(`the tasks could not be listed: ${tasks.why}`)
+  await recordPlaces(sweep.loop.store, context, tasks.list)
+}
 
-/** Only where volumes are opted in. No node is asked: each volume stays an open row, and the records stay with it. */
-export const volumeStage = ({ records }: Work): Promise<Exclude<StageInput['volumes'], 'not-begun'>> => {
-  const open = claimsOf(records).flatMap(({ kind, name }) => (kind === 'volume' ? [{ kind, name, why: 'no node was asked for it' }] : []))
-  return Promise.resolve(open.length === 0 ? { complete: true } : { complete: false, open })
+/** In every sweep, also with pruning off: the removal that a dead controller's job was for may never go on. */
+export const clearJobs = async ({ place, swarms, holder, signal, reach }: Sweep): Promise<void> => {
+  const services = place.looks.last()?.observation.objects.services
+  if (!services?.ok || services.list.every((one) => labelOf(one.Spec, jobLabel) === null)) return
+  const writer = await swarms.writer(place, () => holder.holds(), signal)
+  if (writer.kind === 'may') await reach.clear(writer.context, services.list)
+}
+
+/** A volume has no id: its node and its name stand for one. */
+const volumeOn = (nodeId: string, name: string) => ({ kind: 'volume', name, id: `${nodeId}/${name}` })
+
+const journalOf = (work: Work): VolumeJournal => {
+  const { sweep, removal } = work
+  return {
+    write: (body) => fenced(sweep, body),
+    async intend(nodeId, volume) {
+      await intend(work, volumeOn(nodeId, volume.name), { by: 'label and claim', seen: volume })
+    },
+    // Fenced, unlike other outcomes: whoever takes over answers the same intent from its own look.
+    answer: ({ intentId, nodeId, name }, outcome) =>
+      fenced(sweep, async (tx) => {
+        await audit(tx, removal, 'outcome', { ...outcome }, intentId)
+        if (outcome.kind !== 'accepted' && outcome.kind !== 'gone') return
+        await audit(tx, removal, 'proof', {
+          absent: identityOf(removal, volumeOn(nodeId, name)),
+          proof: `the node ${nodeId} lists no volume of this name`,
+        })
+      }),
+    async calls() {
+      const records = await sweep.loop.store.read((session) => auditOfRemoval(session, removal.id))
+      const outcomes = new Map(records.map((one) => [one.intent_id, textIn(bodyOf(one), 'kind')]))
+      return records.flatMap((one) => {
+        const identity = inner(bodyOf(one), 'identity')
+        const [nodeId = '', name = ''] = textIn(identity, 'immutableId')?.split('/') ?? []
+        return identity['kind'] === 'volume' ? [{ intentId: one.id, nodeId, name, outcome: outcomes.get(one.id) ?? null }] : []
+      })
+    },
+  }
+}
+
+/** Only where volumes are opted in. @throws Paused */
+export const volumeStage = async (work: Work): Promise<Purged['stage']> => {
+  const { sweep, context, removal, records } = work
+  const { application, release } = removal
+  const declared = () => sweep.declarations().applications.flatMap((one) => (one.clusterId === sweep.clusterId ? one.releases : []))
+  const { stage, lines, notes } = await purgeVolumes({
+    store: sweep.loop.store,
+    // A job that is under way is stopped once the release is declared again.
+    context: { ...context, stands: () => context.stands() && !declaresAgain(declared(), removal) },
+    reach: sweep.reach,
+    journal: journalOf(work),
+    removalId: removal.id as RemovalId,
+    owner: {
+      release,
+      uid: records.uid,
+      names: claimsOf(records).flatMap(({ kind, name }) => (kind === 'volume' ? [name] : [])),
+      policy: { kind: 'after', minAgeMs: sweep.pruning.graceMs },
+      undeclaredForMs: (await context.now()) - removal.body.firstSeenAt,
+    },
+    declaring: (name) =>
+      declared()
+        .filter((one) => one.volumes.some(({ Name }) => Name === name) || one.external.volumes.includes(name))
+        .map((one) => `the release ${one.release}`),
+  })
+  for (const { level, text } of lines) sweep.loop.log[level]({ application, release, removal: removal.id }, text)
+  note(work, notes)
+  return stage
 }

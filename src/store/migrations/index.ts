@@ -19,6 +19,7 @@ import { speed } from './0014-speed.ts'
 import { controllers } from './0015-controllers.ts'
 import { applications } from './0016-applications.ts'
 import { prune } from './0017-prune.ts'
+import { volumes } from './0018-volumes.ts'
 
 export interface Migration {
   number: number
@@ -47,4 +48,5 @@ export const migrations: readonly Migration[] = [
   controllers,
   applications,
   prune,
+  volumes,
 ]

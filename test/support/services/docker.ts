@@ -113,7 +113,7 @@ const programs = [
 ]
 
 /** Programs of this machine, with the libraries that they name. */
-export const makeImage = async (folder: string, host: string): Promise<void> => {
+export const makeImage = async (folder: string, host: string, more: readonly string[] = []): Promise<void> => {
   mkdirSync(join(folder, 'bin'), { recursive: true })
   mkdirSync(join(folder, 'etc'))
   writeFileSync(join(folder, 'etc', 'passwd'), 'root:x:0:0:root:/:/bin/sh\nguest:x:1234:1234:guest:/:/bin/sh\n')
@@ -125,8 +125,8 @@ export const makeImage = async (folder: string, host: string): Promise<void> => 
     mkdirSync(join(folder, dirname(to)), { recursive: true })
     copyFileSync(realpathSync(from), join(folder, to))
   }
-  for (const program of programs) {
-    const file = found(program)
+  for (const program of [...programs, ...more]) {
+    const file = program === 'node' ? process.execPath : found(program)
     if (file === null) throw new Error(`an image can't be made: ${program} is missing`)
     copy(file, `/bin/${program}`)
     const { stdout } = await run('ldd', [file]).catch(() => ({ stdout: '' }))

@@ -1,24 +1,36 @@
 /** A real Swarm of one node or several, each a dockerd of its own (`test/support/lab/swarm-up.sh`): root, Debian's docker.io, iproute2. */
 import { execFile, execFileSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { until } from '../until.ts'
 import { imageName, makeImage } from './docker.ts'
 
 const run = promisify(execFile)
 const lab = join(import.meta.dirname, '../lab')
 
+export interface LabNode {
+  socket: string
+  hostname: string
+  docker: Swarm['docker']
+  /** Ends its dockerd. After SIGKILL its containers run on. */
+  kill: (signal: 'SIGTERM' | 'SIGKILL') => Promise<void>
+  restart: () => Promise<void>
+}
+
 export interface Swarm {
+  /** From 1, which is the manager. */
+  node: (number: number) => LabNode
   /** Of the manager. */
   socket: string
   docker: (args: readonly string[], input?: string) => Promise<string>
   get: (path: string) => Promise<unknown>
   /** The id of what was made. */
   create: (path: string, body: unknown) => Promise<string>
-  /** Makes an image with a shell on every node: there is no registry. @returns what it is called */
-  loadImage: () => Promise<string>
+  /** Makes an image with a shell, and these programs, on every node: there is no registry. @returns what it is called */
+  loadImage: (programs?: readonly string[]) => Promise<string>
   stop: () => Promise<void>
 }
 
@@ -32,11 +44,13 @@ export const swarmAvailable = (): boolean => {
   }
 }
 
+let started = 0
+
 export const startSwarm = async (nodes = 1): Promise<Swarm> => {
   const root = mkdtempSync(join(tmpdir(), 'leasehold-swarm-'))
   // Two at a time on one machine need two names and two nets.
   const number = process.pid % 250
-  const environment = { ...process.env, LAB: root, LABNAME: `lt${process.pid}`, LABNET: `10.97.${number}` }
+  const environment = { ...process.env, LAB: root, LABNAME: `lt${process.pid}x${started++}n`, LABNET: `10.97.${number}` }
   const stop = async (): Promise<void> => {
     await run('bash', [join(lab, 'swarm-down.sh')], { env: environment })
     rmSync(root, { recursive: true, force: true })
@@ -48,14 +62,16 @@ export const startSwarm = async (nodes = 1): Promise<Swarm> => {
     throw error
   }
   const socket = join(root, 'n1/docker.sock')
-  const docker: Swarm['docker'] = async (args, input) => {
-    const child = run('docker', ['-H', `unix://${socket}`, ...args], { maxBuffer: 16 * 1024 * 1024 })
-    child.child.stdin?.end(input ?? '')
-    return (await child).stdout
-  }
-  const loadImage = async (): Promise<string> => {
+  const dockerAt =
+    (at: string): Swarm['docker'] =>
+    async (args, input) => {
+      const child = run('docker', ['-H', `unix://${at}`, ...args], { maxBuffer: 16 * 1024 * 1024 })
+      child.child.stdin?.end(input ?? '')
+      return (await child).stdout
+    }
+  const loadImage = async (programs: readonly string[] = []): Promise<string> => {
     const folder = join(root, 'image')
-    await makeImage(folder, `unix://${socket}`)
+    await makeImage(folder, `unix://${socket}`, programs)
     for (let node = 2; node <= nodes; node++) {
       const script = 'docker -H "$1" save "$3" | docker -H "$2" load -q'
       await run('sh', ['-c', script, 'sh', `unix://${socket}`, `unix://${join(root, `n${node}/docker.sock`)}`, imageName])
@@ -65,7 +81,24 @@ export const startSwarm = async (nodes = 1): Promise<Swarm> => {
   return {
     socket,
     loadImage,
-    docker,
+    docker: dockerAt(socket),
+    node(which) {
+      const at = join(root, `n${which}/docker.sock`)
+      return {
+        socket: at,
+        hostname: `${environment.LABNAME}${which}`,
+        docker: dockerAt(at),
+        async kill(signal) {
+          const pid = Number(readFileSync(join(root, `n${which}/pid`), 'utf8'))
+          process.kill(pid, signal)
+          await until(() => !existsSync(`/proc/${pid}/exe`), `node ${which} ends`, 60_000)
+        },
+        async restart() {
+          await run('bash', [join(lab, 'swarm-node.sh'), String(which)], { env: environment })
+          await until(() => callJson(at, 'GET', '/info').catch(() => null), `node ${which} answers`, 60_000)
+        },
+      }
+    },
     get: (path) => callJson(socket, 'GET', path),
     create: (path, body) => create(socket, path, body),
     stop,

@@ -12,7 +12,8 @@ import { nodeText, type Read, type SwarmNode } from './facts.ts'
  * - `refused`: it was asked, and kept a volume: in use, or in doubt. `failed`: it was asked, and it went wrong.
  * - `unreached`: it was not asked.
  */
-export type Coverage = 'done' | 'nothing' | 'drained' | 'down' | 'left' | 'refused' | 'failed' | 'unreached'
+export type Coverage = (typeof coverages)[number]
+export const coverages = ['done', 'nothing', 'drained', 'down', 'left', 'refused', 'failed', 'unreached'] as const
 
 export interface RecordedNode {
   id: string
@@ -65,7 +66,7 @@ const notAsked = (now: SwarmNode | null): { coverage: Coverage; why: string } =>
   if (now === null) return { coverage: 'left', why: 'it is in the Swarm no more' }
   if (now.state !== 'ready') return { coverage: 'down', why: `the Swarm says that it is ${now.state}` }
   if (now.availability !== 'active') return { coverage: 'drained', why: `its availability is ${now.availability}: no task is run there` }
-  return { coverage: 'unreached', why: 'it was not asked' }
+  return { coverage: 'unreached', why: 'there is no way to it: set volumeJobImage, or nodeEngines to an address that answers' }
 }
 
 export const isCovered = ({ coverage, acknowledged }: CoverageRow): boolean =>

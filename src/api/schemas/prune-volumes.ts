@@ -1,0 +1,35 @@
+/** The volumes of pruned releases, node by node. */
+import { Type } from 'typebox'
+import { coverages } from '../../model/prune/sweep/coverage.ts'
+import { closed, component, flag, oneOf, orNull, text, textOrNull, time } from './kinds.ts'
+import { reason } from './prune.ts'
+
+const name = (description: string) => text({ minLength: 1, maxLength: 255, description })
+
+export const volumesQuery = closed({ release: Type.Optional(name('All removals of this release, also those that have ended.')) })
+export const acknowledgeBody = closed({ release: name('That is being removed.'), node: name('Its id or host name.'), reason: reason() })
+
+export const VolumeCoverage = component(
+  'VolumeCoverage',
+  {
+    removalId: text(),
+    clusterId: text(),
+    release: text(),
+    complete: flag(),
+    nodes: Type.Array(
+      closed({
+        nodeId: text(),
+        hostname: textOrNull(),
+        coverage: oneOf(coverages),
+        deleted: Type.Array(text()),
+        left: Type.Array(text()),
+        why: textOrNull(),
+        acknowledged: orNull(closed({ by: text(), reason: text() })),
+      }),
+    ),
+    reported: Type.Array(text()),
+    begunAt: time(),
+    askedAt: time(),
+  },
+  'On which nodes the removal of a release has dealt with its volumes.',
+)

@@ -1,0 +1,88 @@
+/** From what specs mount and what a node reports, to what happens to each volume there (prune R52-R54, 7.4). */
+import { fieldsOf } from '../records.ts'
+import { uidLabel } from '../swarm/stamp.ts'
+import type { CoverageRow } from './coverage.ts'
+import { known } from './facts.ts'
+import { type VolumeFacts, volumeVerdict } from './volumes.ts'
+
+/** A volume as its node reports it. */
+export interface NodeVolume {
+  name: string
+  createdAt: string
+  driver: string
+  /** Its labels; null: it lacks that one. */
+  uid: string | null
+  stack: string | null
+  /** Containers that mount it, running or not. */
+  mounting: string[]
+  /** By the Engine's own count, which can be wrong (case A7). */
+  unused: boolean
+}
+
+export const isNodeVolume = (value: unknown): value is NodeVolume => {
+  const { name, createdAt, driver, uid, stack, mounting, unused } = fieldsOf(value)
+  const texts = [name, createdAt, driver, ...[uid, stack].filter((one) => one !== null)]
+  return Array.isArray(mounting) && typeof unused === 'boolean' && texts.concat(mounting).every((one) => typeof one === 'string')
+}
+
+/** The named volumes of a task template, each with the release whose label it would be made with. */
+const mountsOf = (template: unknown): { volume: string; uid: unknown }[] => {
+  const mounts = fieldsOf(fieldsOf(template)['ContainerSpec'])['Mounts']
+  return (Array.isArray(mounts) ? mounts : []).flatMap((mount) => {
+    const { Type: type, Source: volume, VolumeOptions: options } = fieldsOf(mount)
+    return type === 'volume' && typeof volume === 'string' ? [{ volume, uid: fieldsOf(fieldsOf(options)['Labels'])[uidLabel] }] : []
+  })
+}
+
+export interface VolumePlace {
+  uid: string
+  nodeId: string
+  volume: string
+}
+
+/** Of tasks in any state: one that failed may have made its volume first. */
+export const placesIn = (tasks: readonly { nodeId: string; spec: unknown }[]): VolumePlace[] =>
+  tasks.flatMap(({ nodeId, spec }) =>
+    mountsOf(spec).flatMap(({ volume, uid }) => (nodeId !== '' && typeof uid === 'string' ? [{ uid, nodeId, volume }] : [])),
+  )
+
+/** A source such as `data-{{.Task.Slot}}` is filled in on the node, so it counts for every name that it could become. */
+const mayName = (source: string, name: string): boolean =>
+  source.includes('{{')
+    ? name.startsWith(source.slice(0, source.indexOf('{{')).trim()) && name.endsWith(source.slice(source.lastIndexOf('}}') + 2).trim())
+    : source === name
+
+/** Names of the services whose spec mounts the volume, at any number of replicas (prune R53). */
+export const servicesMounting = (services: readonly { name: string; spec: unknown }[], volume: string): string[] =>
+  services.filter(({ spec }) => mountsOf(fieldsOf(spec)['TaskTemplate']).some((one) => mayName(one.volume, volume))).map((one) => one.name)
+
+export interface VolumeOwner extends Pick<VolumeFacts, 'release' | 'uid' | 'policy' | 'undeclaredForMs'> {
+  /** The volumes that its verified records claim. */
+  names: readonly string[]
+}
+
+/** `kept`: the release's own, so its node stays open. `reported`: not provably its own, so a person is told and nothing waits for it. */
+export type VolumeFate = { kind: 'delete' } | { kind: 'kept' | 'reported'; why: string }
+
+export const fateOf = (owner: VolumeOwner, volume: NodeVolume, services: readonly string[]): VolumeFate => {
+  const { name, uid, stack, mounting, unused, driver } = volume
+  const verdict = volumeVerdict({
+    ...owner,
+    name,
+    recorded: known(owner.names.includes(name)),
+    labels: known({ uid, stack }),
+    services: known(services),
+    containers: known({ mounting, counted: unused ? 0 : Math.max(1, mounting.length) }),
+  })
+  if (verdict.kind !== 'delete') return { kind: uid === owner.uid ? 'kept' : 'reported', why: verdict.why }
+  if (driver === 'local') return verdict
+  return { kind: 'kept', why: `its driver is ${driver}, so other machines may use its data: remove it by hand` }
+}
+
+const longestRestMs = 900_000
+
+/** ms: when nodes that refused or failed are asked again. The pause doubles up to 15 minutes, so that a shared volume does not cost a job in every sweep. */
+export const askAgainAt = (begunAt: number, askedAt: number): number => askedAt + Math.min(askedAt - begunAt, longestRestMs)
+
+/** Whether a node was asked and still has something open. */
+export const isRetry = ({ coverage }: CoverageRow): boolean => coverage === 'refused' || coverage === 'failed'

@@ -1,0 +1,17 @@
+/** The nodes of a Swarm, as the decisions take them. */
+import { known, type Read, type SwarmNode, unread } from '../../model/prune/sweep/facts.ts'
+import type { Swarm } from '../../providers/swarm/index.ts'
+
+/** A state or availability that is new to us counts as one in which no task runs. */
+export const nodesOn = async ({ swarm, signal }: { swarm: Swarm; signal: AbortSignal }): Promise<Read<SwarmNode[]>> => {
+  const listed = await swarm.nodes({ signal })
+  if (listed.kind !== 'complete') return unread(listed.why)
+  return known(
+    listed.objects.map(({ id, hostname, state, spec }) => ({
+      id,
+      hostname,
+      state: (['ready', 'down', 'disconnected'] as const).find((one) => one === state) ?? 'unknown',
+      availability: (['active', 'drain'] as const).find((one) => one === spec.Availability) ?? 'pause',
+    })),
+  )
+}

@@ -1,0 +1,185 @@
+/**
+ * What runs against the Engine of one node: inside the controller where it can reach that Engine, and else as the program of a job (prune 7.4).
+ *
+ * The job gets the source text of these functions, so it needs no image of ours and is always of the controller's version. They may therefore use only each
+ * other and the globals of Node.js, and each must be listed in `programText`.
+ */
+import type { NodeVolume } from '../../model/prune/sweep/node-volumes.ts'
+
+export interface Doomed {
+  nodeId: string
+  name: string
+  /** As the look saw it: a volume has no id, and one that was made again under the name is another. */
+  createdAt: string
+}
+
+type Label = readonly [key: string, value: string]
+
+export interface NodeRequest {
+  uid: Label
+  stack: Label
+  /** A look reports these volumes, and all that carry one of both labels. */
+  names: readonly string[]
+  /** Null: a look. */
+  doomed: readonly Doomed[] | null
+}
+
+export type Deletion = { kind: 'accepted' | 'gone'; requestId: null } | { kind: 'blocked'; by: string } | { kind: 'changed'; why: string }
+
+export interface NodeReport {
+  /** What is there; after a delete, what still is. */
+  volumes: NodeVolume[]
+  deletions: { name: string; outcome: Deletion }[]
+}
+
+export interface NodePort {
+  /** @throws an error with a `status` where the Engine refuses */
+  call(method: 'GET' | 'DELETE', path: string, query?: Record<string, string>): Promise<unknown>
+  pause(ms: number): Promise<void>
+  /** Asked right before each deletion. @throws where nothing may be deleted any more */
+  check(): void
+}
+
+type Labelled = { Labels?: Record<string, string> | null }
+type Listing = { Volumes: (Labelled & { Name: string; Driver: string; CreatedAt?: string })[] | null; Warnings?: string[] | null }
+type Container = Labelled & { Id: string; Names?: string[]; Mounts?: { Name?: string }[] | null }
+
+const listOnNode = async (port: NodePort, query: Record<string, string>): Promise<NonNullable<Listing['Volumes']>> => {
+  const { Volumes: volumes, Warnings: warnings } = (await port.call('GET', '/volumes', query)) as Listing
+  if (volumes === undefined || warnings?.length) throw new Error(`its list of volumes is incomplete: ${warnings?.join('; ') ?? 'no list'}`)
+  return volumes ?? []
+}
+
+const readOnNode = async (port: NodePort, { uid, stack, names }: NodeRequest): Promise<{ volumes: NodeVolume[]; ending: boolean }> => {
+  const has = (one: Labelled, [key, value]: Label): boolean => one.Labels?.[key] === value
+  const found = (await listOnNode(port, {})).filter((one) => names.includes(one.Name) || has(one, uid) || has(one, stack))
+  if (found.length === 0) return { volumes: [], ending: false }
+  const containers = (await port.call('GET', '/containers/json', { all: 'true' })) as Container[]
+  const unused = await listOnNode(port, { filters: '{"dangling":["true"]}' })
+  const users = (name: string): Container[] => containers.filter((one) => one.Mounts?.some((mount) => mount.Name === name))
+  return {
+    volumes: found.map((one) => ({
+      name: one.Name,
+      createdAt: one.CreatedAt ?? '',
+      driver: one.Driver,
+      uid: one.Labels?.[uid[0]] ?? null,
+      stack: one.Labels?.[stack[0]] ?? null,
+      mounting: users(one.Name).map((user) => user.Names?.[0]?.slice(1) ?? user.Id),
+      unused: unused.some((each) => each.Name === one.Name),
+    })),
+    ending: found.some((one) => has(one, uid) && users(one.Name).some((user) => has(user, stack))),
+  }
+}
+
+/** Tries every 2 s for 30 s (prune R48): a container outlives its task by a few seconds (docker facts 3.6). */
+const patiently = async <T>(port: NodePort, attempt: () => Promise<T>, again: (result: T) => boolean): Promise<T> => {
+  for (let tries = 0; ; tries++) {
+    const result = await attempt()
+    if (tries === 15 || !again(result)) return result
+    await port.pause(2000)
+  }
+}
+
+const deleteOnNode = async (port: NodePort, request: NodeRequest, { name, createdAt }: Doomed): Promise<Deletion> => {
+  const now = (await readOnNode(port, request)).volumes.find((one) => one.name === name)
+  if (now === undefined) return { kind: 'gone', requestId: null }
+  if (now.uid !== request.uid[1] || now.createdAt !== createdAt) return { kind: 'changed', why: 'it is not the volume that was judged' }
+  if (now.mounting.length > 0 || !now.unused) return { kind: 'changed', why: 'a container uses it now' }
+  port.check()
+  try {
+    await port.call('DELETE', `/volumes/${encodeURIComponent(name)}`)
+    return { kind: 'accepted', requestId: null }
+  } catch (error) {
+    const { status, message } = error as { status?: number; message: string }
+    if (status === 404) return { kind: 'gone', requestId: null }
+    if (status === 409) return { kind: 'blocked', by: message }
+    throw error
+  }
+}
+
+/** The node's id in its Swarm, by its Engine's own word; empty: it is in none. */
+export const nodeIdAt = async (port: Pick<NodePort, 'call'>): Promise<string> =>
+  ((await port.call('GET', '/info')) as { Swarm?: { NodeID?: string } }).Swarm?.NodeID ?? ''
+
+/** @throws where anything could not be read, or the Engine is another node's: neither ever looks like "no volumes" */
+export const runOnNode = async (port: NodePort, nodeId: string, request: NodeRequest): Promise<NodeReport> => {
+  if ((await nodeIdAt(port)) !== nodeId) throw new Error(`the Engine that answered is not that of the node ${nodeId}`)
+  const deletions: NodeReport['deletions'] = []
+  for (const one of (request.doomed ?? []).filter((each) => each.nodeId === nodeId)) {
+    const outcome = await patiently(
+      port,
+      () => deleteOnNode(port, request, one),
+      ({ kind }) => kind === 'blocked',
+    )
+    deletions.push({ name: one.name, outcome })
+  }
+  const { volumes } = await patiently(
+    port,
+    () => readOnNode(port, request),
+    ({ ending }) => ending && request.doomed === null,
+  )
+  return { volumes, deletions }
+}
+
+/** What the controller signs for a job. */
+export interface JobOrder {
+  type: 'volume-job'
+  clusterId: string
+  nonce: string
+  /** ms since 1970: a job that outlives its controller deletes nothing after this. */
+  notAfter: number
+  request: NodeRequest
+}
+
+export type NodeReply = { report: NodeReport } | { error: string }
+
+const overSocket =
+  (socketPath: string): NodePort['call'] =>
+  (method, path, query) =>
+    new Promise((resolve, reject) => {
+      const options = { socketPath, method, path: `${path}?${new URLSearchParams(query)}`, signal: AbortSignal.timeout(60_000) }
+      const call = process.getBuiltinModule('node:http').request(options, (answer) => {
+        const { statusCode: status = 500 } = answer
+        process
+          .getBuiltinModule('node:stream/consumers')
+          .text(answer)
+          .then((text): unknown => {
+            if (status >= 300) throw Object.assign(new Error(text.trim()), { status })
+            return text === '' ? null : JSON.parse(text)
+          })
+          .then(resolve, reject)
+      })
+      call.on('error', reject).end()
+    })
+
+const jobMain = async ([socket = '', text = '', signature = '', publicKey = '']: string[]): Promise<void> => {
+  const order = JSON.parse(text) as JobOrder
+  const port: NodePort = {
+    call: overSocket(socket),
+    pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+    check() {
+      if (!(Date.now() <= order.notAfter)) throw new Error('the request has expired: the job began late, or the clock of the node is ahead')
+    },
+  }
+  const key = { key: Buffer.from(publicKey, 'base64'), format: 'der', type: 'spki' } as const
+  const signed = process.getBuiltinModule('node:crypto').verify(null, Buffer.from(text), key, Buffer.from(signature, 'base64'))
+  const reply: NodeReply = signed
+    ? await runOnNode(port, process.env['NODE_ID'] ?? '?', order.request).then(
+        (report) => ({ report }),
+        (error: Error) => ({ error: error.message }),
+      )
+    : { error: 'the request is not as the controller signed it' }
+  // In short lines, because an Engine cuts long ones.
+  const lines =
+    Buffer.from(JSON.stringify(reply))
+      .toString('base64')
+      .match(/.{1,4000}/g) ?? []
+  process.stdout.write(lines.map((line) => `${order.nonce}:${line};\n`).join(''))
+}
+
+/** For `node -e`; its arguments are the Engine's socket, the order, its signature and the public key. */
+export const programText = (): string =>
+  Object.entries({ listOnNode, readOnNode, patiently, deleteOnNode, nodeIdAt, runOnNode, overSocket, jobMain })
+    .map(([name, code]) => `const ${name} = ${code.toString()};\n`)
+    .join('')
+    .concat('jobMain(process.argv.slice(1))')

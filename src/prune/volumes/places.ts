@@ -1,0 +1,25 @@
+/** Records on which nodes releases keep data, whether or not volumes are pruned: once a node is removed, its Swarm knows nothing of it (prune R52, 7.4). */
+import { placesIn, type VolumePlace } from '../../model/prune/sweep/node-volumes.ts'
+import type { Swarm } from '../../providers/swarm/index.ts'
+import type { Store } from '../../store/store.ts'
+import { addPlaces, placesOn } from '../../store/volumes.ts'
+import { nodesOn } from './nodes.ts'
+
+const keyOf = ({ uid, nodeId, volume }: VolumePlace): string => `${uid} ${nodeId} ${volume}`
+
+/** Writes, and asks the Swarm for host names, only where a place is new. Any process may: a place only ever widens where is looked. */
+export const recordPlaces = async (
+  store: Store,
+  { swarm, clusterId, signal }: { swarm: Swarm; clusterId: string; signal: AbortSignal },
+  tasks: Parameters<typeof placesIn>[0],
+): Promise<void> => {
+  const fresh = new Map(placesIn(tasks).map((one) => [keyOf(one), one]))
+  if (fresh.size === 0) return
+  for (const one of await store.read((session) => placesOn(session, clusterId))) fresh.delete(keyOf(one))
+  if (fresh.size === 0) return
+  const nodes = await nodesOn({ swarm, signal })
+  const names = new Map(nodes.read ? nodes.value.map((one) => [one.id, one.hostname]) : [])
+  // In one order, so that two writers can't deadlock.
+  const places = [...fresh].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, one]) => ({ ...one, hostname: names.get(one.nodeId) ?? null }))
+  await store.write((tx) => addPlaces(tx, clusterId, places))
+}

@@ -1,0 +1,80 @@
+/**
+ * Deletes the volumes of one release whose stack is gone, on every node that can be reached (prune R44-R54, 7.4). Called again in every sweep until it is
+ * complete; a node that fails holds up no other.
+ */
+import { coverageOf, type CoverageRow, isComplete, openRows, targetNodes } from '../../model/prune/sweep/coverage.ts'
+import { coverageLines, type CoverageLine } from '../../model/prune/sweep/coverage-text.ts'
+import { known, nodeText } from '../../model/prune/sweep/facts.ts'
+import { askAgainAt, isRetry } from '../../model/prune/sweep/node-volumes.ts'
+import type { StageInput } from '../../model/prune/sweep/removal-stage.ts'
+import { coverageOfRemoval, lockCoverage, placesOn, saveCoverage } from '../../store/volumes.ts'
+import { nodesOn } from './nodes.ts'
+import { type Purge, visitNodes } from './visit.ts'
+
+export interface Purged {
+  stage: Exclude<StageInput['volumes'], 'not-begun'>
+  /** What is news since the call before. */
+  lines: CoverageLine[]
+  /** What stays true, to be kept with the removal. */
+  notes: string[]
+}
+
+const stageOf = (rows: readonly CoverageRow[]): Purged['stage'] =>
+  isComplete(rows)
+    ? { complete: true }
+    : {
+        complete: false,
+        open: openRows(rows).map(({ nodeId, hostname, left, coverage, why }) => ({
+          kind: 'volume',
+          name: `${left.join(', ') || '(any)'} on ${nodeText({ id: nodeId, hostname })}`,
+          why: `${coverage}: ${why ?? ''}`,
+        })),
+      }
+
+/** @throws what the journal throws, and the signal's reason */
+export const purgeVolumes = async (purge: Purge): Promise<Purged> => {
+  const { store, context, owner, removalId, reach } = purge
+  const { clusterId } = context
+  const places = await store.read((session) => placesOn(session, clusterId, owner.uid))
+  if (owner.names.length === 0 && places.length === 0) return { stage: { complete: true }, lines: [], notes: [] }
+  const stored = await store.read((session) => coverageOfRemoval(session, removalId))
+  const nodes = await nodesOn(context)
+  const targets = targetNodes(
+    places.map(({ nodeId, hostname }) => ({ id: nodeId, hostname })),
+    nodes,
+  )
+  if (!targets.read) return { stage: { unread: targets.why }, lines: [], notes: [] }
+  const current = targets.nodes.flatMap((one) => one.now ?? [])
+
+  const now = await context.now()
+  const due = stored === undefined || now >= askAgainAt(stored.begunAt, stored.askedAt)
+  const resting = due ? [] : stored.nodes.filter((row) => isRetry(row) && current.some((one) => one.id === row.nodeId))
+  const rests = (id: string): CoverageRow | undefined => resting.find((row) => row.nodeId === id)
+  const wanted = openRows(coverageOf(targets.nodes, new Map(), stored?.nodes ?? [])).filter((row) => !rests(row.nodeId))
+  const { answers, reported } = await visitNodes(purge, reach.open(context, current), wanted)
+
+  const linesOf = (rows: readonly CoverageRow[]): CoverageLine[] => coverageLines(owner.release, rows, known(current.map((one) => one.id)))
+  return purge.journal.write(async (tx) => {
+    // Read again: a person may have acknowledged a node meanwhile.
+    const before = await lockCoverage(tx, removalId)
+    const rows = coverageOf(targets.nodes, answers, before?.nodes ?? []).map((row) => {
+      const recorded = places.filter((one) => one.nodeId === row.nodeId && !row.deleted.includes(one.volume)).map((one) => one.volume)
+      const unseen = row.why !== null && row.left.length === 0
+      return rests(row.nodeId) ?? (unseen ? { ...row, left: recorded } : row)
+    })
+    const news = reported.filter((text) => !before?.reported.includes(text))
+    await saveCoverage(tx, {
+      removalId,
+      clusterId,
+      release: owner.release,
+      nodes: rows,
+      reported: [...(before?.reported ?? []), ...news],
+      begunAt: before?.begunAt ?? tx.now,
+      askedAt: before === undefined || answers.size > 0 ? tx.now : before.askedAt,
+    })
+    const said = new Set(before === undefined ? [] : linesOf(before.nodes).map((one) => one.text))
+    const lines = [...linesOf(rows).filter((one) => !said.has(one.text)), ...news.map((text): CoverageLine => ({ level: 'warn', text }))]
+    const notes = [...(before?.reported ?? []), ...news, ...(isComplete(rows) ? linesOf(rows).map((one) => one.text) : [])]
+    return { stage: stageOf(rows), lines, notes }
+  })
+}

@@ -1,0 +1,91 @@
+/** How a request gets to each node: the manager's own Engine, then a job, then the Engines that the settings name (prune 7.4). */
+import { errorText, redact } from '../../lib/redact.ts'
+import type { SwarmNode } from '../../model/prune/sweep/facts.ts'
+import type { EngineCalls } from '../../providers/swarm/index.ts'
+import type { LoopContext } from '../loop/context.ts'
+import type { RecordsContext } from '../records/write.ts'
+import { createJobs, type Jobs } from './job.ts'
+import { nodeIdAt, type NodePort, type NodeReply, type NodeRequest, runOnNode } from './on-node.ts'
+
+export interface ReachOptions {
+  /** Any image with Node.js; null: no job is run. */
+  image: string | null
+  /** By names that are for people only: each Engine is asked which node it is. */
+  engines: ReadonlyMap<string, EngineCalls>
+}
+
+/** @returns by node id; a node that there is no way to is missing. @throws the signal's reason (prune R48) */
+export type Ask = (nodes: readonly string[], request: NodeRequest) => Promise<Map<string, NodeReply>>
+
+export interface Reach extends Pick<Jobs, 'clear'> {
+  /** For one purge: a node is asked again the way it answered first. @param all the nodes that the Swarm has now */
+  open(context: RecordsContext, all: readonly SwarmNode[]): Ask
+}
+
+export const createReach = (loop: Pick<LoopContext, 'time' | 'log'>, { image, engines }: ReachOptions): Reach => {
+  const jobs = createJobs(loop)
+
+  const portOf = (context: RecordsContext, engine: EngineCalls): NodePort => ({
+    call: async (method, path, query = {}) => (await engine.call({ method, path, query, signal: context.signal })).body,
+    pause: (ms) => loop.time.pause(ms, context.signal),
+    check() {
+      if (!context.stands()) throw new Error('the controller lost its lease, or the release is declared again')
+    },
+  })
+
+  const identify = async (context: RecordsContext, named: ReachOptions['engines']): Promise<Map<string, NodePort>> => {
+    const ports = new Map<string, NodePort>()
+    const one = async ([name, engine]: [string, EngineCalls]): Promise<void> => {
+      const port = portOf(context, engine)
+      try {
+        ports.set(await nodeIdAt(port), port)
+      } catch (error) {
+        loop.log.warn({ engine: name, error: errorText(error) }, 'the Engine of a node does not answer')
+      }
+    }
+    await Promise.all([...named].map(one))
+    return ports
+  }
+
+  return {
+    clear: (context, services) => jobs.clear(context, services),
+    open(context, all) {
+      const direct = new Map<string, NodePort>()
+      return async (nodes, request) => {
+        const replies = new Map<string, NodeReply>()
+        const through = async (id: string, port: NodePort | undefined): Promise<void> => {
+          if (port === undefined) return
+          direct.set(id, port)
+          replies.set(
+            id,
+            await runOnNode(port, id, request).then(
+              (report) => ({ report }),
+              (error: unknown) => ({ error: errorText(error) }),
+            ),
+          )
+        }
+        const byJob = async (): Promise<void> => {
+          const ids = all
+            .filter((one) => one.state === 'ready' && one.availability === 'active' && nodes.includes(one.id) && !direct.has(one.id))
+            .map((one) => one.id)
+          if (image === null || ids.length === 0) return
+          const except = all.map((one) => one.id).filter((id) => !ids.includes(id))
+          for (const [id, reply] of await jobs.run(context, { image, request, nodes: ids, except }))
+            replies.set(id, 'error' in reply ? { error: redact(reply.error) } : reply)
+        }
+        if (nodes.length === 0) return replies
+        const looking = request.doomed === null
+        const first = looking ? await identify(context, new Map([['manager', context.swarm.engine]])) : direct
+        await Promise.all([...nodes.map((id) => through(id, first.get(id))), byJob()])
+        const silent = nodes.filter((id) => !('report' in (replies.get(id) ?? {})))
+        // A delete is never sent a second way: by then its verdict is old.
+        if (looking && silent.length > 0) {
+          const configured = await identify(context, engines)
+          await Promise.all(silent.map((id) => through(id, configured.get(id))))
+        }
+        context.signal.throwIfAborted()
+        return replies
+      }
+    },
+  }
+}

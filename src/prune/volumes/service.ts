@@ -1,0 +1,57 @@
+/** What people ask about the volumes of pruned releases; any replica answers, from the database (prune 7.4). */
+import type { Actor } from '../../engine/actor.ts'
+import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import { acknowledge, isComplete, isCovered } from '../../model/prune/sweep/coverage.ts'
+import { nodeText } from '../../model/prune/sweep/facts.ts'
+import { swarmScope } from '../../model/prune/sweep/unit.ts'
+import { listCoverage, lockCoverage, saveCoverage, type VolumeCoverage } from '../../store/volumes.ts'
+import type { LoopContext } from '../loop/context.ts'
+
+export interface VolumeCoverageView extends Omit<VolumeCoverage, 'removalId'> {
+  removalId: string
+  complete: boolean
+}
+
+export interface VolumeService {
+  /** Newest first. Without a release: of the removals that have not ended; with one: of all its removals. */
+  list(release?: string): Promise<VolumeCoverageView[]>
+  /**
+   * Gives up what a node that left the Swarm had of a release. Deletes nothing; audited.
+   * @param word `node` is an id, or a host name that only one open row has
+   * @throws LeaseholdError not_found, bad_request
+   */
+  acknowledge(actor: Actor, word: { release: string; node: string; reason: string }): Promise<VolumeCoverageView>
+}
+
+const viewOf = (one: VolumeCoverage): VolumeCoverageView => ({ ...one, complete: isComplete(one.nodes) })
+
+export const createVolumeService = ({ store, controllerId }: Pick<LoopContext, 'store' | 'controllerId'>): VolumeService => ({
+  list: async (release) => (await store.read((session) => listCoverage(session, controllerId, release))).map(viewOf),
+  acknowledge: (actor, { release, node, reason }) =>
+    store.write(async (tx) => {
+      const open = (await listCoverage(tx, controllerId))
+        .filter((one) => one.release === release)
+        .flatMap(({ removalId, nodes }) => nodes.filter((row) => !isCovered(row)).map((row) => ({ ...row, removalId })))
+      const named = open.filter((row) => row.nodeId === node || row.hostname === node)
+      if (named.length > 1)
+        throw new LeaseholdError(
+          'bad_request',
+          `several nodes are called ${node}: name one by its id (${named.map((row) => row.nodeId).join(', ')})`,
+        )
+      const [row] = named
+      const before = row && (await lockCoverage(tx, row.removalId))
+      if (row === undefined || before === undefined) {
+        const others = open.map((one) => nodeText({ id: one.nodeId, hostname: one.hostname })).join(', ')
+        const hint = others === '' ? '"leasehold prune volumes" lists what is open' : `it waits for ${others}`
+        throw new LeaseholdError('not_found', `no removal of "${release}" waits for a node "${node}"; ${hint}`)
+      }
+      const said = acknowledge(before.nodes, row.nodeId, { by: actor.name, reason })
+      if (!said.ok) throw new LeaseholdError('bad_request', said.why)
+      const after = { ...before, nodes: said.rows }
+      await saveCoverage(tx, after)
+      const body = { action: 'volumes-acknowledge', release, node: row.nodeId, hostname: row.hostname, volumes: row.left, reason }
+      await auditOperator(tx, actor, { project: null, scope: swarmScope(before.clusterId), removalId: before.removalId }, body)
+      return viewOf(after)
+    }),
+})

@@ -1,0 +1,103 @@
+/** One visit to some nodes: look, judge against a fresh list of all services, commit an intent for each volume, delete, and see what is left (prune R53, R54). */
+import type { RemovalId } from '../../model/ids.ts'
+import { namespaceLabel, uidLabel } from '../../model/prune/swarm/stamp.ts'
+import type { CoverageRow, NodeAnswer } from '../../model/prune/sweep/coverage.ts'
+import { nodeText } from '../../model/prune/sweep/facts.ts'
+import { fateOf, type NodeVolume, servicesMounting, type VolumeFate, type VolumeOwner } from '../../model/prune/sweep/node-volumes.ts'
+import type { RemoveOutcome } from '../../providers/swarm/index.ts'
+import type { Store, Tx } from '../../store/store.ts'
+import type { RecordsContext } from '../records/write.ts'
+import type { Doomed, NodeReply, NodeRequest } from './on-node.ts'
+import type { Ask, Reach } from './reach.ts'
+
+export interface VolumeCall {
+  intentId: string
+  nodeId: string
+  name: string
+  /** Null: nobody recorded what came of it. */
+  outcome: string | null
+}
+
+/** The removal's audit. */
+export interface VolumeJournal {
+  /** Commits the intent. @throws where the removal may not go on */
+  intend(nodeId: string, volume: NodeVolume): Promise<void>
+  answer(call: VolumeCall, outcome: RemoveOutcome): Promise<void>
+  /** All of this removal, by any process. */
+  calls(): Promise<VolumeCall[]>
+  /** @throws where another process has the removal now */
+  write<T>(body: (tx: Tx) => Promise<T>): Promise<T>
+}
+
+export interface Purge {
+  store: Store
+  context: RecordsContext
+  reach: Reach
+  journal: VolumeJournal
+  removalId: RemovalId
+  owner: VolumeOwner
+  /** Releases that git declares with this volume, deployed or not. */
+  declaring(volume: string): readonly string[]
+}
+
+/** Answers open intents from what nodes report: also those of a controller that died, or of a job whose reply was lost. */
+const answerIntents = async ({ journal }: Purge, replies: ReadonlyMap<string, NodeReply>): Promise<void> => {
+  for (const call of await journal.calls()) {
+    const reply = replies.get(call.nodeId)
+    if (call.outcome !== null || reply === undefined || 'error' in reply) continue
+    const said = reply.report.deletions.find((one) => one.name === call.name)?.outcome
+    if (!reply.report.volumes.some((one) => one.name === call.name)) await journal.answer(call, said ?? { kind: 'gone', requestId: null })
+    else if (said?.kind === 'blocked' || said?.kind === 'changed') await journal.answer(call, said)
+    else await journal.answer(call, { kind: 'unknown', error: 'the node still lists a volume of that name' })
+  }
+}
+
+const volumesIn = (reply: NodeReply): NodeVolume[] => ('report' in reply ? reply.report.volumes : [])
+
+/** @returns `answers` by node id, of those that there was a way to; `reported`: volumes that stay and are not provably the release's */
+export const visitNodes = async (
+  purge: Purge,
+  ask: Ask,
+  nodes: readonly CoverageRow[],
+): Promise<{ answers: Map<string, NodeAnswer>; reported: string[] }> => {
+  const { context, journal, owner } = purge
+  const answers = new Map<string, NodeAnswer>()
+  const reported: string[] = []
+  const look: NodeRequest = { uid: [uidLabel, owner.uid], stack: [namespaceLabel, owner.release], names: owner.names, doomed: null }
+  const seen = await ask(
+    nodes.map((one) => one.nodeId),
+    look,
+  )
+  if (seen.size === 0) return { answers, reported }
+  await answerIntents(purge, seen)
+
+  // After the look, which can take minutes.
+  const services = await context.swarm.services.list({}, { signal: context.signal })
+  const judge = (volume: NodeVolume): VolumeFate =>
+    services.kind === 'complete'
+      ? fateOf(owner, volume, [...servicesMounting(services.objects, volume.name), ...purge.declaring(volume.name)])
+      : { kind: 'kept', why: `the services that might mount it could not be listed: ${services.why}` }
+  const doomed: Doomed[] = []
+  for (const [nodeId, reply] of seen)
+    for (const volume of volumesIn(reply).filter((one) => judge(one).kind === 'delete')) {
+      await journal.intend(nodeId, volume)
+      doomed.push({ nodeId, name: volume.name, createdAt: volume.createdAt })
+    }
+  const after = await ask([...new Set(doomed.map((one) => one.nodeId))], { ...look, doomed })
+  await answerIntents(purge, after)
+
+  const gone = (await journal.calls()).filter(({ outcome }) => outcome === 'accepted' || outcome === 'gone')
+  for (const { nodeId, hostname } of nodes) {
+    const reply = after.get(nodeId) ?? seen.get(nodeId)
+    if (reply === undefined) continue
+    const deleted = gone.filter((one) => one.nodeId === nodeId).map((one) => one.name)
+    const kept: { name: string; why: string }[] = []
+    for (const volume of volumesIn(reply)) {
+      const fate = judge(volume)
+      if (fate.kind === 'reported') reported.push(`the volume ${volume.name} stays on ${nodeText({ id: nodeId, hostname })}: ${fate.why}`)
+      else kept.push({ name: volume.name, why: fate.kind === 'delete' ? 'it is still there, and is tried again' : fate.why })
+    }
+    answers.set(nodeId, 'error' in reply ? { kind: 'failed', deleted, why: reply.error } : { kind: 'asked', deleted, kept })
+  }
+  return { answers, reported }
+}

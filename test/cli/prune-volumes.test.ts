@@ -1,0 +1,53 @@
+/** `prune volumes` and `prune acknowledge`, over a real API. */
+import { expect, it, onTestFinished } from 'vitest'
+import { sealAll } from '../../src/engine/seal.ts'
+import { makeBench } from '../api/support.ts'
+import { playedNode, volumeWorld } from '../support/prune-volumes.ts'
+import { eachStore } from '../support/stores.ts'
+import { sandbox } from './run-cli.ts'
+
+eachStore('the commands of volumes', (open) => {
+  it('show a node that was replaced by another as open, until a person gives it up (prune R52)', async () => {
+    const w = await volumeWorld({ store: await open() })
+    const bench = await makeBench(w.store, { start: false, prune: w.prune() })
+    const box = sandbox(await bench.api.listen({ host: '127.0.0.1', port: 0 }))
+    box.environment['LEASEHOLD_TOKEN'] = bench.admin
+    onTestFinished(() => box.remove())
+    const run = (words: string) => box.run(words.split(' '))
+    try {
+      expect((await run('prune volumes')).out).toBe('no removal waits for volumes\n')
+      // As many nodes as before, and no task tells of the old one any more.
+      const fresh = playedNode('node4')
+      w.wire.nodes[2] = fresh.listed
+      w.fake.nodes = 2
+      w.engines.delete('c')
+      await w.depart()
+      expect((await run('prune volumes')).out).toMatch(
+        /volumes may be left.*host-node3 \(node3\): left.*not deleted: db_data.*prune acknowledge db node3/s,
+      )
+      for (const [words, why] of [
+        ['db node3', 'say why'],
+        ['db node4 --reason x', 'has not left the Swarm'],
+        ['db nobody --reason x', 'it waits for host-node4, host-node3'],
+      ] as const) {
+        const { status, err } = await run(`prune acknowledge ${words}`)
+        expect([status === 0, err]).toEqual([false, expect.stringContaining(why)])
+      }
+      w.engines.set('d', fresh.engine)
+      await w.pass()
+      expect([await w.rows(), await w.stages()]).toEqual([['done', 'done', 'nothing', 'left'], ['db residual']])
+
+      expect((await run('prune acknowledge db host-node3 --reason shredded')).out).toMatch(/given up by .*: shredded/)
+      await w.pass()
+      expect([w.left(), w.records()]).toEqual([['', '', 'db_data'], []])
+      expect(JSON.parse((await run('prune volumes db --json')).out)).toMatchObject([{ release: 'db', complete: true }])
+      expect((await run('prune explain db')).out).not.toContain('every node')
+      expect((await run('audit list')).out).toMatch(/volumes-acknowledge.*shredded/)
+      await sealAll(w.store, 'test')
+      const verified = await run('audit verify')
+      expect(verified.status, verified.out).toBe(0)
+    } finally {
+      await bench.close()
+    }
+  })
+})
