@@ -1,10 +1,31 @@
-/** The part of the soak that needs a real Swarm of three nodes: a controller dies before and after every single call of an apply (prune R79). */
-import { startSwarm, swarmAvailable } from '../support/services/swarm.ts'
+/** The part of the soak that needs a real Swarm of three nodes: a controller dies before and after every single call of an apply (prune R79), and after every call of a removal. */
+import { playRemovalDeath, removalCalls } from '../support/removal-deaths.ts'
+import { startSwarm, swarmAvailable, type Swarm } from '../support/services/swarm.ts'
 import { playDeath, type Death } from '../support/swarm-deaths.ts'
 import { socketEngine } from '../support/swarm-socket.ts'
 
 /** An apply makes more calls than this, or it was not played. */
 const fewestCalls = 12
+
+const atOnce = 4
+
+/** @returns as `playDeaths` */
+export const playRemovalDeaths = async (swarm: Swarm): Promise<string | null> => {
+  const image = await swarm.loadImage(['node'])
+  for (let deaths = 0; ; deaths += atOnce) {
+    const played = await Promise.allSettled(
+      Array.from({ length: atOnce }, (_, index) => playRemovalDeath(swarm, image, deaths + index + 1)),
+    )
+    const failed = played.find((one) => one.status === 'rejected')
+    if (failed !== undefined) return String(failed.reason)
+    const died = played.filter((one) => one.status === 'fulfilled' && one.value !== null).length
+    if (died === atOnce) continue
+    if (deaths + died < removalCalls)
+      return `only ${deaths + died} calls of a removal were there to die after: it makes ${removalCalls} at least`
+    process.stderr.write(`a real Swarm: died after each of the ${deaths + died} calls of a removal\n`)
+    return null
+  }
+}
 
 /** @returns what does not hold; null: all of it does, and how often it died was said */
 export const playDeaths = async (): Promise<string | null> => {
@@ -28,7 +49,7 @@ export const playDeaths = async (): Promise<string | null> => {
         process.stderr.write(`a real Swarm: died ${when} each of the ${deaths} calls of the ${kind} apply\n`)
       }
     }
-    return null
+    return await playRemovalDeaths(swarm)
   } finally {
     await swarm.stop()
   }
