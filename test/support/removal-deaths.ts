@@ -6,7 +6,7 @@ import { namesOn, realWorld } from './prune-real.ts'
 import type { Swarm } from './services/swarm.ts'
 
 /** A removal makes at least so many calls, from the sweep that scales it to the proof for its head. */
-export const removalCalls = 85
+export const removalCalls = 95
 
 /** @param at from 1 @returns the call that it died after; null: there is no such call @throws what does not hold */
 export const playRemovalDeath = async (swarm: Swarm, image: string, at: number): Promise<string | null> => {

@@ -103,7 +103,10 @@ export const nodeIdAt = async (port: Pick<NodePort, 'call'>): Promise<string> =>
 
 /** @throws where anything could not be read, or the Engine is another node's: neither ever looks like "no volumes" */
 export const runOnNode = async (port: NodePort, nodeId: string, request: NodeRequest): Promise<NodeReport> => {
-  if ((await nodeIdAt(port)) !== nodeId) throw new Error(`the Engine that answered is not that of the node ${nodeId}`)
+  const confirm = async (): Promise<void> => {
+    if ((await nodeIdAt(port)) !== nodeId) throw new Error(`the Engine that answered is not that of the node ${nodeId}`)
+  }
+  await confirm()
   const deletions: NodeReport['deletions'] = []
   for (const one of (request.doomed ?? []).filter((each) => each.nodeId === nodeId)) {
     const outcome = await patiently(
@@ -118,6 +121,8 @@ export const runOnNode = async (port: NodePort, nodeId: string, request: NodeReq
     () => readOnNode(port, request),
     ({ ending }) => ending && request.doomed === null,
   )
+  // The address may have moved meanwhile, and on another machine every volume looks absent.
+  await confirm()
   return { volumes, deletions }
 }
 

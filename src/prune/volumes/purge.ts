@@ -9,7 +9,7 @@ import { askAgainAt, isRetry } from '../../model/prune/sweep/node-volumes.ts'
 import type { StageInput } from '../../model/prune/sweep/removal-stage.ts'
 import { coverageOfRemoval, lockCoverage, placesOn, saveCoverage } from '../../store/volumes.ts'
 import { nodesOn } from './nodes.ts'
-import { type Purge, visitNodes } from './visit.ts'
+import { type Purge, requireOurSwarm, visitNodes } from './visit.ts'
 
 export interface Purged {
   stage: Exclude<StageInput['volumes'], 'not-begun'>
@@ -31,7 +31,7 @@ const stageOf = (rows: readonly CoverageRow[]): Purged['stage'] =>
         })),
       }
 
-/** @throws what the journal throws, and the signal's reason */
+/** @throws what the journal throws, the signal's reason, and where another Swarm answers */
 export const purgeVolumes = async (purge: Purge): Promise<Purged> => {
   const { store, context, owner, removalId, reach } = purge
   const { clusterId } = context
@@ -44,6 +44,7 @@ export const purgeVolumes = async (purge: Purge): Promise<Purged> => {
     nodes,
   )
   if (!targets.read) return { stage: { unread: targets.why }, lines: [], notes: [] }
+  await requireOurSwarm(context)
   const current = targets.nodes.flatMap((one) => one.now ?? [])
 
   const now = await context.now()

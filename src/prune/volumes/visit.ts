@@ -6,7 +6,7 @@ import { nodeText } from '../../model/prune/sweep/facts.ts'
 import { fateOf, type NodeVolume, servicesMounting, type VolumeFate, type VolumeOwner } from '../../model/prune/sweep/node-volumes.ts'
 import type { RemoveOutcome } from '../../providers/swarm/index.ts'
 import type { Store, Tx } from '../../store/store.ts'
-import type { RecordsContext } from '../records/write.ts'
+import { confirmSwarm, type RecordsContext } from '../records/write.ts'
 import type { Doomed, NodeReply, NodeRequest } from './on-node.ts'
 import type { Ask, Reach } from './reach.ts'
 
@@ -52,6 +52,12 @@ const answerIntents = async ({ journal }: Purge, replies: ReadonlyMap<string, No
   }
 }
 
+/** After a listing: another Swarm would show none of our nodes, and no service that shares a volume (prune 7.2). @throws where it is not known to be ours */
+export const requireOurSwarm = async (context: RecordsContext): Promise<void> => {
+  const same = await confirmSwarm(context)
+  if (same.kind !== 'done') throw new Error(same.kind === 'lost' ? same.why : same.error)
+}
+
 const volumesIn = (reply: NodeReply): NodeVolume[] => ('report' in reply ? reply.report.volumes : [])
 
 /** @returns `answers` by node id, of those that there was a way to; `reported`: volumes that stay and are not provably the release's */
@@ -73,6 +79,7 @@ export const visitNodes = async (
 
   // After the look, which can take minutes.
   const services = await context.swarm.services.list({}, { signal: context.signal })
+  await requireOurSwarm(context)
   const judge = (volume: NodeVolume): VolumeFate =>
     services.kind === 'complete'
       ? fateOf(owner, volume, [...servicesMounting(services.objects, volume.name), ...purge.declaring(volume.name)])

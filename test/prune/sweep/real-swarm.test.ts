@@ -275,7 +275,7 @@ onSwarm('prune on a real Swarm', () => {
 
     it.each([1, 2, 3, 4, 5, 6])('converges after a death at the call of seed %i: no stranger lost, records last', async (seed) => {
       // Spread over the removal; the fifth falls just after the job that deletes volumes is created.
-      const at = 3 + ((seed * 13) % removalCalls)
+      const at = 5 + ((seed * 14) % removalCalls)
       expect(await playRemovalDeath(swarm, image, at)).not.toBeNull()
     })
   })

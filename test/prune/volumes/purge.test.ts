@@ -21,10 +21,10 @@ const refusing =
   (what: string, status = 500) =>
   (call: string) =>
     call.startsWith(what) && Promise.reject(new EngineSaysNo(status, 'it broke'))
-/** Runs between the look at node2 and the request to delete there: its Engine is asked who it is for the third time then. */
+/** Runs between the look at node2 and the request to delete there: its Engine is asked who it is for the fourth time then. */
 const afterTheLook = (w: VolumeWorld, change: () => unknown): void => {
   let asked = 0
-  w.b.before = (call) => call === 'GET /info' && ++asked === 3 && change()
+  w.b.before = (call) => call === 'GET /info' && ++asked === 4 && change()
 }
 
 describe('which volumes go', () => {
@@ -106,6 +106,13 @@ describe('which volumes go', () => {
     afterTheLook(w, () => Object.assign(w.b.volumes[0] ?? {}, { Labels: null }))
     await w.depart()
     expect([w.left(), await callsOn(w, 'node2')]).toEqual([['', 'db_data', ''], ['changed']])
+  })
+
+  it('none where the list of services may be another Swarm’s (prune 7.2)', async () => {
+    const w = await volumeWorld()
+    w.b.before = () => Object.assign(w.fake, { clusterId: 'another' })
+    await w.depart()
+    expect([w.names('db_'), w.left()]).toEqual([[], everywhere])
   })
 
   it('none once another process has taken over', async () => {
