@@ -14,6 +14,7 @@ import { receiptText } from '../../src/cli/support/receipt-text.ts'
 import { readReceipt } from '../../src/engine/receipt/index.ts'
 import type { Actor } from '../../src/engine/actor.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
+import type { Store } from '../../src/store/store.ts'
 import { ann, root } from '../support/engine.ts'
 import { eachStore } from '../support/stores.ts'
 import { sweepWorld, type SweepWorld } from '../support/sweep-world.ts'
@@ -52,6 +53,28 @@ eachStore('a plan', (open) => {
   }
   const standing = (w: SweepWorld): number => w.provider.boxes.size
   const audit = (w: SweepWorld) => w.store.read(({ db }) => db.selectFrom('audit').selectAll().where('kind', '=', 'operator').execute())
+
+  it('that is approved and begun while somebody writes it down once more keeps its approval (I8)', async () => {
+    const w = await world()
+    await ripe(w, 3)
+    const { context } = w.engine
+    const [plan] = await listPlans(context, bea, { limit: 1 })
+    const overtaken: Store = {
+      dialect: w.store.dialect,
+      description: w.store.description,
+      now: () => w.store.now(),
+      read: (body) => w.store.read(body),
+      close: () => w.store.close(),
+      async write(body) {
+        await approvePlan(context, bea, plan?.id ?? '', 'looked through')
+        await until(() => standing(w) === 0, 'they go')
+        return w.store.write(body)
+      },
+    }
+    expect(await makePlans({ ...context, store: overtaken }, opal, {}, forever)).toMatchObject([
+      { id: plan?.id, state: 'begun', approvedBy: 'bea' },
+    ])
+  })
 
   it('beyond the limits is not begun; approved by its hash by another it goes whole, but for what changed since, and nothing is added (I8, case C6, case C7)', async () => {
     const w = await world()

@@ -72,6 +72,7 @@ export const makePlans = async (context: EngineContext, actor: Actor, input: Swe
   requireOperator(actor)
   const made = await eachBounded(await backendsFor(context, actor, input), atOnce, async (backend) => {
     const work = workFor(context, backend)
+    const askedAt = await context.store.now()
     const { eligible, certificate } = await dryRun(context, work, signal)
     if (eligible === null)
       throw new LeaseholdError(
@@ -86,6 +87,9 @@ export const makePlans = async (context: EngineContext, actor: Actor, input: Swe
       )
     const id = planId(eligible.entries satisfies readonly PlanEntry[], sha256)
     return context.store.write(async (tx) => {
+      // Begun while this looked: written anew it would wait again, and forget who approved it.
+      const before = await lockPlan(tx, id)
+      if (before?.state === 'begun' && (before.settled_at ?? 0) >= askedAt) return before
       await writePlan(tx, work, { ...eligible, id, why: null, madeBy: actor.name })
       return planById(tx, id)
     })
