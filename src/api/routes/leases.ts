@@ -13,6 +13,7 @@ import {
   settledLease,
   type Created,
 } from '../../engine/leases/index.ts'
+import { inHaste } from '../../lib/turns.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import type { LeaseAnswer, LeaseView } from '../../model/wire.ts'
@@ -179,7 +180,7 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
         response: answers({ 200: oneLease('The lease, touched.') }),
       },
     },
-    async (request) => ({ lease: await beat(request.actor, request.params.id, withoutNulls(request.body)) }),
+    async (request) => ({ lease: await inHaste(() => beat(request.actor, request.params.id, withoutNulls(request.body))) }),
   )
 
   app.post(

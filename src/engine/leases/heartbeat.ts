@@ -1,6 +1,5 @@
 /** The heartbeat: grouped into one durable statement per batch, no provider call on the way (leases R19-R28). */
 import { coalesce } from '../../lib/coalesce.ts'
-import { inHaste } from '../../lib/turns.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import type { LeaseView } from '../../model/wire.ts'
@@ -93,7 +92,7 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
   return async (actor, key, input) => {
     await context.awake()
     const id = isLeaseId(key) ? key : (await store.read(async (session) => resolveLease(session, actor, key, await store.now()))).id
-    const answer = await inHaste(() => beat({ ...input, actor, id }))
+    const answer = await beat({ ...input, actor, id })
     if (answer instanceof LeaseholdError) throw answer
     // An earlier end may come before the next tick of the clock.
     if (input.idleTimeoutSeconds != null) signals.wake('expire')
