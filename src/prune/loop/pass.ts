@@ -10,7 +10,9 @@ import type { Fault } from '../../model/prune/fault.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
 import { endRequest, saveApplication } from '../../store/applications.ts'
 import { appendEvents, type NewEvent } from '../../store/events.ts'
+import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
+import { obstacleTo } from '../sweep/context.ts'
 import type { LoopContext } from './context.ts'
 import { statusOf, type Entry, type Shown } from './entry.ts'
 import type { Holder } from './holder.ts'
@@ -175,12 +177,19 @@ const apply = async (
     await auditOperator(tx, actor, none, { action: 'application-apply', ...said })
     return [syncStarted(tx, name, planned.commit, planned.hash, actor.name)]
   })
+  const { store } = context.loop
+  const now = await store.now()
+  const obstacles = await store.read((session) => readObstacles(session, now))
+  // Trimming deletes revisions, so what stops removals stops it too (case A4). The deploy goes on: it may be the repair.
+  const isHeld = planned.parts.some(
+    (one) => obstacleTo({ clusterId: planned.clusterId, release: one.entry.name }, [], now, obstacles) !== null,
+  )
   const outcome = await context.swarms.during(place, () =>
     applyWaves(writer.context, {
       application: name,
       commit: planned.commit,
       parts: planned.parts,
-      policy: syncPolicy,
+      policy: isHeld ? { ...syncPolicy, historyMax: 0 } : syncPolicy,
       drift: application.driftDetection === 'live' || request !== null ? 'converge' : 'leave',
       exactly: request !== null && request.approve !== null,
       slots: place.slots,

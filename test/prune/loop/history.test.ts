@@ -13,7 +13,7 @@ eachStore('the history of an application', (open) => {
     const store = await open()
     await stopClock(store)
     const fake = new FakeSwarm()
-    return { fake, one: await pruneController(scratch, store, { swarms: { '': fake.engine } }) }
+    return { store, fake, one: await pruneController(scratch, store, { swarms: { '': fake.engine } }) }
   }
 
   it(
@@ -36,6 +36,25 @@ eachStore('the history of an application', (open) => {
       ])
     },
   )
+
+  it('is not trimmed during a freeze, and by the first deploy after it (case A4)', async () => {
+    const { store, one } = await world()
+    const repository = scratch.repository('repo')
+    repository.commit(filesOf('a'))
+    scratch.appSet({ name: 'a', policy: { historyMax: 1 } })
+    await one.round()
+    const afterDeploy = async (image: string) => {
+      repository.commit(filesOf('a', image))
+      await one.later(180_000)
+      return (await one.prune.service.history('a')).revisions.map(({ number }) => number)
+    }
+    await store.write((tx) =>
+      tx.db.insertInto('freezes').values({ scope: '*', reason: 'incident', created_by: 'ann', created_at: tx.now }).execute(),
+    )
+    expect(await afterDeploy('app:2')).toEqual([2, 1])
+    await store.write((tx) => tx.db.deleteFrom('freezes').execute())
+    expect(await afterDeploy('app:3')).toEqual([3])
+  })
 
   it(
     'reads the records of all applications once for each that is applied, and once more for each new release (prune 2.4)',
