@@ -6,7 +6,7 @@ import { errorText } from '../lib/redact.ts'
 import { giveWay } from '../lib/turns.ts'
 import { isLasting } from '../model/codes.ts'
 import { defaultRetainDays } from '../model/config.ts'
-import { compact, dropResolvedFindings, dropSweepsAfter, readEnded, type Place } from '../store/compacted.ts'
+import { compact, compactReturned, dropResolvedFindings, dropSweepsAfter, readEnded, type Place } from '../store/compacted.ts'
 import { expireEventsAfter } from '../store/events.ts'
 import type { EngineContext } from './context.ts'
 
@@ -67,6 +67,7 @@ export const compactOld = async (
     went.instances += await store.write((tx) => compact(tx, ids))
     await giveWay()
   }
+  while (!stopped() && (await store.write((tx) => compactReturned(tx, now - policy.leasesMs, page))) > 0) await giveWay()
   while (!stopped()) {
     const dropped = await store.write((tx) => dropResolvedFindings(tx, now - policy.findingsMs, page))
     went.findings += dropped

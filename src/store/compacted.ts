@@ -17,9 +17,12 @@ export const compactedByRef = (session: Session, ref: string): Promise<Compacted
     .where('ref', '=', ref as Ref)
     .executeTakeFirst()
 
+const columns = sql`ref, project, instance_id, lease_id, slug, owner, provider, backend, lease_state, created_at, ended_at, compacted_at`
+const everyLease = sql<CompactedRow>`(select ${columns} from compacted union all select ${columns} from compacted_leases)`.as('ended')
+
 export const compactedByLease = (session: Session, id: string): Promise<CompactedRow | undefined> =>
   session.db
-    .selectFrom('compacted')
+    .selectFrom(everyLease)
     .selectAll()
     .where('lease_id', '=', id as LeaseId)
     .executeTakeFirst()
@@ -27,7 +30,7 @@ export const compactedByLease = (session: Session, id: string): Promise<Compacte
 /** The newest of this slug. */
 export const compactedBySlug = (session: Session, project: string | null, slug: string): Promise<CompactedRow | undefined> =>
   session.db
-    .selectFrom('compacted')
+    .selectFrom(everyLease)
     .selectAll()
     .where('slug', '=', slug)
     .$if(project !== null, (query) => query.where('project', '=', project as string))
@@ -42,6 +45,8 @@ export interface Place {
   id: string
 }
 
+const stands = (now: number) => sql`h.removed_at is null and (h.until_at is null or h.until_at > ${now})`
+
 /**
  * Is there nothing left to say of it? Proved gone, no lease that lives or whose box is kept, no removal but proved ones, no attempt of which something may still
  * surface, and nobody's hold, which names what it holds by its row (I10).
@@ -51,7 +56,7 @@ const nothingLeft = (now: number) => sql`i.state = 'terminated' and i.gave_up_at
   and not exists (select 1 from attempts a where a.ref = i.ref and a.outcome in ('open', 'abandoned'))
   and not exists (select 1 from findings f where f.ref = i.ref and f.state = 'open')
   and not exists (select 1 from leases s where s.id = i.lease_id and (s.state in ('provisioning', 'active') or s.due_at is not null))
-  and not exists (select 1 from holds h where h.removed_at is null and (h.until_at is null or h.until_at > ${now})
+  and not exists (select 1 from holds h where ${stands(now)}
     and ((h.target_type = 'lease' and h.target_id = i.lease_id) or (h.target_type = 'instance' and h.target_id = i.id)))`
 
 const compactedOf = (instance: InstanceRow, lease: LeaseRow | undefined, now: number): CompactedRow => ({
@@ -68,6 +73,30 @@ const compactedOf = (instance: InstanceRow, lease: LeaseRow | undefined, now: nu
   ended_at: Math.max(instance.terminated_at ?? 0, lease?.ended_at ?? 0),
   compacted_at: now,
 })
+
+const dropLeases = async (tx: Tx, rows: readonly Pick<CompactedRow, 'lease_id'>[]): Promise<void> => {
+  const ids = rows.flatMap((row) => row.lease_id ?? [])
+  if (ids.length === 0) return
+  await tx.db.deleteFrom('create_requests').where('lease_id', 'in', ids).execute()
+  await tx.db.deleteFrom('leases').where('id', 'in', ids).execute()
+}
+
+/**
+ * A page of the leases that gave their box back to its fleet before `cutoff` (ms). No instance names them any more, so they go with none.
+ * @returns how many went
+ */
+export const compactReturned = async (tx: Tx, cutoff: number, limit: number): Promise<number> => {
+  const { rows } = await sql<Pick<CompactedRow, 'lease_id'>>`insert into compacted_leases (${columns})
+    select g.ref, s.project, s.instance_id, s.id, s.slug, s.owner, s.provider, s.backend, s.state, s.created_at, s.ended_at, cast(${tx.now} as bigint)
+    from leases s join ledger g on g.owner_id = s.instance_id
+    where s.fleet is not null and s.ended_at is not null and s.ended_at < ${cutoff} and s.due_at is null
+      and not exists (select 1 from instances i where i.lease_id = s.id)
+      and not exists (select 1 from holds h where ${stands(tx.now)} and h.target_type = 'lease' and h.target_id = s.id)
+    order by s.ended_at limit ${limit}
+    on conflict do nothing returning lease_id`.execute(tx.db)
+  await dropLeases(tx, rows)
+  return rows.length
+}
 
 /** One page of the instances whose end is before `cutoff` (ms), the oldest first. */
 export const readEnded = async (session: Session, cutoff: number, limit: number, after: Place): Promise<Place[]> => {
@@ -95,11 +124,17 @@ export const compact = async (tx: Tx, ids: readonly string[]): Promise<number> =
     .values(rows)
     .onConflict((conflict) => conflict.doNothing())
     .execute()
-  const ended = rows.flatMap((row) => row.lease_id ?? [])
-  if (ended.length > 0) {
-    await tx.db.deleteFrom('create_requests').where('lease_id', 'in', ended).execute()
-    await tx.db.deleteFrom('leases').where('id', 'in', ended).execute()
-  }
+  await dropLeases(tx, rows)
+  // Of an attempt stays what proves a leftover ours: token, place, identity, times. How its call went is of no use any more.
+  await tx.db
+    .updateTable('attempts')
+    .set({ error: null, called_by: null, absent_since: null, absent_count: 0 })
+    .where(
+      'ref',
+      'in',
+      rows.map((row) => row.ref),
+    )
+    .execute()
   await tx.db
     .deleteFrom('instances')
     .where(

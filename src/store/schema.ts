@@ -371,6 +371,8 @@ export interface Schema extends PruneTables {
   leases: LeasesTable
   create_requests: CreateRequestsTable
   compacted: CompactedTable
+  /** Those that gave a fleet's box back: many to a ref. */
+  compacted_leases: CompactedTable
   ledger: LedgerTable
   attempts: AttemptsTable
   cleanups: CleanupsTable

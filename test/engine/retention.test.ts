@@ -183,6 +183,19 @@ eachStore('what is over', (open) => {
     expect(receipt.whole).toBe(true)
   })
 
+  it('keeps of a closed attempt what proves a leftover ours, and not how its call went', async () => {
+    const w = await world()
+    await ended(w)
+    await w.store.write((tx) => tx.db.updateTable('attempts').set({ error: 'the first answer was lost' }).execute())
+    const attempt = () => w.store.read(({ db }) => db.selectFrom('attempts').selectAll().executeTakeFirstOrThrow())
+    const before = await attempt()
+    await compact(w)
+    expect(await attempt()).toEqual(before)
+    await advance(w.store, 91 * day)
+    await compact(w)
+    expect(await attempt()).toEqual({ ...before, error: null, called_by: null })
+  })
+
   it('a request key is forgotten with its lease, and makes a new one then', async () => {
     const w = await world()
     const createAttemptID = `cat_${hex(16)}`

@@ -20,6 +20,7 @@ import { controllers } from './0015-controllers.ts'
 import { applications } from './0016-applications.ts'
 import { prune } from './0017-prune.ts'
 import { volumes } from './0018-volumes.ts'
+import { returned } from './0019-returned.ts'
 
 export interface Migration {
   number: number
@@ -49,4 +50,5 @@ export const migrations: readonly Migration[] = [
   applications,
   prune,
   volumes,
+  returned,
 ]
