@@ -59,7 +59,8 @@ const run = async (cli: Cli, flags: Flags, words: string[]): Promise<number> => 
     const lease = await (reused ? reuse(cli, session, keeper, flags) : create(cli, session, keeper, flags, interrupts)).catch(ownFailure)
     let status: number
     try {
-      status = await runInside(cli, session, lease, words, interrupts, flags)
+      const unlock = await session.direct?.lockRun(lease.id)
+      status = await runInside(cli, session, lease, words, interrupts, flags).finally(unlock)
     } catch (error) {
       if (!reused && !flags['keep']) await releaseAfterRun({ cli, session, keeper, lease, interrupts, wait: false, quiet: true })
       return ownFailure(error)

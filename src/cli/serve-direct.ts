@@ -7,7 +7,7 @@ import { adoptDirect, adoptionEvidence } from '../engine/direct/adopt.ts'
 import { cleanupDirect } from '../engine/direct/cleanup.ts'
 import { createDirect } from '../engine/direct/create.ts'
 import { doctorDirect } from '../engine/direct/doctor.ts'
-import { openDoor } from '../engine/direct/door.ts'
+import { openDoor, underClaim } from '../engine/direct/door.ts'
 import { touchDirect } from '../engine/direct/touch.ts'
 import { createEngine } from '../engine/engine.ts'
 import { installationOf } from '../engine/installation.ts'
@@ -92,6 +92,7 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
     direct: {
       create: (input, signal) => answer(createDirect(door, input, signal)),
       touch: (leaseID, input) => answer(touchDirect(door, leaseID, input)),
+      lockRun: (leaseID) => answer(underClaim(door, leaseID, (file) => file.lockRun())),
       cleanup: (input) => answer(cleanupDirect(door, input)),
       doctor: (provider) => answer(doctorDirect(door, provider)),
       evidence: (leaseID, provider) => answer(adoptionEvidence(door, leaseID, provider)),

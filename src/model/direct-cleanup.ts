@@ -23,6 +23,7 @@ export const cleanupReasons = {
   other_account: { action: 'report', text: 'the credentials lead to another account' },
   unreadable: { action: 'report', text: "it can't be read" },
   not_ours: { action: 'report', text: 'what is there is not provably what was claimed' },
+  kept_unready: { action: 'report', text: 'its create was interrupted and it is marked keep, so only "leasehold stop" ends it' },
   removal_closed: { action: 'report', text: 'its removal was closed without proof; remove what is left and its claim file by hand' },
 } as const satisfies Record<string, { action: CleanupAction; text: string }>
 export type CleanupReason = keyof typeof cleanupReasons
@@ -57,16 +58,21 @@ export interface CleanupFacts {
   /** Why the listing of its account was not complete; null: it was. */
   listingGap: string | null
   heldBy: string | null
+  /** A `run` on this machine has a command in it. */
+  liveRun: boolean
   nowMs: number
 }
 
-const byLabels = (labels: Record<string, string> | null, { claim, nowMs }: CleanupFacts): CleanupVerdict => {
+const byLabels = (labels: Record<string, string> | null, { claim, liveRun, nowMs }: CleanupFacts): CleanupVerdict => {
   const decision = decideDirect(labels, nowMs)
   // The creating command holds the lock until the claim is ready. We have the lock, so that command is gone and nobody was given the box.
-  if (!isReady(claim) && decision.reason !== 'keep') return verdictOf('create_interrupted')
+  // But no create writes `running`: then the claim is out of date, or the box was adopted elsewhere.
+  if (!isReady(claim) && labels?.['state'] !== 'running')
+    return verdictOf(decision.reason === 'keep' ? 'kept_unready' : 'create_interrupted')
   if (labels === null || decision.action === 'skip') return decision
   const wrong = whyNotLabelled(labels, claim)
   if (wrong !== null) return verdictOf('not_ours', wrong)
+  if (liveRun) return verdictOf('busy', 'a run on this machine still has a command in it')
   return verdictOf(decision.reason, `state=${labels['state'] ?? ''}, expires_at=${labels['expires_at'] ?? ''}`)
 }
 

@@ -20,6 +20,7 @@ import { hex } from '../lib/ids.ts'
 import { checkClaim, sameClaim, type Claim, type ClaimRead } from '../model/claim.ts'
 import { isLeaseId } from '../model/ids.ts'
 import { withClaimLock } from './claim-lock.ts'
+import { hasLiveRun, lockRun } from './run-locks.ts'
 
 export const maximumClaimBytes = 1024 * 1024
 export const maximumProblems = 100
@@ -47,6 +48,9 @@ export interface LockedClaim {
   read(): ClaimRead
   write(expected: Claim | null, next: Omit<Claim, 'revision'>): Claim
   remove(expected: Claim): boolean
+  /** Counts this process as running a command in the box, until it calls the result or dies. */
+  lockRun(): Promise<() => void>
+  hasLiveRun(): Promise<boolean>
 }
 
 export interface ClaimStore {
@@ -73,7 +77,8 @@ export const openClaims = (data: string): ClaimStore => {
     if (!isLeaseId(leaseID)) throw new TypeError(`not a lease id: ${leaseID}`)
     return join(folder, `${leaseID}.json`)
   }
-  const lockOf = (leaseID: string): string => join(data, 'claim-locks', `${leaseID}.json.lock`)
+  const locks = join(data, 'claim-locks')
+  const lockOf = (leaseID: string): string => join(locks, `${leaseID}.json.lock`)
   const read = (leaseID: string): ClaimRead => readClaimFile(fileOf(leaseID), leaseID)
   const expectUnchanged = (leaseID: string, expected: Claim | null): boolean => {
     const stored = read(leaseID)
@@ -106,7 +111,15 @@ export const openClaims = (data: string): ClaimStore => {
       lockOf(leaseID),
       async (lock) => {
         try {
-          return await work({ leaseID, path, read: () => read(leaseID), write, remove })
+          return await work({
+            leaseID,
+            path,
+            read: () => read(leaseID),
+            write,
+            remove,
+            lockRun: () => lockRun(locks, leaseID),
+            hasLiveRun: () => hasLiveRun(locks, leaseID),
+          })
         } finally {
           if (read(leaseID).kind === 'none') lock.discard()
         }

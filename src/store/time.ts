@@ -14,3 +14,8 @@ export const timeNow = async (tx: Tx): Promise<number> =>
 export const catchUp = async (tx: Tx, wallMs: number): Promise<void> => {
   await sql`update clock set newest = max(newest, ${wallMs} + offset_ms) where id = 1`.execute(tx.db)
 }
+
+/** The wall clock, in ms, as a SQLite file's clock would show it if it could go back. */
+export const wallTime = async ({ db }: Pick<Tx, 'db'>, wallMs: number): Promise<number> =>
+  (await sql<{ now: number }>`select coalesce(frozen_ms, ${wallMs} + offset_ms) as now from clock where id = 1`.execute(db)).rows[0]?.now ??
+  wallMs

@@ -14,6 +14,8 @@ import type { Client } from './http.ts'
 export interface Direct {
   create(input: CreateInput, signal: AbortSignal): Promise<DirectCreated>
   touch(leaseID: string, input: DirectTouch): Promise<LeaseView>
+  /** Counts this command as running in the box until the result is called. */
+  lockRun(leaseID: string): Promise<() => void>
   cleanup(input: CleanupInput): Promise<CleanupReport>
   doctor(provider: string | undefined): Promise<DoctorCheck[]>
   evidence(leaseID: string, provider: string | undefined): Promise<AdoptionEvidence>

@@ -75,6 +75,8 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
     const why = latest.cleanup.error ?? (signal.aborted ? 'the wait was interrupted' : `no proof within ${proofMs / 1000} s`)
     cli.warn(`lease ${lease.id} is released, its removal is not proved: ${why}. ${next}`)
   } catch (error) {
+    // The box stays, and this may have been its last command. If the touch fails too, the warning below covers it.
+    await session.direct?.touch(lease.id, { state: 'ready' }).catch(() => {})
     if (session.direct) return cli.warn(`lease ${lease.id} was not released: ${messageOf(error)}`)
     cli.warn(
       `lease ${lease.id} could not be released: ${messageOf(error)}. It ends at ${lease.expiresAt} at the latest; end it with "leasehold stop ${lease.id}"`,

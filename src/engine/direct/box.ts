@@ -73,14 +73,20 @@ export const notMoved = (leaseID: string, why: string): LeaseholdError =>
 
 /**
  * The box first, then the database: the labels are what its guard and `cleanup` go by (leases R98).
+ * @param nowMs the time that the guard counts on from; missing: the database's
  * @throws LeaseholdError lease_ended, backend_unavailable
  */
-export const moveLabels = async ({ context }: Door, { lease, attempt, config }: LeaseRecord, to: MovingFacts): Promise<void> => {
+export const moveLabels = async (
+  { context }: Door,
+  { lease, attempt, config }: LeaseRecord,
+  to: MovingFacts,
+  nowMs?: number,
+): Promise<void> => {
   const provider = providerOf(context, lease.provider)
   const identity = identityOf(attempt)
   const relabel = provider.relabel?.bind(provider)
   if (identity === null || !relabel) throw notMoved(lease.id, 'it has no box whose labels can move')
-  const request = { labels: movingLabels(to), nowMs: await context.store.now() }
+  const request = { labels: movingLabels(to), nowMs: nowMs ?? (await context.store.now()) }
   const outcome = await ask(provider, `labelling ${identity.nativeId}`, (call) => relabel(identity, request, config, call)).catch(
     (error: unknown): RelabelOutcome => ({ kind: 'unknown', error: errorText(error) }),
   )

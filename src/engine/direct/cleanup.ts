@@ -14,6 +14,7 @@ import {
   type CleanupRow,
   type CleanupVerdict,
 } from '../../model/direct-cleanup.ts'
+import { clockProblems, surelyReached } from '../../model/direct-time.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
@@ -22,7 +23,7 @@ import { retryGivenUp } from '../../store/removals.ts'
 import { progressOf } from '../removal-row.ts'
 import { listDirect, type ListedBox, type Listing } from './backends.ts'
 import { lookAtBox } from './box.ts'
-import type { Door } from './door.ts'
+import { timeOf, type Door } from './door.ts'
 import { resume } from './drive.ts'
 import { finish, orderExpiry, orderRollback } from './end.ts'
 import { findRecord, heldBack, isGone, leaseOfRef, recordedOf, unfinishedLeases, type LeaseRecord } from './record.ts'
@@ -62,16 +63,19 @@ const isOf = ({ head }: ListedBox, { attempts }: LeaseRecord): boolean =>
     (one) => one.scope === head.resource.scope && (one.token === head.fixedAttemptToken || one.immutable_id === head.resource.immutableId),
   )
 
-const judge = async (pass: Pass, record: LeaseRecord, claim: Claim, nowMs: number): Promise<CleanupVerdict & Partial<CleanupRow>> => {
+const judge = async (
+  pass: Pass,
+  record: LeaseRecord,
+  known: Pick<CleanupFacts, 'claim' | 'nowMs' | 'liveRun'>,
+): Promise<CleanupVerdict & Partial<CleanupRow>> => {
   if (isGone(record)) return verdictOf('gone')
   const listed = pass.listings.flatMap(({ boxes }) => boxes.filter((box) => isOf(box, record)))
   const own = pass.listings.find(({ backend }) => backend === record.lease.backend)
   const sight = await lookAtBox(pass.door, record)
   const members = listed.flatMap((box) => box.members)
   const verdict = decideCleanup({
-    claim,
+    ...known,
     sight,
-    nowMs,
     removal: removalOf(record),
     listingGap: own ? own.gap : `backend ${record.lease.backend} was removed`,
     heldBy: await heldBack(pass.door, record, members),
@@ -108,8 +112,9 @@ const cleanLocked = async (pass: Pass, file: LockedClaim): Promise<(CleanupVerdi
   if (authority.kind === 'refused' && !neverMade) return { ...verdictOf(authority.reason), why: authority.why }
   if (record === null) return null
   const claim = authority.kind === 'claimed' ? authority.claim : null
-  const now = await door.context.store.now()
-  const verdict = claim === null ? verdictOf('never_made') : await judge(pass, record, claim, now)
+  const now = surelyReached(await timeOf(door))
+  const verdict =
+    claim === null ? verdictOf('never_made') : await judge(pass, record, { claim, nowMs: now, liveRun: await file.hasLiveRun() })
   if (pass.mode === 'report' || !changesSomething(verdict)) return verdict
   try {
     await order(door, record, claim, verdict, now)
@@ -181,6 +186,7 @@ export const cleanupDirect = async (door: Door, input: CleanupInput): Promise<Cl
     dryRun: input.mode === 'report',
     decisions: [...rows, ...(await strangers(pass, rows))].toSorted((a, b) => (a.leaseID ?? '').localeCompare(b.leaseID ?? '')),
     problems: [
+      ...clockProblems(await timeOf(door)),
       ...listings.flatMap(({ gap }) => gap ?? []),
       ...files.problems.map(({ file, problem }) => `${file} ${problem}`),
       ...(files.problemsOmitted > 0 ? [`${files.problemsOmitted} more claim files can't be used`] : []),

@@ -12,7 +12,7 @@ import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { createLease, putLease, type CreateInput } from '../leases/create.ts'
 import { ensureBackend } from './backends.ts'
-import { guardWarning, lookAtBox, moveLabels, outOfReach } from './box.ts'
+import { boxEnded, guardWarning, lookAtBox, moveLabels, outOfReach } from './box.ts'
 import { underClaim, type Door } from './door.ts'
 import { drive, resume } from './drive.ts'
 import { finish, orderRollback } from './end.ts'
@@ -75,7 +75,7 @@ const provision = async (door: Door, file: LockedClaim, earlier: Claim | null, s
 /**
  * @param input with a `leaseID` the same create may be repeated, and goes on where it was interrupted (leases R11)
  * @param signal ends the create; what it made is taken back
- * @throws LeaseholdError create_failed, claim_refused, and those of `createLease`
+ * @throws LeaseholdError create_failed, claim_refused, lease_ended, and those of `createLease`
  */
 export const createDirect = async (door: Door, input: CreateInput, signal: AbortSignal): Promise<DirectCreated> => {
   const { context, actor } = door
@@ -89,7 +89,11 @@ export const createDirect = async (door: Door, input: CreateInput, signal: Abort
       ? createLease(context, actor, { ...input, leaseID, createAttemptID: `cat_${hex(16)}` })
       : putLease(context, actor, leaseID, input))
     if (earlier === null || !isReady(earlier)) await provision(door, file, earlier, signal)
-    const unarmed = guardWarning(leaseID, await lookAtBox(door, await loadRecord(door, leaseID)))
+    const sight = await lookAtBox(door, await loadRecord(door, leaseID))
+    // A repeated create finds the lease active in the database, whatever has become of its box.
+    if (earlier !== null && sight.kind === 'absent') throw boxEnded(leaseID, 'its box is gone')
+    if (earlier !== null && sight.kind === 'present' && sight.guard?.kind === 'ended') throw boxEnded(leaseID, sight.guard.why)
+    const unarmed = guardWarning(leaseID, sight)
     return { lease: await viewDirect(door, leaseID), warnings: unarmed === null ? warnings : [...warnings, unarmed] }
   })
 }

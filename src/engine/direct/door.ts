@@ -4,11 +4,12 @@
  */
 import { directAddress } from '../../model/claim.ts'
 import { directLabels } from '../../model/direct-labels.ts'
+import type { DirectTime } from '../../model/direct-time.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { ClaimStore, LockedClaim } from '../../store/claims.ts'
 import { markStopped } from '../../store/replicas.ts'
-import { catchUp } from '../../store/time.ts'
+import { catchUp, wallTime } from '../../store/time.ts'
 import type { Actor } from '../actor.ts'
 import { ensureDefaults } from '../admin/bootstrap.ts'
 import type { EngineContext } from '../context.ts'
@@ -99,3 +100,8 @@ export const underClaim = async <T>(door: Door, leaseID: string, work: (file: Lo
 
 /** A create whose caller is known to be dead can't be under way any more, so nobody need wait for its deadline. */
 export const buryDeadCommands = (door: Door): Promise<string[]> => door.context.store.write((tx) => buryDead(tx, door.self))
+
+export const timeOf = async ({ context: { store } }: Door): Promise<DirectTime> => ({
+  recorded: await store.now(),
+  wall: await store.read((session) => wallTime(session, Date.now())),
+})

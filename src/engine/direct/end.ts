@@ -87,6 +87,11 @@ export const releaseDirect = (door: Door, leaseID: string, input: DirectRelease)
     if (isGone(record) && file.read().kind === 'none') return viewDirect(door, leaseID)
     const claim = await claimedHere(door, file, requireClaim(file, record), input.reclaim === true ? 'reclaim' : 'use')
     const remove = input.delete ?? !(await isKept(door, record))
+    if ((await file.hasLiveRun()) && remove && input.delete === undefined && record.instance.state === 'busy')
+      throw new LeaseholdError(
+        'claim_refused',
+        `another run still has a command in ${leaseID}. The box expires once it is idle; "leasehold stop ${leaseID}" ends it now`,
+      )
     if (remove) await reorder(door, record)
     else if (!isReady(claim))
       throw new LeaseholdError('lease_not_ready', `${leaseID} never became ready, so it can't be kept; "leasehold stop ${leaseID}" ends it`)

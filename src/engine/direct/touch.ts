@@ -6,7 +6,7 @@ import { isLive } from '../../model/lease.ts'
 import type { LeaseView } from '../../model/wire.ts'
 import { leaseFacts } from '../facts.ts'
 import { boxEnded, guardWarning, lookAtBox, moveLabels, notMoved } from './box.ts'
-import { underClaim, type Door } from './door.ts'
+import { timeOf, underClaim, type Door } from './door.ts'
 import { finish, orderExpiry } from './end.ts'
 import { heldBack, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
 
@@ -37,14 +37,17 @@ export const touchDirect = (door: Door, leaseID: string, input: DirectTouch): Pr
     requireUsable(record, input.expectedProvider)
     const claim = requireClaim(file, record)
     if (!isReady(claim))
-      throw new LeaseholdError('lease_not_ready', `the create of ${leaseID} was interrupted; "leasehold cleanup" takes it back`)
+      throw new LeaseholdError('lease_not_ready', `the create of ${leaseID} was interrupted; "leasehold stop ${leaseID}" takes it back`)
     const use = input.intent === undefined ? null : claimUse(claim, door.repoRoot, input.intent)
     if (use?.kind === 'refused') throw new LeaseholdError('claim_refused', claimRefusal(leaseID, use.owner))
     const sight = await lookAtBox(door, record)
     if (sight.kind === 'absent') throw boxEnded(leaseID, 'its box is gone')
     if (sight.kind !== 'present' || sight.labels === null) throw notMoved(leaseID, 'why' in sight ? sight.why : "they can't be read")
-    const now = await door.context.store.now()
-    const decision = decideTouch(leaseFacts(record.lease), sight.labels, input, now)
+    const time = await timeOf(door)
+    const now = time.recorded
+    // One run's end does not make the box idle while another goes on.
+    const touch: Touch = input.state === 'ready' && (await file.hasLiveRun()) ? { ...input, state: 'running' } : input
+    const decision = decideTouch(leaseFacts(record.lease), sight.labels, touch, time)
     const why = decision.kind === 'too-late' ? decision.why : 'its maximum lifetime is over'
     if (decision.kind === 'expire' && (await heldBack(door, record)) === null) {
       await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'expired', keep: false, lastTouchedAt: now })
@@ -53,7 +56,7 @@ export const touchDirect = (door: Door, leaseID: string, input: DirectTouch): Pr
     }
     if (decision.kind !== 'move')
       throw new LeaseholdError('lease_expired', `${leaseID}: ${why}, and nothing revives it; create a new lease`)
-    await moveLabels(door, record, decision.to)
+    await moveLabels(door, record, decision.to, decision.to.lastTouchedAt)
     const place = use?.kind === 'move' ? { repoRoot: door.repoRoot, claimedAt: claimTime(now) } : {}
     file.write(claim, { ...claim, ...place, lastUsedAt: claimTime(now), idleTimeoutSeconds: decision.to.idleSeconds })
     return { ...(await viewDirect(door, leaseID)), accessWarning: guardWarning(leaseID, sight) }

@@ -1,0 +1,26 @@
+/**
+ * The database's clock never goes back (I4), so one command under a clock that was ahead leaves it ahead. Nobody can tell afterwards which of the two is right,
+ * so a direct box has expired only when both say so.
+ */
+
+/** In ms. */
+export interface DirectTime {
+  recorded: number
+  wall: number
+}
+
+/** Less than this is drift. */
+const toleranceMs = 60_000
+
+const disagree = ({ recorded, wall }: DirectTime): boolean => recorded - wall > toleranceMs
+
+/** The time that has surely been reached, in ms. */
+export const surelyReached = (time: DirectTime): number => (disagree(time) ? time.wall : time.recorded)
+
+export const clockProblems = (time: DirectTime): string[] =>
+  disagree(time)
+    ? [
+        `this machine's clock is behind ${new Date(time.recorded).toISOString()}, a time that an earlier command saw. ` +
+          'Until then boxes may be cleaned up late: check the clock, and end those you no longer need with "leasehold stop"',
+      ]
+    : []

@@ -1,0 +1,33 @@
+/**
+ * Which direct leases have a command in them. Each `run` locks a file of its own, so the kernel says whether it is alive, whatever the clocks say.
+ * Call both functions under the claim's lock: a file that is not locked yet looks like that of a dead run.
+ */
+import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { hex } from '../lib/ids.ts'
+import { tryFileLock } from './claim-lock.ts'
+
+const discard = (file: string, release: () => void): void => {
+  release()
+  rmSync(file, { force: true })
+}
+
+/** @returns what to call, once, when the command has ended */
+export const lockRun = async (folder: string, leaseID: string): Promise<() => void> => {
+  const file = join(folder, `${leaseID}.${hex(8)}.run`)
+  const release = await tryFileLock(file)
+  if (release === null) throw new Error(`${file} could not be locked`)
+  return () => discard(file, release)
+}
+
+/** Also removes the files of runs that died. */
+export const hasLiveRun = async (folder: string, leaseID: string): Promise<boolean> => {
+  let live = false
+  for (const name of readdirSync(folder).filter((one) => one.startsWith(`${leaseID}.`) && one.endsWith('.run'))) {
+    const file = join(folder, name)
+    const release = await tryFileLock(file)
+    if (release === null) live ||= existsSync(file)
+    else discard(file, release)
+  }
+  return live
+}
