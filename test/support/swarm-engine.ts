@@ -122,13 +122,13 @@ export class FakeSwarm {
     if (this.#dead) throw new KilledError('dead')
     if (fault === 'refuse') throw new EngineSaysNo(500, rpc('DeadlineExceeded', 'context deadline exceeded'))
     this.between?.(`${request.method} ${request.path}`)
-    const answer = this.local && /^\/(volumes|containers)/.test(request.path) ? await this.local.call(request) : this.#answer(request)
-    if (fault === 'die-after') {
-      this.#dead = true
-      throw new KilledError('dead')
-    }
-    if (fault === 'lose-answer') throw new Error('socket hang up')
-    return structuredClone(answer)
+    const answering = async () =>
+      structuredClone(this.local && /^\/(volumes|containers)/.test(request.path) ? await this.local.call(request) : this.#answer(request))
+    if (fault !== 'die-after' && fault !== 'lose-answer') return answering()
+    // A refusal, such as a 404, is an answer too.
+    this.#dead = fault === 'die-after'
+    await Promise.allSettled([answering()])
+    throw fault === 'die-after' ? new KilledError('dead') : new Error('socket hang up')
   }
 
   #answer({ method, path, query, body }: EngineRequest): { status: number; body: unknown } {
