@@ -20,7 +20,7 @@ import type { AppSetView, LeftoversView, SwarmView } from './service.ts'
 import type { Sources } from './sources.ts'
 import type { Swarms } from './swarms.ts'
 import { about } from './told.ts'
-import { clusterOf, declarationsOf, dueAtOnce, resolveAgain } from './vouch.ts'
+import { checkHealth, clusterOf, declarationsOf, dueAtOnce, resolveAgain } from './vouch.ts'
 import { faultLine } from '../../model/prune/fault.ts'
 import type { SweepParts } from '../sweep/context.ts'
 import { createSweeper } from '../sweep/index.ts'
@@ -100,11 +100,12 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     hostname,
     declarations: () =>
       declarationsOf({ entries, swarms, appSet, followed, unloaded: broken ?? keeper.view().faults.map(faultLine).join('; ') }),
-    async refresh(clusterId) {
+    async refresh(clusterId, moved) {
       // One that is under way may have read the app set long ago.
       await loading
       await beginLoad(await store.now())
       await resolveAgain({ entries, swarms }, sources, clusterId, context)
+      await checkHealth({ entries, swarms }, moved, declared(), context)
     },
     wake(name) {
       const entry = entries.get(name)

@@ -182,7 +182,9 @@ const apply = async (
   const obstacles = await store.read((session) => readObstacles(session, now))
   // Trimming deletes revisions, so what stops removals stops it too (case A4). The deploy goes on: it may be the repair.
   const isHeld = planned.parts.some(
-    (one) => obstacleTo({ clusterId: planned.clusterId, release: one.entry.name }, [], now, obstacles) !== null,
+    (one) =>
+      obstacleTo({ clusterId: planned.clusterId, release: one.entry.name }, { members: [], volumeNames: [], createdAt: now }, obstacles) !==
+      null,
   )
   const outcome = await context.swarms.during(place, () =>
     applyWaves(writer.context, {

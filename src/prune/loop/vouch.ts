@@ -1,9 +1,11 @@
 /** What the loop vouches for to a sweep, which can't tell "declares nothing" from "could not be read" by itself (prune R20, R30). */
 import type { AppSet } from '../../model/prune/app-set.ts'
+import type { DeclaredRelease } from '../../model/prune/places.ts'
 import { known, unread } from '../../model/prune/sweep/facts.ts'
 import { declarationOf, type Declarations } from '../sweep/declarations.ts'
 import type { LoopContext } from './context.ts'
 import type { Entry } from './entry.ts'
+import { planApplication } from './plan.ts'
 import type { Sources } from './sources.ts'
 import type { Swarms } from './swarms.ts'
 
@@ -43,6 +45,27 @@ export const dueAtOnce = (entry: Entry): void => {
   const due = (): void => void (entry.dueAt = Math.min(entry.dueAt, entry.shown.plannedAt ?? 0))
   if (entry.running === null) due()
   else void entry.running.then(due)
+}
+
+/** The last pass may be hours old. An application that is no longer as healthy as it was then is not vouched for, and is planned at once (prune R77). */
+export const checkHealth = async (
+  { entries, swarms }: Running,
+  names: ReadonlySet<string>,
+  others: DeclaredRelease[],
+  { controllerId, identity: { signer }, time }: LoopContext,
+): Promise<void> => {
+  const askedMs = time.monotonic()
+  for (const [name, entry] of entries) {
+    const { application, rendered, shown } = entry
+    if (!names.has(name) || rendered === null || shown.health !== 'healthy') continue
+    const found = swarms.found(application.swarm)
+    if (found.kind !== 'found') continue
+    const { clusterId, looks } = found.place
+    const { health } = planApplication(application, rendered, await looks.after(askedMs), { clusterId, controllerId, signer, others })
+    if (health === 'healthy') continue
+    entry.shown = { ...entry.shown, health: 'unknown' }
+    dueAtOnce(entry)
+  }
 }
 
 /** An application whose revision has moved on since its last pass, or can't be asked for, holds the sweep and is planned at once. */

@@ -13,7 +13,7 @@ import { obstacleTo, Paused, type Sweep } from './context.ts'
 import { declaresAgain } from './declarations.ts'
 import { aboutRemoval, save, type Journal } from './journal.ts'
 import { inspect } from './member.ts'
-import { gone, remove, type Reached } from './remove.ts'
+import { giveUpVolumes, gone, isPastVolumes, remove, type Reached } from './remove.ts'
 import { restore, scaleDown } from './scale.ts'
 import type { Survey } from './survey.ts'
 
@@ -28,8 +28,10 @@ const unitNow = (survey: Read<Survey>, uid: string): CourseInput['now'] => {
 const withoutRecords = async (journal: Journal): Promise<Reached> => {
   const left: string[] = []
   for (const one of journal.removal.body.members) if (!one.gone && (await inspect(journal, one)) !== null) left.push(objectText(one))
-  if (left.length === 0) return gone
-  throw new Error(`its records are gone or unreadable, so nothing proves these to be ours; remove them by hand: ${left.join(', ')}`)
+  if (left.length > 0)
+    throw new Error(`its records are gone or unreadable, so nothing proves these to be ours; remove them by hand: ${left.join(', ')}`)
+  if (!isPastVolumes(journal)) giveUpVolumes(journal, 'its records are gone')
+  return gone(journal)
 }
 
 const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, others: readonly PruneRemoval[]): Promise<Reached> => {
@@ -47,7 +49,7 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
     declaredBy:
       sweep.declared.applications.find((one) => one.clusterId === sweep.clusterId && declaresAgain(one.releases, removal))?.application ??
       null,
-    heldBy: obstacleTo(removal, body.members, body.createdAt, await loop.store.read((session) => readObstacles(session, now))),
+    heldBy: obstacleTo(removal, body, await loop.store.read((session) => readObstacles(session, now))),
     now: unitNow(survey, body.uid),
     others,
   })

@@ -1,6 +1,6 @@
 /** What the parts of a sweep work with. */
 import { defaultLimits, type LimitPolicy } from '../../model/limits.ts'
-import { releaseKey, swarmScope, type UnitObject } from '../../model/prune/sweep/unit.ts'
+import { releaseKey, swarmScope, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
 import type { Place } from '../../model/prune/places.ts'
 import { heldBy } from '../../model/removal.ts'
 import { defaultGraceMs } from '../../model/sweep-settings.ts'
@@ -35,8 +35,11 @@ export interface SweepParts {
   /** Of this process; in a container it is the beginning of the container's id. */
   hostname: string
   declarations(): Declarations
-  /** Reads the app set again, and asks the repositories of that Swarm's applications for their commits (prune R20, R30). */
-  refresh(clusterId: string): Promise<void>
+  /**
+   * Reads the app set again, and asks the repositories of that Swarm's applications for their commits (prune R20, R30).
+   * @param moved applications whose old copy is there: their new one is looked at again (prune R77)
+   */
+  refresh(clusterId: string, moved: ReadonlySet<string>): Promise<void>
   /** Its next pass is due at once. */
   wake(application: string): void
 }
@@ -62,14 +65,15 @@ export const fenced = async <T>({ holder }: Pick<SweepParts, 'holder'>, body: (t
   return written.value
 }
 
-/** A hold on the release or on any of its objects holds all of it. @param madeAt ms @returns null: nothing is in the way */
+/** A hold on the release or on any object or volume that is to go holds all of it. @returns null: nothing is in the way */
 export const obstacleTo = (
   { clusterId, release }: Place,
-  objects: readonly UnitObject[],
-  madeAt: number,
+  { members, volumeNames, createdAt: madeAt }: Pick<Unit, 'volumeNames' | 'createdAt'> & { members: readonly UnitObject[] },
   obstacles: Obstacles,
 ): string | null => {
-  const resourceKeys = [release, ...objects.flatMap(({ name, id }) => [name, id])].map((name) => releaseKey({ clusterId, release: name }))
+  const resourceKeys = [release, ...volumeNames, ...members.flatMap(({ name, id }) => [name, id])].map((name) =>
+    releaseKey({ clusterId, release: name }),
+  )
   const target = { resourceKeys, instanceId: '', leaseId: null, project: '', scope: swarmScope(clusterId), madeAt }
   // Holds first: whoever froze everything can still have a release back by holding it.
   return heldBy(target, obstacles.holds, []) ?? heldBy(target, [], obstacles.frozenScopes)

@@ -78,7 +78,7 @@ export const permitted = async <T>(work: Journal, record: (tx: Tx) => Promise<T>
   const { removal, sweep } = work
   requireStanding(work)
   const result = await fenced(sweep, async (tx) => {
-    const by = obstacleTo(removal, removal.body.members, removal.body.createdAt, await readObstacles(tx, tx.now))
+    const by = obstacleTo(removal, removal.body, await readObstacles(tx, tx.now))
     return by === null ? { value: await record(tx) } : by
   })
   if (typeof result === 'string') throw new Paused(`held back by ${result}`)

@@ -2,6 +2,8 @@
 import { leaseTtlMs } from '../../model/prune/controller-lease.ts'
 import type { SeenObject } from '../../model/prune/diff/observed.ts'
 import { known, unread } from '../../model/prune/sweep/facts.ts'
+import { runsNothing } from '../../model/prune/sweep/scale-first.ts'
+import { scaledService } from '../../model/prune/sweep/specs.ts'
 import type { BoundObject } from '../../model/prune/sweep/unit.ts'
 import { objectVerdict, type ObjectVerdict } from '../../model/prune/sweep/verdict.ts'
 import { seenObject } from '../apply/observe.ts'
@@ -64,6 +66,7 @@ export const take = async (work: Work, member: BoundObject, users: Users): Promi
   if (verdict?.kind === 'gone') return verdict
   if (verdict?.kind === 'spared') return { kind: 'kept', why: verdict.why }
   if (verdict?.kind === 'held') throw new Error(refusalText(verdict))
+  if (member.kind === 'service' && !runsNothing(scaledService(seen).mode)) throw new Error('somebody scaled it up again')
   const now = await context.now()
   const refused = sweep.inUse.get(member.id)
   if (refused !== undefined && refused.times >= mostRefusals && now < refused.at + restMs) return { kind: 'kept', why: refused.by }

@@ -13,7 +13,7 @@ import { observeServices } from '../apply/observe.ts'
 import { moveHead, shrinkRevision } from '../records/release.ts'
 import { nodesOn } from '../volumes/nodes.ts'
 import { Paused } from './context.ts'
-import { note, written, type Work } from './journal.ts'
+import { note, written, type Journal, type Work } from './journal.ts'
 import { readOf, type Users } from './judge.ts'
 import { serviceIds, take } from './member.ts'
 import { volumeStage } from './volume-stage.ts'
@@ -25,7 +25,27 @@ export interface Reached {
   until?: number | null
 }
 
-export const gone: Reached = { state: 'gone', why: 'everything that it was to take away is proved gone' }
+/** Once a record was to go, the volumes were done with. */
+export const isPastVolumes = ({ removal }: Journal): boolean => removal.body.members.some((one) => one.kind === 'record' && one.calls > 0)
+
+/** Volumes that were to go are not looked for any more, and the removal says so (prune R45, R50). */
+export const giveUpVolumes = (journal: Journal, why: string): void => {
+  const { release, body } = journal.removal
+  const where = `"leasehold prune volumes ${release}" shows which nodes were covered`
+  note(
+    journal,
+    body.volumeNames.map((name) => `volume ${name} may be left: ${why} (${where})`),
+  )
+  if (body.volumeNames.length > 0) body.volumes = 'keep'
+}
+
+export const gone = ({ removal: { body } }: Journal): Reached => ({
+  state: 'gone',
+  why:
+    body.volumes === 'keep' && body.volumeNames.length > 0
+      ? 'its stack is proved gone, but not its volumes'
+      : 'everything that it was to take away is proved gone',
+})
 
 const drainNow = async (work: Work, { tasks }: Users): Promise<Drain> => {
   const { body } = work.removal
@@ -85,8 +105,7 @@ export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<
   const whole = body.rule !== 'undeclared'
   if (whole) bindRecords(work)
   const tried: Tried = { ids: new Set(), kept: [], held: [] }
-  // Once a record was to go, the volumes were done with.
-  const past = body.members.some((one) => one.kind === 'record' && one.calls > 0)
+  const past = isPastVolumes(work)
   let volumes: StageInput['volumes'] = ofVolumes === 'delete' && !past ? 'not-begun' : 'off'
   for (;;) {
     const left = body.members.filter((one) => !one.gone && !tried.ids.has(one.id))
@@ -101,6 +120,7 @@ export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<
     const stage = nextStage({ left: known(left), drain, kept: tried.kept, held: tried.held, volumes })
     switch (stage.kind) {
       case 'delete':
+        if (stage.what === 'record' && ofVolumes === 'keep' && !past) giveUpVolumes(work, 'pruning of volumes was switched off')
         await takeAll(
           work,
           left.filter((one) => one.kind === stage.what),
@@ -121,7 +141,7 @@ export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<
         return { state: 'residual', why: stage.open.map((one) => `${objectText(one)} is left: ${one.why}`).join('; ') }
       case 'gone':
         if (!whole) await endClaims(work)
-        return gone
+        return gone(work)
     }
   }
 }

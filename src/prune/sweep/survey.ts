@@ -106,11 +106,12 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
   const inSet = declaration && { name: application, automated: declaration.policy.automated, progress: declaration.progress }
   const turn = turnOf({ rule, application: inSet ?? null, emptySet: gate.kind === 'needs-approval', appSetChanged })
   const newest = newestOf(records.revisions)
+  const volumeNames = volumes === 'delete' ? volumesOf(records) : []
   const proof = [
     `${ruleTexts[rule]}${declaration?.commit ? ` (commit ${declaration.commit})` : ''}`,
     `its signed records (uid ${uid}, revision ${records.highest}, commit ${newest?.body.commit ?? 'unknown'}) name the application ${application}`,
     ...objects.map((one) => `they claim the ${objectText(one)} (${one.id})`),
-    ...(volumes === 'delete' ? ['its volumes go with it'] : []),
+    ...volumeNames.map((name) => `they claim the volume ${name}, which goes with it`),
     ...gate.ground.overridden.map((one) => `a person let the hold of ${one.application} pass (${one.id})`),
   ]
   const shape = ours.map(({ id, kind, spec }) => JSON.stringify([id, kind === 'service' ? spec : null])).toSorted()
@@ -130,6 +131,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
     createdAt,
     mode,
     volumes,
+    volumeNames,
     ...turn,
     ...refusal,
   }

@@ -44,6 +44,12 @@ const see = async (begun: Begun, overrides: HoldOverride[], open: readonly Prune
   return { sweep, gate, at, survey: known(surveyOf(sweep, ground)) }
 }
 
+const movedAway = async (begun: Begun, open: readonly PruneRemoval[]): Promise<Set<string>> => {
+  const found = [...(await begun.loop.store.read((session) => openFindings(session, begun))).values()].map(unitIn)
+  const moved = [...found.filter(({ rule }) => rule === 'moved'), ...open.filter(({ body }) => body.rule === 'moved')]
+  return new Set(moved.map((one) => one.application))
+}
+
 /** What was found before stands still, but for what is declared again: that starts afresh, whatever holds the sweep. */
 const standStill = async (sweep: Sweep, why: string): Promise<PruneItemView[]> => {
   const rows = [...(await sweep.loop.store.read((session) => openFindings(session, sweep))).values()]
@@ -114,7 +120,7 @@ export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; b
   let seen = before.length > 0 ? null : await see(begun, overrides, before, sweepEveryMs)
   // Whatever may lead to a change stands on git and on the Swarm as they are now.
   if (seen === null || (seen.survey.read && seen.survey.value.units.some((one) => one.mode === 'delete'))) {
-    await begun.refresh(clusterId)
+    await begun.refresh(clusterId, await movedAway(begun, before))
     seen = await see(begun, overrides, before, 0)
   }
   const { sweep, gate, survey, at } = seen

@@ -152,8 +152,10 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
   const watched = units.flatMap((unit): Watched[] => {
     const row = findings.get(releaseKey(unit))
     const quarantine = quarantineOf(row)
-    const heldBy = obstacleTo(unit, unit.objects, unit.createdAt, obstacles)
-    return row === undefined || quarantine === null ? [] : [{ ...entryOf(unit), unit, finding: row.id, quarantine, heldBy }]
+    const heldBy = obstacleTo(unit, { ...unit, members: unit.objects }, obstacles)
+    return row === undefined || quarantine === null
+      ? []
+      : [{ ...entryOf(unit), unit, finding: row.id, foundAt: row.first_seen_at, quarantine, heldBy }]
   })
   const owner = { backend: backendOf(sweep) }
   const admitted = admit({

@@ -7,6 +7,8 @@ import { releaseKey, swarmProvider, type PruneRemoval, type PruneRule, type Unit
 export interface Watched extends PlanEntry {
   unit: Unit
   finding: string
+  /** ms: when its finding was opened. Unlike the quarantine, this does not begin again when the unit changes. */
+  foundAt: number
   quarantine: Quarantine
   /** A hold, freeze or stop, as `heldBy` says it; null: none. */
   heldBy: string | null
@@ -50,23 +52,28 @@ const canariesAfter = ({ past, graceMs, now }: AdmitInput): PlanContext['canarie
     })),
   )
 
+const isReady = (one: Watched): boolean => one.unit.waitsFor === null
+
 /** A plan that will need a person is shown at once, and may be approved during the quarantine; nothing begins before that has passed. */
 export const admit = (input: AdmitInput): Admitted => {
   const { watched, approved, limits, graceMs, now } = input
   const context = { ...input, canaries: canariesAfter(input) }
   const wanted = watched.filter((one) => one.unit.mode === 'delete' && !isHold(one.heldBy))
-  const ready = wanted.filter((one) => one.unit.waitsFor === null)
   const isDue = (one: Watched): boolean => one.heldBy === null && isEligible(one.quarantine, graceMs, now)
   const hasChanged = (shown: PlanEntry): boolean => input.complete && !wanted.some((one) => one.fingerprint === shown.fingerprint)
-  const { granted } = planWith(ready.filter(isDue), approved, hasChanged, now, context, limits)
+  const { granted } = planWith(wanted.filter(isReady).filter(isDue), approved, hasChanged, now, context, limits)
   const begin: Admitted['begin'] = granted.flatMap((plan) => plan.begin.map((one) => ({ one, plan: plan.id, by: 'person' as const })))
 
   const spoken = new Set(approved.flatMap((plan) => plan.pending.map((one) => one.target)))
-  const rest = ready.filter((one) => !spoken.has(one.target))
-  const free = rest.filter((one) => one.unit.needsPerson === null)
+  const rest = wanted.filter((one) => !spoken.has(one.target))
+  const limited = rest.filter((one) => one.unit.needsPerson === null)
+  const free = limited.filter(isReady)
   const due = free.filter(isDue)
   const earliest = Math.min(...free.map((one) => one.quarantine.firstSeenAt))
-  const next = due.length > 0 ? due : free.filter((one) => one.quarantine.firstSeenAt === earliest)
+  const first = due.length > 0 ? due : free.filter((one) => one.quarantine.firstSeenAt === earliest)
+  // What was found together counts together, due or not: else a bad merge would get through one by one, as its applications take their turns.
+  const found = new Set(first.map((one) => one.foundAt))
+  const next = limited.filter((one) => found.has(one.foundAt))
   const decision = planRemovals(next, { ...context, begunInLastDay: input.begunInLastDay + begin.length }, limits)
   if (decision.kind === 'begin') {
     // The canary says how many of each rule begin; which ones is a matter of waves, not of names (prune R43).
@@ -74,7 +81,7 @@ export const admit = (input: AdmitInput): Admitted => {
     for (const one of due) if (room.get(canaryKey(one))?.pop() !== undefined) begin.push({ one, plan: decision.id, by: 'limits' })
   }
 
-  const entries = rest.filter((one) => one.unit.needsPerson !== null || (decision.kind === 'wait' && next.includes(one)))
+  const entries = rest.filter((one) => (one.unit.needsPerson !== null && isReady(one)) || (decision.kind === 'wait' && next.includes(one)))
   const whys = new Set([...entries.flatMap((one) => one.unit.needsPerson ?? []), ...(decision.kind === 'wait' ? [decision.why] : [])])
   return { granted, begin, waiting: entries.length === 0 ? null : { id: planId(entries, input.hash), entries, why: [...whys].join('; ') } }
 }

@@ -71,7 +71,8 @@ export type ScaleStep =
   /** Somebody runs it again, or marked it otherwise: a person must look. */
   | { kind: 'held'; why: string }
 
-const runsNothing = (mode: ServiceMode): boolean => mode.kind === 'job' || (mode.kind === 'global' ? mode.nowhere : mode.replicas === 0)
+export const runsNothing = (mode: ServiceMode): boolean =>
+  mode.kind === 'job' || (mode.kind === 'global' ? mode.nowhere : mode.replicas === 0)
 
 const toNothing = (mode: ServiceMode): ScaleChange['to'] => {
   if (mode.kind === 'job') return null

@@ -46,6 +46,8 @@ export interface Unit extends Place {
   /** `report`: nobody opted in. */
   mode: 'report' | 'delete'
   volumes: 'keep' | 'delete'
+  /** The volumes that are to go with it. They have no ids, and are found node by node. */
+  volumeNames: readonly string[]
   /** What must happen before it may go; null: nothing. */
   waitsFor: string | null
   /** Why it needs an approval even within the limits; null: it does not. */
@@ -69,7 +71,7 @@ export interface BoundObject extends UnitObject {
 /** Times in ms. */
 export interface PruneRemovalBody extends Pick<
   Unit,
-  'uid' | 'rule' | 'notes' | 'proof' | 'fingerprint' | 'wave' | 'createdAt' | 'volumes' | 'first'
+  'uid' | 'rule' | 'notes' | 'proof' | 'fingerprint' | 'wave' | 'createdAt' | 'volumes' | 'volumeNames' | 'first'
 > {
   /** Bound by id before the first change; only the release's records are added later. */
   members: BoundObject[]

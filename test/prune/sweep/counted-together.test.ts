@@ -1,0 +1,47 @@
+/** A plan beyond the limits must not get through one removal at a time (I8; cases prune 3, C7). */
+import { describe, expect, it } from 'vitest'
+import { pruneWorld } from '../../support/prune-sweeps.ts'
+import { compose, filesOf, releaseFile } from '../../support/prune-world.ts'
+
+describe('what one sweep found', { timeout: 120_000 }, () => {
+  it('waits for a person as a whole, also while its applications become healthy in turn', async () => {
+    const policy = { prune: true, wait: true }
+    const files = (name: string) => ({
+      ...filesOf(name),
+      [`${name}.releases.yaml`]: releaseFile({ [name]: {}, [`${name}db`]: {} }),
+      [`${name}db.yml`]: compose(),
+    })
+    const w = await pruneWorld({ apps: ['a', 'b'].map((name) => ({ name, policy })), files: { ...files('a'), ...files('b') } })
+    w.repo.commit({ ...filesOf('a'), ...filesOf('b') })
+    await w.pass(2)
+    const { plan } = await w.sweep()
+    expect(plan?.why).toContain('2 of 5')
+    w.fake.tasks.set('b_app', [{ state: 'pending' }])
+    await w.pass()
+    expect([w.replicas('adb_app'), (await w.sweep()).plan]).toEqual([1, plan])
+    await w.approve()
+    await w.pass()
+    expect([w.replicas('adb_app'), w.replicas('bdb_app')]).toEqual([0, 1])
+    w.fake.tasks.clear()
+    await w.pass(2)
+    expect([w.names('adb'), w.names('bdb')]).toEqual([[], []])
+  })
+
+  it('is still counted together when the quarantine of a part begins again', async () => {
+    const w = await pruneWorld({ apps: [{ name: 'shop' }, { name: 'a' }], files: filesOf('a') })
+    w.declare()
+    await w.pass()
+    w.fake.take('secret', 'shop_key')
+    await w.pass(2)
+    expect([w.replicas('a_app'), w.replicas('shop_app')]).toEqual([1, 2])
+  })
+
+  it('is not counted with what a later sweep found', async () => {
+    const w = await pruneWorld({ apps: [{ name: 'shop' }, { name: 'a' }], files: filesOf('a') })
+    w.declare({ name: 'shop' })
+    await w.pass()
+    w.declare()
+    await w.pass(2, 100_000)
+    expect([w.replicas('a_app'), w.replicas('shop_app')]).toEqual([0, 2])
+  })
+})

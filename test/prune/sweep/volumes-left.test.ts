@@ -1,0 +1,42 @@
+/** Volumes are no members of a removal, and must be neither overlooked by a hold nor left without a word. */
+import { describe, expect, it } from 'vitest'
+import { addHold, removeHold } from '../../../src/engine/admin/holds.ts'
+import { root } from '../../support/engine.ts'
+import { volumeWorld, type VolumeWorld } from '../../support/prune-volumes.ts'
+
+describe('the volume of a departed release', { timeout: 120_000 }, () => {
+  it('is kept by a hold on its name, until that ends', async () => {
+    const w = await volumeWorld()
+    w.declare()
+    await w.pass(2)
+    const hold = await addHold(w.context, root, { targetType: 'resource', targetID: `swarm/${w.fake.clusterId}/db_data`, reason: 'data' })
+    await w.pass(2)
+    expect([w.a.names(), w.replicas('db_app'), await w.stages()]).toEqual([['db_data'], 3, ['db waiting']])
+    await removeHold(w.context, root, hold.id)
+    await w.pass(2)
+    expect(w.left()).toEqual(['', '', ''])
+  })
+
+  it('is named in the plan before it goes (prune R70)', async () => {
+    const w = await volumeWorld()
+    w.declare()
+    await w.pass()
+    expect((await w.sweep()).items[0]?.proof.join()).toContain('db_data')
+  })
+
+  it.each<[string, (w: VolumeWorld) => unknown]>([
+    ['pruning of volumes was switched off', (w) => w.restart({ pruneVolumes: false })],
+    ['its records are gone', (w) => w.records().map((name) => w.fake.take('config', name))],
+  ])('is reported as left when %s before every node was covered (prune R45, R50)', async (why, change) => {
+    const w = await volumeWorld()
+    w.engines.delete('c')
+    await w.depart()
+    expect(await w.stages()).toEqual(['db residual'])
+    await change(w)
+    await w.pass()
+    const [item] = await w.prune().service.explain('db')
+    expect([w.c.names(), item?.stage]).toEqual([['db_data'], 'gone'])
+    expect(item?.notes.join()).toContain(`volume db_data may be left: ${why}`)
+    expect(item?.why).not.toContain('everything')
+  })
+})
