@@ -95,6 +95,10 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     flag: null,
     text: 'The stack that the controller itself runs as, which is never pruned. Not set: found by its container, unless the service sets a `hostname`.',
   },
+  abandon: {
+    flag: '--abandon',
+    text: 'Swarms that were taken out of `swarms` with releases still on them: ids or names, separated by commas. Needed for one start; audited.',
+  },
   volumeJobImage: {
     flag: '--volume-job-image',
     text: 'An image with Node.js 22 or later, for the one-shot job that deletes volumes on other nodes. It gets their Docker socket, so pin it by digest. Not set: no job is run ([volumes](../guide/volumes.md)).',

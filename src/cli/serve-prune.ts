@@ -76,6 +76,7 @@ export const openPrune = async (
       appSet: settings.appSet,
       intervalMs: appSetIntervalMs(settings),
       swarms: new Map(clients),
+      abandon: settings.abandon,
       reach: { image: settings.volumeJobImage, engines: new Map(nodes) },
       cache,
       pruning: { ...settings.pruning, limits },

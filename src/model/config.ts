@@ -250,6 +250,12 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     read: (value) => readEngines('Swarm', value),
     fallback: () => null,
   },
+  abandon: {
+    environment: 'LEASEHOLD_ABANDON',
+    flag: '--abandon',
+    read: text(/^[\w.-]+(,[\w.-]+)*$/, 'must be ids or names of Swarms, separated by commas'),
+    fallback: () => null,
+  },
   prune: { environment: 'LEASEHOLD_PRUNE', flag: '--prune', read: readSwitch, fallback: () => false },
   pruneVolumes: { environment: 'LEASEHOLD_PRUNE_VOLUMES', flag: '--prune-volumes', read: readSwitch, fallback: () => false },
   pruneGraceSeconds: {

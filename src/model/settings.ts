@@ -62,6 +62,8 @@ export interface Settings {
   gitCredentials: Setting<string | null>
   /** For the job that reaches volumes on other nodes; null: none is run. */
   volumeJobImage: Setting<string | null>
+  /** Ids or names of Swarms, with commas. */
+  abandon: Setting<string | null>
   /** Written like `swarms`. */
   nodeEngines: Setting<string | null>
   /** As `parseSwarms` reads it; null: `LEASEHOLD_DOCKER_HOST`, else the Engine of this machine. */

@@ -162,6 +162,7 @@ export const endRequest = async (tx: Tx, { controllerId }: Holding, application:
 export const forgetApplications = async (tx: Tx): Promise<void> => {
   await tx.db.deleteFrom('applications').execute()
   await tx.db.deleteFrom('prune_overrides').execute()
+  await tx.db.deleteFrom('owned_releases').execute()
   await tx.db.updateTable('prune_removals').set({ state: 'withdrawn', ended_at: tx.now }).where('ended_at', 'is', null).execute()
   await tx.db
     .updateTable('app_sets')

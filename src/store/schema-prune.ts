@@ -94,7 +94,16 @@ export interface PruneOverridesTable {
   until_at: number
 }
 
+export interface OwnedReleasesTable {
+  controller_id: string
+  cluster_id: string
+  swarm_name: string
+  /** JSON list of names; never empty. */
+  releases: string
+}
+
 export interface PruneTables {
+  owned_releases: OwnedReleasesTable
   controller_keys: ControllerKeysTable
   controller_leases: ControllerLeasesTable
   volume_places: VolumePlacesTable

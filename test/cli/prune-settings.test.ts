@@ -34,6 +34,11 @@ const shown = ({ out }: Result, name: string): string | undefined =>
     ?.replace(/ {2,}/g, ' | ')
 
 describe('the settings of applications', () => {
+  it('take the Swarms to abandon as a list with commas (prune 7.2)', async () => {
+    expect(shown(await box.run(['config', '--abandon', 'west,east']), 'abandon')).toContain('west,east | flag --abandon')
+    expect((await box.run(['config', '--abandon', 'west,'])).status).toBe(2)
+  })
+
   it.each([
     ['volumeJobImage: node:24-alpine\nnodeEngines:\n  w2: ssh://ops@w2\n', 0, 'ssh://ops@w2'],
     ['volumeJobImage: two words\n', 2, 'must name an image'],

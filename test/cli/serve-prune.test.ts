@@ -43,6 +43,7 @@ eachStore('applications of a coordinator', (open, database) => {
       appSet: { mode: 'file', path: scratch.appSetPath },
       intervalMs: null,
       swarms: [{ name: '', address: { kind: 'unix', path: join(scratch.folder, 'nobody.sock') } }],
+      abandon: [],
       volumeJobImage: null,
       nodeEngines: [],
       credentialsFile: null,

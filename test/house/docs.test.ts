@@ -48,6 +48,7 @@ describe('the generated pages', () => {
       prune: 'on',
       pruneVolumes: 'on',
       pruneGraceSeconds: '1m',
+      abandon: 'west',
       volumeJobImage: 'node:24',
       nodeEngines: 'a=unix:///a',
       gitCredentials: '/g',

@@ -57,6 +57,7 @@ const settingFlags = (flags: Flags): SettingFlags => {
     appsetPath: text('appsetPath'),
     appsetIntervalSeconds: text('appsetInterval'),
     controllerId: text('controllerId'),
+    abandon: text('abandon'),
     volumeJobImage: text('volumeJobImage'),
     nodeEngines: text('nodeEngines'),
     gitCredentials: text('gitCredentials'),

@@ -73,6 +73,9 @@ export const withAppSet = (command: Command): Command =>
         'Engines of Swarms, as address or name=address, with commas between (default $LEASEHOLD_DOCKER_HOST, else this machine)',
       ),
     )
+    .addOption(
+      new Option('--abandon <swarms>', 'start without these Swarms, although releases are left on them: ids or names, with commas'),
+    )
     .addOption(new Option('--volume-job-image <image>', 'an image with Node.js, for the job that deletes volumes on other nodes'))
     .addOption(new Option('--node-engines <list>', 'Engines of nodes that the job does not reach, as name=address, with commas between'))
     .addOption(new Option('--git-credentials <file>', 'lines of https://user:password@host for repositories'))

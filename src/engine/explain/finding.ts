@@ -43,6 +43,7 @@ const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
   },
   missing: { verdict: 'missing', change: 'nothing: its lease has ended with resource_missing' },
   'scope-stranded': { verdict: 'unseen', change: 'credentials that reach the account of its boxes again' },
+  'swarm-stranded': { verdict: 'unseen', change: 'an entry in "swarms" that leads to it again, or a start with --abandon' },
   'denied-kind': { verdict: 'unseen', change: 'the permission that it names' },
   'counts-implausible': {
     verdict: 'unseen',

@@ -26,6 +26,8 @@ export interface LoopOptions {
   intervalMs: number
   /** By name; `''`: the one that is meant where none is named. */
   swarms: ReadonlyMap<string, EngineCalls>
+  /** Swarms that may leave the settings with releases on them, by cluster id or former name. Missing: none. */
+  abandon?: readonly string[]
   /** Missing: volumes are reached on the manager's own node only. */
   reach?: ReachOptions
   /** A folder of this process alone. */

@@ -12,6 +12,7 @@ import { parseCredentials } from '../git/credentials.ts'
 import { loadAppSet } from '../load-app-set.ts'
 import { createReach } from '../volumes/reach.ts'
 import { createVolumeService, type VolumeService } from '../volumes/service.ts'
+import { requireOwnedSwarms } from './abandon.ts'
 import { createAppSetKeeper, placeOf, sourceOf } from './app-set.ts'
 import type { LoopContext, LoopOptions } from './context.ts'
 import { createControllerWords, type ControllerWords } from './controllers.ts'
@@ -64,6 +65,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
     appSet: sourceOf(appSet),
     changed: (name, clusterId, before, now) => tellStanding(store, { name, clusterId, controllerId }, before?.mode ?? null, now),
   })
+  await requireOwnedSwarms(context, swarms, options.abandon ?? [])
   const loop = createLoop({
     context,
     keeper,

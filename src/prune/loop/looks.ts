@@ -28,6 +28,8 @@ export interface LooksOptions {
   own(): Promise<readonly KnownKey[]>
   /** Told of every observation before anybody else sees it. */
   seen(observation: Observation): Promise<void>
+  /** Told of every look that no newer one has overtaken. */
+  ended(look: Look): Promise<void>
   monotonic(): number
   signal: AbortSignal
 }
@@ -41,6 +43,7 @@ export const createLooks = (options: LooksOptions): Looks => {
     await options.seen(observation)
     const look = { begunMs, observation, records: recordsIn(observation, clusterId, await options.own()) }
     if (last === null || last.begunMs <= begunMs) last = look
+    if (last === look) await options.ended(look)
     return look
   }
   const share = (isRecent: (begunMs: number) => boolean): Promise<Look> => {

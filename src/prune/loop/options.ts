@@ -26,6 +26,8 @@ export interface PruneSettings {
   intervalMs: number | null
   /** At least one. */
   swarms: readonly SwarmSetting[]
+  /** Swarms that may leave the settings with releases on them (prune 7.2). */
+  abandon: readonly string[]
   /** For the job that reaches volumes on other nodes; null: none is run. */
   volumeJobImage: string | null
   /** Engines of single nodes, of any of the Swarms. */

@@ -16,6 +16,7 @@ import type { RecordsContext } from '../records/write.ts'
 import { recordPlaces } from '../volumes/places.ts'
 import type { LoopContext } from './context.ts'
 import { createLooks, type Looks } from './looks.ts'
+import { recordOwned, reportReplaced } from './owned.ts'
 import { createSlots, type Slots } from './slots.ts'
 import type { SwarmView } from './service.ts'
 
@@ -51,6 +52,8 @@ export interface Swarms {
   /** May be written to, by whom, and as which epoch; with a renewal, if the last one is some time ago. */
   writer(place: SwarmPlace, holds: () => boolean, signal: AbortSignal): Promise<Writer>
   views(): SwarmView[]
+  /** By name, for all in the settings; null: it has not answered yet. */
+  clusterIds(): ReadonlyMap<string, string | null>
   /** ms of the monotonic clock: when the lease there was renewed last; null: it is not held. */
   renewedMs(place: SwarmPlace): number | null
   /** Nothing is left there that departed with an earlier app set (prune 7.3). */
@@ -106,6 +109,8 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
   }))
   const own = () => store.read((session) => ownKeys(session, identity.instanceUid))
 
+  const clusterIds = () => new Map(all.map((one) => [one.name, one.place?.clusterId ?? null]))
+
   const twins = (): Map<string, string[]> =>
     new Map(
       sameSwarm(all.flatMap((one) => (one.place === null ? [] : [{ name: one.name, clusterId: one.place.clusterId }]))).flatMap(
@@ -142,6 +147,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
       error: errorText(error),
     }))
 
+  let naming = Promise.resolve()
   const ask = async (one: One): Promise<void> => {
     const info = await asked(one)
     one.lookedAt = await store.now()
@@ -161,10 +167,17 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
       clusterId,
       own,
       seen: ({ tasks }) => recordPlaces(store, { swarm, clusterId, signal }, tasks.ok ? tasks.list : []),
+      ended: (look) => recordOwned(context, { name, swarm, clusterId }, look),
       monotonic: () => time.monotonic(),
       signal,
     })
-    one.place = { name, swarm, clusterId, looks, slots: createSlots(writesAtOnce) }
+    // One Swarm at a time, or one that has only changed its name could stay reported. The report comes first, so that a failed one is tried again.
+    const turn = naming.then(async () => {
+      await reportReplaced(context, clusterIds().set(name, clusterId))
+      one.place = { name, swarm, clusterId, looks, slots: createSlots(writesAtOnce) }
+    })
+    naming = turn.catch(() => {})
+    await turn
   }
 
   const stand = async (one: One): Promise<void> => {
@@ -215,6 +228,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
 
   return {
     found,
+    clusterIds,
     places: () => all.flatMap((one) => (one.place === null || problem(one) !== null ? [] : [one.place])),
     tick(holding) {
       for (const one of all) if (one.asking === null && due(one, holding)) void begin(one, holding)

@@ -21,6 +21,7 @@ import { applications } from './0016-applications.ts'
 import { prune } from './0017-prune.ts'
 import { volumes } from './0018-volumes.ts'
 import { returned } from './0019-returned.ts'
+import { owned } from './0020-owned.ts'
 
 export interface Migration {
   number: number
@@ -51,4 +52,5 @@ export const migrations: readonly Migration[] = [
   prune,
   volumes,
   returned,
+  owned,
 ]

@@ -1,0 +1,55 @@
+/** At the start: every Swarm on which this controller has releases is in the settings, or a person abandons it (prune 7.2). */
+import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { resolveAbout, systemActor } from '../../engine/record.ts'
+import { standingOfSwarm, strandedText, type OwnedSwarm } from '../../model/prune/dropped-swarms.ts'
+import { swarmScope } from '../../model/prune/sweep/unit.ts'
+import { ownedSwarms, saveOwnedSwarm } from '../../store/owned-releases.ts'
+import { openPruneRemovals } from '../../store/prune-removals.ts'
+import type { Tx } from '../../store/store.ts'
+import { backendOf, endFindings, openFindings } from '../sweep/watch.ts'
+import type { LoopContext } from './context.ts'
+import { PruneSettingsError } from './options.ts'
+import type { Swarms } from './swarms.ts'
+
+/** Its removals stay open: should the Swarm return, they alone can scale up again what they scaled down. */
+const abandon = async (tx: Tx, controllerId: string, one: OwnedSwarm): Promise<void> => {
+  const place = { controllerId, clusterId: one.clusterId }
+  const removals = (await openPruneRemovals(tx, place)).map(({ id }) => id)
+  await saveOwnedSwarm(tx, controllerId, { ...one, releases: [] })
+  await endFindings(tx, [...(await openFindings(tx, place)).keys()])
+  await resolveAbout(tx, 'controller', [backendOf(place).name])
+  await resolveAbout(tx, 'prune', removals)
+  const body = { action: 'swarm-abandon', controllerId, ...one, removals }
+  await auditOperator(tx, { name: systemActor }, { project: null, scope: swarmScope(one.clusterId) }, body)
+}
+
+/**
+ * Asks the Swarms only if one may be missing: it may just have another name now.
+ * @param abandoned cluster ids, or names as the settings had them
+ * @throws PruneSettingsError and then nothing is abandoned
+ */
+export const requireOwnedSwarms = async (
+  { store, controllerId, log }: LoopContext,
+  swarms: Swarms,
+  abandoned: readonly string[],
+): Promise<void> => {
+  const owned = await store.read((session) => ownedSwarms(session, controllerId))
+  const isNamed = (one: OwnedSwarm): boolean => abandoned.includes(one.clusterId) || abandoned.includes(one.name)
+  const standing = (one: OwnedSwarm) => standingOfSwarm(one, swarms.clusterIds())
+  if (owned.some((one) => isNamed(one) || standing(one) === 'dropped'))
+    await Promise.all([...swarms.clusterIds().keys()].map((name) => swarms.find(name)))
+  const refused = owned.filter((one) => standing(one) === 'dropped' && !isNamed(one))
+  if (refused.length > 0) {
+    const silent = swarms.views().filter((one) => one.clusterId === null)
+    const doubts = silent.map(({ name, error }) => `"${name}" may be that Swarm, but does not answer: ${error}`)
+    throw new PruneSettingsError([...refused.map(strandedText), ...doubts].join('; '))
+  }
+  const leaving = owned.filter((one) => standing(one) !== 'kept' && isNamed(one))
+  for (const one of leaving) {
+    await store.write((tx) => abandon(tx, controllerId, one))
+    log.warn({ swarm: one.clusterId, releases: one.releases }, 'the Swarm is abandoned: its releases stay as they are')
+  }
+  for (const word of abandoned)
+    if (!leaving.some(({ name, clusterId }) => word === name || word === clusterId))
+      log.warn({ swarm: word }, '--abandon does nothing: that Swarm is still in the settings, or no release is known there')
+}

@@ -1,0 +1,47 @@
+/** Keeps account of the Swarms on which this controller has releases, and tells a person when a name no longer leads to one of them (prune 7.2). */
+import { reportFinding, resolveAbout } from '../../engine/record.ts'
+import { standingOfSwarm, strandedText } from '../../model/prune/dropped-swarms.ts'
+import { swarmScope } from '../../model/prune/sweep/unit.ts'
+import type { Swarm } from '../../providers/swarm/index.ts'
+import { ownedSwarms, saveOwnedSwarm } from '../../store/owned-releases.ts'
+import { confirmSwarm } from '../records/write.ts'
+import { backendOf } from '../sweep/watch.ts'
+import type { LoopContext } from './context.ts'
+import type { Look } from './looks.ts'
+import { applicationBehind } from './ownership.ts'
+
+export const recordOwned = async (
+  { store, controllerId, signal }: LoopContext,
+  { name, swarm, clusterId }: { name: string; swarm: Swarm; clusterId: string },
+  { records }: Look,
+): Promise<void> => {
+  if (records.kind !== 'read') return
+  const releases: string[] = records.records.releases
+    .flatMap((one) => (applicationBehind(one, controllerId) === null ? [] : [one.release]))
+    .toSorted()
+  const before = (await store.read((session) => ownedSwarms(session, controllerId))).find((one) => one.clusterId === clusterId)
+  if (before === undefined ? releases.length === 0 : before.name === name && before.releases.join() === releases.join()) return
+  // Another Swarm behind the address would show none of our records.
+  const fewer = before?.releases.some((one) => !releases.includes(one)) === true
+  if (fewer && (await confirmSwarm({ swarm, clusterId, signal })).kind !== 'done') return
+  await store.write((tx) => saveOwnedSwarm(tx, controllerId, { clusterId, name, releases }))
+}
+
+/** Whenever a name turns out to lead to a Swarm. @param configured as `standingOfSwarm` takes it */
+export const reportReplaced = ({ store, controllerId }: LoopContext, configured: ReadonlyMap<string, string | null>): Promise<void> =>
+  store.write(async (tx) => {
+    for (const one of await ownedSwarms(tx, controllerId)) {
+      const { clusterId } = one
+      const { name: id } = backendOf({ controllerId, clusterId })
+      if ([...configured.values()].includes(clusterId)) await resolveAbout(tx, 'controller', [id], 'swarm-stranded')
+      else if (standingOfSwarm(one, configured) === 'replaced')
+        await reportFinding(tx, {
+          code: 'swarm-stranded',
+          project: null,
+          scope: swarmScope(clusterId),
+          target: { type: 'controller', id, name: controllerId },
+          message: strandedText(one),
+          evidence: { ...one },
+        })
+    }
+  })
