@@ -4,6 +4,7 @@ import type { CreateOutcome, CreateRequest, ResourceIdentity } from '../../../sr
 import { partName } from '../../../src/providers/docker/identity.ts'
 import { context, createRequest, created } from '../../conformance/request.ts'
 import { withDocker } from '../../support/services/docker-suite.ts'
+import { patience } from '../../support/until.ts'
 import { until } from '../process/support.ts'
 import { type Boxes, openBoxes } from './support.ts'
 
@@ -214,7 +215,8 @@ withDocker('a box on an Engine', () => {
   const under = (order: number) => ({ ...context(), stands: () => true, order })
 
   it('ends itself at its maximum lifetime, and at another once its clock was moved', async () => {
-    const [short, long] = [await boxes.make({ maximumLifetimeSeconds: 1 }), await boxes.make({ maximumLifetimeSeconds: 600 })]
+    // Long enough to outlive its own making.
+    const [short, long] = [await boxes.make({ maximumLifetimeSeconds: 3 * patience }), await boxes.make({ maximumLifetimeSeconds: 600 })]
     const ended = (container: string) => async () => (await stateOf(container)).State.Status === 'exited'
     await until('it has ended', ended(short.container), 60_000)
     expect(await read(short.resource)).toMatchObject({ kind: 'present', found: { existence: 'going', providerState: 'exited' } })
