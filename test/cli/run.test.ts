@@ -95,6 +95,7 @@ describe('run', () => {
     coordinator.override = ({ path }) => {
       if (!path.endsWith('/heartbeat')) return null
       beats += 1
+      if (beats === 2) return { status: 409, body: { error: 'claim_refused', message: 'its claim is locked' } }
       return beats < 3 ? 'drop' : { status: 409, body: { error: 'lease_ended', message: 'the lease has ended' } }
     }
     const { status, err } = await box.run(['run', '-q', '--idle', '1s', '--', 'sleep', '2'])

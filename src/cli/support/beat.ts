@@ -23,6 +23,9 @@ export const beat = async (
   return (await client.call<{ lease: LeaseView }>('POST', `${leasePath(leaseID)}/heartbeat`, options)).body.lease
 }
 
+/** A claim that is refused may only be locked, or be put back: the lease has not ended for that. */
+const isFinal = ({ status, code }: ApiError): boolean => [403, 404, 409].includes(status) && code !== 'claim_refused'
+
 /** Beats until stopped. `ended` is told once, when the coordinator says that there is nothing to beat for any more; all else is tolerated. */
 export const keepBeating = (client: Client, lease: LeaseView, ended: (why: string) => void): { stop: () => void } => {
   const controller = new AbortController()
@@ -40,7 +43,7 @@ export const keepBeating = (client: Client, lease: LeaseView, ended: (why: strin
         seconds = beatSeconds((await beat(client, lease.id, direct ? { state: 'running' } : {}, signal)).idleTimeoutSeconds)
       } catch (error) {
         if (signal.aborted) return
-        if (error instanceof ApiError && (error.status === 409 || error.status === 404 || error.status === 403)) return ended(error.message)
+        if (error instanceof ApiError && isFinal(error)) return ended(error.message)
         seconds = Math.min(beatSeconds(lease.idleTimeoutSeconds), retrySeconds)
       }
     }
