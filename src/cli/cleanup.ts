@@ -38,7 +38,9 @@ export const define = (command: Command, cli: Cli): void => {
     cli.show(flags, report, () => report.decisions.map(lineOf).join(''))
     if (flags.json) return
     for (const problem of report.problems) cli.warn(problem)
-    for (const { leaseID, outcome, error } of report.decisions) {
+    for (const { leaseID, reason, outcome, error } of report.decisions) {
+      if (reason === 'labels_unreadable')
+        cli.warn(`${leaseID} can't be judged without its labels; if it is done with, "leasehold stop ${leaseID}" clears it away`)
       if (outcome !== 'failed' && outcome !== 'pending') continue
       const what = outcome === 'failed' ? 'failed' : 'is not proved yet'
       cli.warn(`the removal of ${leaseID} ${what}${error === null ? '' : `: ${error}`}. Its claim stays for the next cleanup`)
