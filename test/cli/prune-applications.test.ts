@@ -53,7 +53,7 @@ describe('the commands of applications', () => {
     expect(before).toMatchObject({ status: 0, err: '' })
     expect(before.out).toMatch(/app set +.*applications\.yaml: 1 application, loaded/)
     expect(before.out).toMatch(/edge +- +out-of-sync .*waits for "leasehold prune apply edge"/)
-    expect(before.out).toMatch(/the one +\w{25} +1 +yes/)
+    expect(before.out).toMatch(/\(default\) +\w{25} +1 +yes/)
     const check = await prune('status', '--check')
     expect(check.status).toBe(3)
     expect(check.err).toContain('leasehold: not well: edge is out-of-sync')

@@ -16,6 +16,7 @@ const item = Type.Object({
   objects: Type.Array(
     Type.Object({ kind: oneOf(['service', 'network', 'config', 'secret', 'record']), name: text(), id: text(), gone: flag() }),
   ),
+  volumes: Type.Array(text()),
   notes: texts('What stays, and why.'),
   proof: texts('What its removal stands on.'),
   finding: textOrNull(),

@@ -5,9 +5,10 @@ import { printable, relative } from './text.ts'
 
 const lines = (all: readonly string[]): string => all.map((line) => `${printable(line)}\n`).join('')
 
-const itemLines = ({ release, application, rule, stage, why, objects, notes }: PruneItemView): string[] => [
+const itemLines = ({ release, application, rule, stage, why, objects, volumes, notes }: PruneItemView): string[] => [
   `${release}${application === null ? '' : ` of ${application}`}${rule === null ? '' : ` (${rule})`}: ${stage}: ${why}`,
   ...objects.map((one) => `  - ${objectText(one)}${one.gone ? ' (gone)' : ''}`),
+  ...volumes.map((name) => `  - volume ${name}, with its data`),
   ...notes.map((one) => `  . ${one}`),
 ]
 

@@ -10,7 +10,7 @@ import { pruneSweepText } from './prune-sweep-text.ts'
 /** Each line for itself: they are made of texts of others. */
 export const printableLines = (text: string): string => text.split('\n').map(printable).join('\n')
 
-export const swarmText = (name: string): string => (name === '' ? 'the one' : name)
+export const swarmText = (name: string): string => (name === '' ? '(default)' : name)
 
 const axisStyle = (value: string): Style | null => {
   if (['synced', 'healthy', 'none'].includes(value)) return 'green'
@@ -25,6 +25,8 @@ const firstWord = (one: ApplicationView): string | null => {
   if (one.waitsForPerson) return `waits for "leasehold prune apply ${one.name}"`
   const note = one.releases.flatMap((release) => release.notes.map(({ text }) => `${release.release}: ${text}`))[0]
   if (note !== undefined) return note
+  const [dropped] = one.releases.flatMap((release) => release.orphaned)
+  if (dropped !== undefined) return `${dropped.kind} ${dropped.name} is no longer declared: "leasehold prune explain ${dropped.name}"`
   return one.drift === 'detected' ? `changed behind its back: "leasehold prune plan ${one.name}"` : null
 }
 
@@ -95,6 +97,9 @@ export const notWell = (status: PruneStatusView): string[] => [
       : [`Swarm ${swarmText(one.name)}: ${one.error ?? (one.standing?.mode === 'report' ? one.standing.why : 'not asked yet')}`]
   }),
   ...status.sweeps.flatMap(({ plan }) => (plan === null ? [] : [`a plan of prune waits for a person: ${plan.why}`])),
+  ...status.sweeps.flatMap(({ items }) =>
+    items.filter((one) => one.stage === 'residual').map((one) => `${one.release} is not wholly pruned: ${one.why}`),
+  ),
   ...status.applications.flatMap((one) => {
     const axes = [one.sync === 'synced', one.health === 'healthy', one.drift === 'none']
     return axes.every(Boolean) && one.error === null

@@ -22,6 +22,8 @@ export interface PruneItemView {
   /** When its next step is expected; null: that depends on no clock. */
   nextAt: number | null
   objects: readonly (UnitObject & { gone: boolean })[]
+  /** Those that are to go with it, data and all. */
+  volumes: readonly string[]
   notes: readonly string[]
   proof: readonly string[]
   finding: string | null
@@ -53,6 +55,7 @@ export const sparedItem = (one: Place & { application: string | null; why: strin
   why: one.why,
   nextAt: null,
   objects: [],
+  volumes: [],
   notes: [],
   proof: [],
   finding: null,
@@ -68,6 +71,7 @@ export const removalItem = (removal: PruneRemoval): PruneItemView => {
     stage: removal.state,
     nextAt: until,
     objects,
+    volumes: removal.endedAt === null ? removal.body.volumeNames : [],
     notes,
     proof,
     finding,
@@ -82,6 +86,7 @@ export const waitingItem = (unit: Unit, finding: string, why: string): PruneItem
     rule,
     stage: 'waiting',
     objects: unit.objects.map((one) => ({ ...one, gone: false })),
+    volumes: unit.volumeNames,
     notes,
     proof,
     finding,

@@ -1,6 +1,6 @@
 /** From what a survey found to findings in quarantine, a plan, and removals: one transaction, and no call to the Swarm. */
 import { event, reportFinding, resolveAbout, systemActor } from '../../engine/record.ts'
-import { approvalOf, loadApproved, settleGranted, writeShownPlan } from '../../engine/sweep/approved.ts'
+import { approvalOf, entriesOf, loadApproved, settleGranted, writeShownPlan } from '../../engine/sweep/approved.ts'
 import { quarantineOf } from '../../engine/sweep/findings.ts'
 import { iso } from '../../engine/views.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
@@ -13,6 +13,7 @@ import { advance } from '../../model/quarantine.ts'
 import { appendEvents } from '../../store/events.ts'
 import { unswept, type FindingRow } from '../../store/findings.ts'
 import { readObstacles } from '../../store/obstacles.ts'
+import { listPlans } from '../../store/plans.ts'
 import { pruneRemovalsBegun, recentPruneRemovals, savePruneRemoval, type PrunePlace } from '../../store/prune-removals.ts'
 import { lockScope } from '../../store/scopes.ts'
 import type { Session, Tx } from '../../store/store.ts'
@@ -106,7 +107,7 @@ const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], ours
   const { id, why } = waiting
   const scope = swarmScope(sweep.clusterId)
   const entries = waiting.entries.map(({ unit, finding, quarantine }) => ({
-    ...entryOf(unit),
+    ...entryOf(unit, finding),
     name: `${unit.release} of ${unit.application}`,
     ref: unit.uid,
     findingID: finding,
@@ -124,6 +125,17 @@ const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], ours
     message: `${why}; look through it with "leasehold plans ${shortPlanId(id)}", then "${approveCommand(id)}" begins it`,
     evidence: { plan: id },
   })
+}
+
+/** A plan of which no finding stands any more has nothing to approve. */
+const dropObsoletePlans = async (tx: Tx, sweep: Sweep, findings: Iterable<FindingRow>): Promise<void> => {
+  const { project, name } = backendOf(sweep)
+  const standing = new Set<string | null>([...findings].map((row) => row.id))
+  for (const plan of await listPlans(tx, { project, backend: name, state: 'waiting', limit: 100 })) {
+    if (entriesOf(plan).some((one) => standing.has(one.findingID))) continue
+    const dropped = { state: 'dropped', pending: '[]', dropped: plan.pending, settled_at: tx.now } as const
+    await tx.db.updateTable('plans').set(dropped).where('id', '=', plan.id).where('state', '=', 'waiting').execute()
+  }
 }
 
 export interface Watch extends Admitted {
@@ -148,6 +160,7 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
     )
 
   const findings = await openFindings(tx, sweep)
+  await dropObsoletePlans(tx, sweep, findings.values())
   const obstacles = await readObstacles(tx, tx.now)
   const watched = units.flatMap((unit): Watched[] => {
     const row = findings.get(releaseKey(unit))
@@ -155,7 +168,7 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
     const heldBy = obstacleTo(unit, { ...unit, members: unit.objects }, obstacles)
     return row === undefined || quarantine === null
       ? []
-      : [{ ...entryOf(unit), unit, finding: row.id, foundAt: row.first_seen_at, quarantine, heldBy }]
+      : [{ ...entryOf(unit, row.id), unit, finding: row.id, foundAt: row.first_seen_at, quarantine, heldBy }]
   })
   const owner = { backend: backendOf(sweep) }
   const admitted = admit({

@@ -1,6 +1,7 @@
 /** When nothing may be concluded from what is not declared, and when only a person may. */
 import { copyFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
+import { approvePlan } from '../../../src/engine/admin/plans.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { root } from '../../support/engine.ts'
 import { pruneWorld, wholeShop, type PruneWorld } from '../../support/prune-sweeps.ts'
@@ -65,6 +66,22 @@ describe('a sweep', { timeout: 120_000 }, () => {
     await w.approve()
     await w.pass(2)
     expect(w.names('')).toEqual(['leasehold.ctl.default'])
+  })
+
+  it('lets no plan of a mistake that was reverted stand for the same mistake made again (I8; case C7)', async () => {
+    const w = await pruneWorld({ apps: [] })
+    const planOfEmptySet = async (): Promise<string> => {
+      w.scratch.appSet()
+      await w.pass(3)
+      return (await w.sweep()).plan?.id ?? ''
+    }
+    const first = await planOfEmptySet()
+    w.declare()
+    await w.pass(2)
+    await expect(approvePlan(w.context, root, first, 'late')).rejects.toThrow('it is dropped')
+    expect(await planOfEmptySet()).not.toBe(first)
+    await expect(approvePlan(w.context, root, first, 'later')).rejects.toThrow('it is dropped')
+    expect(w.replicas('keep_app')).toBe(1)
   })
 
   it('needs a person for what departs with another app set (prune 7.3)', async () => {

@@ -1,6 +1,9 @@
 /** Volumes are no members of a removal, and must be neither overlooked by a hold nor left without a word. */
 import { describe, expect, it } from 'vitest'
+import { pruneSweepText } from '../../../src/cli/support/prune-sweep-text.ts'
+import { notWell } from '../../../src/cli/support/prune-text.ts'
 import { addHold, removeHold } from '../../../src/engine/admin/holds.ts'
+import { wire } from '../../../src/prune/wire.ts'
 import { root } from '../../support/engine.ts'
 import { volumeWorld, type VolumeWorld } from '../../support/prune-volumes.ts'
 
@@ -22,6 +25,7 @@ describe('the volume of a departed release', { timeout: 120_000 }, () => {
     w.declare()
     await w.pass()
     expect((await w.sweep()).items[0]?.proof.join()).toContain('db_data')
+    expect(pruneSweepText(wire(await w.sweep()), 0)).toContain('- volume db_data')
   })
 
   it.each<[string, (w: VolumeWorld) => unknown]>([
@@ -32,6 +36,7 @@ describe('the volume of a departed release', { timeout: 120_000 }, () => {
     w.engines.delete('c')
     await w.depart()
     expect(await w.stages()).toEqual(['db residual'])
+    expect(notWell(wire(await w.prune().service.status())).join()).toContain('db is not wholly pruned')
     await change(w)
     await w.pass()
     const [item] = await w.prune().service.explain('db')

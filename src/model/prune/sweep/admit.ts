@@ -1,5 +1,5 @@
 /** Which units begin now, and which wait for a person: by the quarantine, limits, canaries and approvals that all sweeps share (I8; cases C6, C7). */
-import { canariesOf, canaryKey, planId, planRemovals, type LimitPolicy, type PlanContext, type PlanEntry } from '../../limits.ts'
+import { canariesOf, canaryKey, isAsShown, planId, planRemovals, type LimitPolicy, type PlanContext, type PlanEntry } from '../../limits.ts'
 import { planWith, type ApprovedPlan, type Granted } from '../../plans.ts'
 import { isEligible, type Quarantine } from '../../quarantine.ts'
 import { releaseKey, swarmProvider, type PruneRemoval, type PruneRule, type Unit } from './unit.ts'
@@ -15,7 +15,13 @@ export interface Watched extends PlanEntry {
 }
 
 const kindOf = (rule: PruneRule) => ({ provider: swarmProvider, kind: rule === 'undeclared' ? 'objects' : 'release', rule })
-export const entryOf = (unit: Unit): PlanEntry => ({ ...kindOf(unit.rule), target: releaseKey(unit), fingerprint: unit.fingerprint })
+/** The finding is part of it: what was declared again and dropped once more is another plan, which no earlier approval covers (case C7). */
+export const entryOf = (unit: Unit, finding: string): PlanEntry => ({
+  ...kindOf(unit.rule),
+  target: releaseKey(unit),
+  fingerprint: unit.fingerprint,
+  states: `undeclared (${finding})`,
+})
 
 /** A hold is a person's "not this"; a freeze or a stop only says "not now". */
 export const isHold = (heldBy: string | null): boolean => heldBy?.startsWith('hold ') === true
@@ -60,7 +66,7 @@ export const admit = (input: AdmitInput): Admitted => {
   const context = { ...input, canaries: canariesAfter(input) }
   const wanted = watched.filter((one) => one.unit.mode === 'delete' && !isHold(one.heldBy))
   const isDue = (one: Watched): boolean => one.heldBy === null && isEligible(one.quarantine, graceMs, now)
-  const hasChanged = (shown: PlanEntry): boolean => input.complete && !wanted.some((one) => one.fingerprint === shown.fingerprint)
+  const hasChanged = (shown: PlanEntry): boolean => input.complete && !wanted.some((one) => isAsShown(shown, one))
   const { granted } = planWith(wanted.filter(isReady).filter(isDue), approved, hasChanged, now, context, limits)
   const begin: Admitted['begin'] = granted.flatMap((plan) => plan.begin.map((one) => ({ one, plan: plan.id, by: 'person' as const })))
 
