@@ -98,6 +98,7 @@ eachStore('how long events are kept', (open) => {
   it.each([0, -1])('a time of %d stores none, and each is logged once all the same (orphans R86)', async (ttlMs) => {
     const { store, engine, lines } = await started(ttlMs)
     await wholeLease(engine)
+    await until(() => lines().some((line) => line.event === 'removal.gone'), 'the last event is logged')
     expect((await codes(store)).toSorted()).toEqual(deletion.toSorted())
     expect(
       lines()
@@ -111,6 +112,7 @@ eachStore('how long events are kept', (open) => {
   it('stored ones are logged too: what needs a look at its level, the rest for those who ask', async () => {
     const { engine, store, lines } = await started()
     await wholeLease(engine)
+    await until(() => lines().some((line) => line.event === 'removal.gone'), 'the last event is logged')
     expect(new Set(lines().map((line) => line.level))).toEqual(new Set(['debug']))
     await engine.context.store.write((tx) =>
       appendEvents(tx, [event(tx, 'removal.held', { by: 'freeze' }, { project: 'default', targets: [] })]),

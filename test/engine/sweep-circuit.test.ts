@@ -4,6 +4,7 @@ import { explainKey } from '../../src/engine/explain/index.ts'
 import { ann, leaseOn, root } from '../support/engine.ts'
 import { advance, eachStore } from '../support/stores.ts'
 import { engines, intervalMs, long, sweepRounds, type Rounds } from '../support/sweep-rounds.ts'
+import { until } from '../support/until.ts'
 
 const minute = 60_000
 const signal = () => new AbortController().signal
@@ -147,6 +148,10 @@ eachStore('an account whose listings fail', (open) => {
     await w.orphan()
     w.provider.onRemove = () => ({ kind: 'blocked', by: 'a lock' })
     for (let i = 0; i < 2; i++) await w.round()
+    await until(
+      () => w.store.read(({ db }) => db.selectFrom('removals').select('id').where('failures', '>', 0).executeTakeFirst()),
+      'the deletion has failed',
+    )
     for (let i = 0; i < 4; i++) expect((await w.round())?.why).toContain('1 deletion failed')
     expect(await circuits(w)).toEqual([])
   })
