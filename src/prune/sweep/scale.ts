@@ -13,6 +13,7 @@ import { savePruneRemoval } from '../../store/prune-removals.ts'
 import { observeServices } from '../apply/observe.ts'
 import type { ReleaseRecords } from '../records/read.ts'
 import { moveHead } from '../records/release.ts'
+import { confirmSwarm } from '../records/write.ts'
 import { Paused } from './context.ts'
 import { aboutRemoval, audit, permitted, save, written, type Journal, type Work } from './journal.ts'
 import { refusalText, serviceIds, verdictOn } from './member.ts'
@@ -93,6 +94,8 @@ export const scaleDown = async (work: Work): Promise<number | null> => {
 export const restore = async (work: Journal, records: ReleaseRecords | undefined, why: string): Promise<void> => {
   const { removal, context } = work
   const { services } = await servicesOf(work)
+  // Another Swarm would list none of them, and they would stay at zero.
+  written(await confirmSwarm(context))
   const step = stepOf(work, { stage: 'withdrawn', removal: removal.id, why }, services, await context.now())
   // Should this be cut short and the removal go on after all, it scales anew and waits a whole grace.
   if (isReversible(removal.state)) removal.state = 'begun'

@@ -104,9 +104,9 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
   const objects = order.kind === 'members' ? (order.members as readonly UnitObject[]) : []
   const declaration = sweep.declared.applications.find((one) => one.application === application)
   const inSet = declaration && { name: application, automated: declaration.policy.automated, progress: declaration.progress }
-  const turn = turnOf({ rule, application: inSet ?? null, emptySet: gate.kind === 'needs-approval', appSetChanged })
-  const newest = newestOf(records.revisions)
   const volumeNames = volumes === 'delete' ? volumesOf(records) : []
+  const turn = turnOf({ rule, application: inSet ?? null, emptySet: gate.kind === 'needs-approval', appSetChanged, volumeNames })
+  const newest = newestOf(records.revisions)
   const proof = [
     `${ruleTexts[rule]}${declaration?.commit ? ` (commit ${declaration.commit})` : ''}`,
     `its signed records (uid ${uid}, revision ${records.highest}, commit ${newest?.body.commit ?? 'unknown'}) name the application ${application}`,

@@ -9,7 +9,7 @@ import type { PruneRule, Unit } from './unit.ts'
  */
 export type Progress = 'applied' | 'prune-first' | 'pending'
 
-export interface TurnInput {
+export interface TurnInput extends Pick<Unit, 'volumeNames'> {
   rule: PruneRule
   /** Null: it is not in the app set. */
   application: { name: string; automated: boolean; progress: Progress } | null
@@ -18,9 +18,10 @@ export interface TurnInput {
   appSetChanged: boolean
 }
 
-const whyPerson = ({ rule, application, emptySet, appSetChanged }: TurnInput): string | null => {
+const whyPerson = ({ rule, application, emptySet, appSetChanged, volumeNames }: TurnInput): string | null => {
   if (emptySet) return 'needs-approval(empty set): the app set declares nothing'
   if (appSetChanged) return 'the controller follows another app set than before'
+  if (rule === 'moved' && volumeNames.length > 0) return `the data in ${volumeNames.join(', ')} did not move with its application`
   // Dropping a release changes nothing that a sync would write, so no person has seen it yet.
   const unseen = rule === 'orphaned' && application?.automated === false && application.progress !== 'prune-first'
   return unseen ? `${application.name} is synced by hand` : null
