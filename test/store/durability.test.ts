@@ -79,6 +79,14 @@ describe('a file whose log is flushed beside the event loop', () => {
   const add = (store: Store, name: string): Promise<void> =>
     store.write(async (tx) => void (await tx.db.insertInto('projects').values({ name, created_at: tx.now, deleted_at: null }).execute()))
 
+  /** From inside of a read, whose answer waits for the flush. */
+  const isCommitted = (store: Store, name: string): Promise<boolean> =>
+    new Promise((resolve, reject) => {
+      store
+        .read(async ({ db }) => resolve((await db.selectFrom('projects').select('name').where('name', '=', name).execute()).length > 0))
+        .catch(reject)
+    })
+
   /** Every flush after the first, which is the schema's, waits until it is let go. */
   const opened = async (): Promise<{
     store: Store
@@ -114,9 +122,9 @@ describe('a file whose log is flushed beside the event loop', () => {
     const two = write('two')
     await until(() => flushes.length === 2, 'the second is flushed beside it')
     const three = write('three')
-    await until(async () => (await names(store)).has('three'), 'the third is committed')
+    await until(() => isCommitted(store, 'three'), 'the third is committed')
     const four = write('four')
-    await until(async () => (await names(store)).has('four'), 'the fourth is committed')
+    await until(() => isCommitted(store, 'four'), 'the fourth is committed')
     expect(told).toEqual([])
     expect(flushes).toHaveLength(2)
     await flushes[1]?.end()
@@ -129,6 +137,17 @@ describe('a file whose log is flushed beside the event loop', () => {
     await one
     expect(told).toEqual(['two', 'three', 'four', 'one'])
     expect(flushes).toHaveLength(3)
+  })
+
+  it('answers a read of what the disk does not have yet only once it has, and after its writer', async () => {
+    const { store, flushes } = await opened()
+    const told: string[] = []
+    const writing = add(store, 'one').then(() => told.push('written'))
+    await until(() => flushes.length === 1, 'it is flushed')
+    const reading = names(store).then((seen) => told.push(...seen))
+    await flushes[0]?.end()
+    await Promise.all([writing, reading])
+    expect(told).toEqual(['written', 'one'])
   })
 
   it('is closed when every flush has ended, also one that ends after a later one', async () => {

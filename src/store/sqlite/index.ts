@@ -27,7 +27,7 @@ class SqliteStore implements Store {
   #scheduled = false
   #running: Promise<void> = Promise.resolve()
   /** Of every group, also of one whose flush ends after that of a later one: no file is closed under a flush. */
-  #told: Promise<unknown> = Promise.resolve()
+  readonly #untold = new Set<Promise<void>>()
   #flush: LogFlush | null = null
   /** Once the disk has failed to flush what was written, nobody can know what of it is there, not even after a flush that succeeds. */
   #broken: Error | null = null
@@ -69,7 +69,16 @@ class SqliteStore implements Store {
   }
 
   read<T>(body: (session: Session) => Promise<T>): Promise<T> {
-    return body({ db: this.#readerDb, dialect: 'sqlite' })
+    const reading = body({ db: this.#readerDb, dialect: 'sqlite' })
+    return this.#flush === null ? reading : this.#onceFlushed(reading)
+  }
+
+  /** A read sees a commit before the disk has it. It is answered after that commit's writer, so that nobody is told what a power cut would take back. */
+  async #onceFlushed<T>(reading: Promise<T>): Promise<T> {
+    const value = await reading
+    if (this.#untold.size === 0) return value
+    await Promise.all(this.#untold)
+    return new Promise((resolve) => setImmediate(resolve, value))
   }
 
   write<T>(body: (tx: Tx) => Promise<T>): Promise<T> {
@@ -114,10 +123,12 @@ class SqliteStore implements Store {
     }
     this.#scheduled = false
     if (this.#queue.length > 0) this.#schedule()
-    if (settle.length > 0) this.#told = Promise.all([this.#told, this.#settle(group, settle)])
+    if (settle.length === 0) return
+    const told: Promise<void> = this.#settle(group, settle).finally(() => this.#untold.delete(told))
+    this.#untold.add(told)
   }
 
-  /** What was committed is told of once it is on the disk; meanwhile the next group is at work, and whoever reads sees it already. */
+  /** What was committed is told of once it is on the disk; meanwhile the next group is at work. */
   async #settle(group: readonly Waiting[], settle: readonly (() => void)[]): Promise<void> {
     try {
       await this.#flush?.done()
@@ -151,7 +162,7 @@ class SqliteStore implements Store {
       await new Promise((resolve) => setImmediate(resolve))
       await this.#running
     }
-    await this.#told
+    await Promise.all(this.#untold)
     if (this.#closed) return
     this.#closed = true
     this.#flush?.close()
