@@ -128,15 +128,18 @@ export const playKills = async ({ database, postgres, seed, rounds, ground }: Pl
     Promise.all(
       leases.map(async (held) => (await request<{ lease: LeaseView }>(coordinator, token, 'GET', `/v1/leases/${held.id}`)).body.lease),
     )
+  let moving: LeaseView[] = []
   const settled = await until(
     async () => {
       const views = (await list()).filter((view) => view !== undefined)
-      const moving = views.filter((view) => view.state === 'provisioning' || (view.state !== 'active' && view.cleanup.state !== 'gone'))
+      moving = views.filter((view) => view.state === 'provisioning' || (view.state !== 'active' && view.cleanup.state !== 'gone'))
       return moving.length === 0 ? views : undefined
     },
     'every lease is settled',
     120_000,
-  )
+  ).catch((error: unknown) => {
+    throw new Error(`not settled: ${JSON.stringify(moving)}`, { cause: error })
+  })
   const byId = new Map(settled.map((view) => [view.id, view]))
   for (const held of leases) {
     const view = byId.get(held.id)

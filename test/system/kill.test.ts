@@ -1,5 +1,6 @@
 /** `kill -9` of the coordinator under load, with boxes of this machine, on both databases; see `test/support/kill-play.ts`. */
 import { afterEach, describe, expect, inject, it } from 'vitest'
+import { processEnvironment } from '../../src/lib/host.ts'
 import { boxFolders, processesWith } from '../support/boxes.ts'
 import { killCoordinators } from '../support/coordinator.ts'
 import { playKills, type Ground } from '../support/kill-play.ts'
@@ -11,10 +12,12 @@ const rounds = Number(process.env['LEASEHOLD_KILL_ROUNDS'] ?? (process.env['CI']
 const ground: Ground = {
   boxes: (data) => boxFolders(data),
   check(active, installation) {
-    const refs = new Set(active.map((view) => view.ref))
-    for (const ref of refs) expect(processesWith('LEASEHOLD_REF', ref).length, `the box of ${ref} lives`).toBeGreaterThan(0)
-    const tagged = new Set(processesWith('LEASEHOLD_INSTALLATION', installation))
-    expect(tagged).toEqual(new Set([...refs].flatMap((ref) => processesWith('LEASEHOLD_REF', ref))))
+    // By ref, not by pid: the clock of each box starts another `sleep` every minute.
+    const living = processesWith('LEASEHOLD_INSTALLATION', installation).flatMap((pid) => {
+      const environment = processEnvironment(pid)
+      return environment.kind === 'read' && environment.values.size > 0 ? [environment.values.get('LEASEHOLD_REF')] : []
+    })
+    expect(new Set(living)).toEqual(new Set(active.map((view) => view.ref)))
   },
 }
 const play = (database: TestDatabase, postgres: boolean, seed: number): Promise<void> =>
