@@ -147,6 +147,9 @@ export const applyGone = async (tx: Tx, items: readonly Gone[], locks?: Locks): 
     ending.map(({ work }) => work.attempt.id),
   )
   const ended = unheldInstances(ending, attempts)
+  // Between two attempts none is open, and the create goes on all the same: it ends its instance itself, together with its lease.
+  const ofLeftovers = ending.filter(({ work }) => work.removal.cause === 'leftover').map(({ work }) => work.removal.instance_id)
+  for (const { id, state } of await instancesByIds(tx, ofLeftovers)) if (state === 'pending') ended.delete(id)
   await updateEach(
     tx,
     'instances',

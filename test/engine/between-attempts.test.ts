@@ -1,0 +1,33 @@
+import { expect, it } from 'vitest'
+import { openRemovals } from '../../src/engine/open-removals.ts'
+import { hex } from '../../src/lib/ids.ts'
+import { wakeRow } from '../../src/store/due.ts'
+import { leaseOn, leaseWhen } from '../support/engine.ts'
+import { eventsOf, instancesOf } from '../support/fleets.ts'
+import { startedEngines } from '../support/lease-suite.ts'
+import { eachStore } from '../support/stores.ts'
+import { until } from '../support/until.ts'
+
+eachStore('a create between two attempts', (open) => {
+  const started = startedEngines(open)
+
+  it('goes on when the leftover of an earlier one is proved gone just then (case D1)', async () => {
+    const { engine } = await started()
+    const { store } = engine.context
+    const lease = await leaseOn(engine, { createAttemptID: `cat_${hex(16)}` })
+    await store.write(async (tx) => {
+      await tx.db.updateTable('leases').set({ state: 'provisioning' }).execute()
+      const instance = await tx.db
+        .updateTable('instances')
+        .set({ state: 'pending', attempt_id: null })
+        .returningAll()
+        .executeTakeFirstOrThrow()
+      const attempt = await tx.db.selectFrom('attempts').selectAll().executeTakeFirstOrThrow()
+      await openRemovals(tx, [{ instance, lease: null, attempt, cause: 'leftover' }])
+    })
+    await until(async () => (await eventsOf(store, 'removal.gone')).length > 0, 'the leftover is gone')
+    expect(await instancesOf(store)).toMatchObject([{ state: 'pending' }])
+    await store.write((tx) => wakeRow(tx, 'instances', lease.instanceID))
+    await leaseWhen(engine, lease.id, (view) => view.state === 'active' && view.cloudID !== lease.cloudID)
+  })
+})
