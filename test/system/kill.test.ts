@@ -6,6 +6,7 @@ import { killCoordinators } from '../support/coordinator.ts'
 import { playKills, type Ground } from '../support/kill-play.ts'
 import { serviceOr } from '../support/services/skip.ts'
 import { postgresDatabase, sqliteDatabase, type TestDatabase } from '../support/stores.ts'
+import { patience } from '../support/until.ts'
 
 const rounds = Number(process.env['LEASEHOLD_KILL_ROUNDS'] ?? (process.env['CI'] === 'true' ? 50 : 8))
 
@@ -25,7 +26,7 @@ const play = (database: TestDatabase, postgres: boolean, seed: number): Promise<
 
 describe(`kill -9 of the coordinator, ${rounds} times under load`, () => {
   afterEach(killCoordinators)
-  const timeout = 120_000 + rounds * 8_000
+  const timeout = (120_000 + rounds * 8_000) * patience
   const seed = Number(process.env['LEASEHOLD_SEED'] ?? 20261130)
   it(`loses and leaves nothing on SQLite (seed ${seed})`, { timeout }, () => play(sqliteDatabase(), false, seed))
 })
@@ -36,7 +37,7 @@ serviceOr(
   'apt-get install postgresql',
 )(`kill -9 of the coordinator, ${rounds} times under load`, () => {
   afterEach(killCoordinators)
-  const timeout = 120_000 + rounds * 8_000
+  const timeout = (120_000 + rounds * 8_000) * patience
   const seed = Number(process.env['LEASEHOLD_SEED'] ?? 20261130)
   it(`loses and leaves nothing on PostgreSQL (seed ${seed})`, { timeout }, async () => {
     const database = await postgresDatabase(url as string)
