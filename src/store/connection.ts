@@ -4,20 +4,19 @@ import {
   PostgresAdapter,
   PostgresIntrospector,
   PostgresQueryCompiler,
-  SqliteAdapter,
   SqliteIntrospector,
-  SqliteQueryCompiler,
   type CompiledQuery,
   type DatabaseConnection,
   type Dialect,
   type QueryResult,
 } from 'kysely'
 import type { Schema } from './schema.ts'
+import { StateCompiler, UnqueuedAdapter } from './sqlite/dialect.ts'
 
 export type Execute = (query: CompiledQuery) => Promise<QueryResult<never>>
 
 const dialects = {
-  sqlite: { adapter: SqliteAdapter, introspector: SqliteIntrospector, compiler: SqliteQueryCompiler },
+  sqlite: { adapter: UnqueuedAdapter, introspector: SqliteIntrospector, compiler: StateCompiler },
   postgresql: { adapter: PostgresAdapter, introspector: PostgresIntrospector, compiler: PostgresQueryCompiler },
 } as const
 

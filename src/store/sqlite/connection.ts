@@ -3,7 +3,7 @@ import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlit
 import type { CompiledQuery, QueryResult } from 'kysely'
 import { storable } from '../values.ts'
 
-const cacheSize = 300
+const cacheSize = 500
 
 type Row = Record<string, unknown>
 const readsRows = /^\s*(?:select|with|pragma|values|explain)\b|\breturning\b/i
@@ -39,32 +39,40 @@ class RowShape {
   }
 }
 
+interface Prepared {
+  statement: StatementSync
+  /** Null: it gives no rows. */
+  shape: RowShape | null
+}
+
 export class SqliteConnection {
   readonly handle: DatabaseSync
-  readonly #shapes = new WeakMap<StatementSync, RowShape>()
-  readonly #statements = new Map<string, StatementSync>()
+  /** The oldest makes room: one that is still in use is then compiled once more. */
+  readonly #statements = new Map<string, Prepared>()
 
   constructor(path: string, options: { readOnly?: boolean } = {}) {
     this.handle = new DatabaseSync(path, { readOnly: options.readOnly ?? false, timeout: 5000 })
   }
 
   prepare(text: string): StatementSync {
+    return this.#prepared(text).statement
+  }
+
+  #prepared(text: string): Prepared {
     const cached = this.#statements.get(text)
-    if (cached) {
-      this.#statements.delete(text)
-      this.#statements.set(text, cached)
-      return cached
-    }
-    const statement = this.handle.prepare(text)
-    this.#statements.set(text, statement)
+    if (cached) return cached
+    // With a bare parameter for its limit, SQLite compiles a statement anew for every call.
+    const statement = this.handle.prepare(text.replaceAll(' limit ?', ' limit +?'))
+    const prepared = { statement, shape: readsRows.test(text) ? new RowShape() : null }
+    this.#statements.set(text, prepared)
     if (this.#statements.size > cacheSize) this.#statements.delete(this.#statements.keys().next().value as string)
-    return statement
+    return prepared
   }
 
   execute(query: CompiledQuery): QueryResult<never> {
     const values = query.parameters.map(storable)
-    const statement = this.prepare(query.sql)
-    if (readsRows.test(query.sql)) return { rows: this.#shapeOf(statement).read(statement, values) as never[] }
+    const { statement, shape } = this.#prepared(query.sql)
+    if (shape !== null) return { rows: shape.read(statement, values) as never[] }
     const { changes } = statement.run(...values)
     return { rows: [], numAffectedRows: BigInt(changes) }
   }
@@ -72,12 +80,6 @@ export class SqliteConnection {
   each(text: string, rows: readonly (readonly unknown[])[]): number[] {
     const statement = this.prepare(text)
     return rows.map((row) => Number(statement.run(...row.map(storable)).changes))
-  }
-
-  #shapeOf(statement: StatementSync): RowShape {
-    const known = this.#shapes.get(statement) ?? new RowShape()
-    this.#shapes.set(statement, known)
-    return known
   }
 
   close(): void {

@@ -164,7 +164,7 @@ export const mutants: readonly Named[] = [
     mutant: {
       store: between(async (query, go) => {
         if (!/^select .* from "plans" where .*"state" = /.test(query.sql)) return go(query)
-        const waiting = await go({ ...query, parameters: query.parameters.map((one) => (one === 'approved' ? 'waiting' : one)) })
+        const waiting = await go({ ...query, sql: query.sql.replace("'approved'", "'waiting'") })
         const rows = (waiting.rows as { made_at: number; approved_at: number | null }[]).map((row) => ({
           ...row,
           approved_at: row.approved_at ?? row.made_at,
