@@ -4,9 +4,8 @@
  */
 import { fairShares, shareAlone } from '../model/fair.ts'
 import { longestTickMs, pollInMs } from '../model/poll.ts'
-import { anyDue, dueProjects, extendLocks, lockDue, putOffForRate, takeDue, type Locked, type QueueTable } from '../store/due.ts'
+import { dueProjects, extendLocks, lockDue, nextDueAt, putOffForRate, takeDue, type Locked, type QueueTable } from '../store/due.ts'
 import type { Tx } from '../store/store.ts'
-import { sql } from 'kysely'
 import { errorText } from '../lib/redact.ts'
 import { WaitsForBudget } from './budget/waits.ts'
 import type { EngineContext } from './context.ts'
@@ -156,25 +155,34 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   /** @returns 0: nothing is due before the next tick */
   const fetch = async (now: number): Promise<number> => {
     const free = Math.min(batch, spec.capacity - inWork.size)
-    if (free <= 0) return 0
-    if (!(await store.read((session) => anyDue(session, spec.table, now)))) {
-      crowded = false
-      return 0
-    }
     const rest = (await spec.settle?.(now)) ?? 'lock'
     if (rest !== 'lock') return rest === 'again' ? 1 : 0
     const taken = crowded ? 0 : await fetchOldest(free)
     return crowded && taken === 0 ? fetchFairly(free, now) : taken
   }
 
+  const nextDue = (): Promise<number | null> => store.read((session) => nextDueAt(session, spec.table))
+
   const msToNext = async (fetchedAt: number): Promise<number> => {
     // Whatever is due while it is crowded waits for a place: a row that is done rouses.
     if (spec.patient === true || crowded || inWork.size >= spec.capacity) return longestTickMs
     const now = await store.now()
-    const query = sql<{ at: number | null }>`select min(due_at) as at from ${sql.table(spec.table)} where due_at is not null`
-    const at = (await store.read((session) => query.execute(session.db))).rows[0]?.at
-    emptyFetches = at != null && at <= fetchedAt ? emptyFetches + 1 : 0
-    return pollInMs(at == null ? null : at - now, emptyFetches, Math.random())
+    const at = await nextDue()
+    emptyFetches = at !== null && at <= fetchedAt ? emptyFetches + 1 : 0
+    return pollInMs(at === null ? null : at - now, emptyFetches, Math.random())
+  }
+
+  /** Takes what is due. @returns ms until the next look; 0: at once */
+  const look = async (): Promise<number> => {
+    const now = await store.now()
+    if (paused(now) || inWork.size >= spec.capacity) return longestTickMs
+    const at = await nextDue()
+    const due = at !== null && at <= now
+    if (due && (await fetch(now)) === 0) return msToNext(now)
+    emptyFetches = 0
+    if (due) return 0
+    crowded = false
+    return spec.patient === true ? longestTickMs : pollInMs(at === null ? null : at - now, 0, Math.random())
   }
 
   const wait = (ms: number): Promise<void> =>
@@ -196,12 +204,9 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
         roused = true
       }
       try {
-        const now = await store.now()
-        const standing = paused(now)
-        const taken = standing ? 0 : await fetch(now)
+        const ms = await look()
         failures = 0
-        if (taken > 0) emptyFetches = 0
-        else await wait(standing ? longestTickMs : await msToNext(now))
+        if (ms > 0) await wait(ms)
       } catch (error) {
         failures++
         log.error({ pipeline: spec.name, error: errorText(error) }, 'the database did not answer; trying again')

@@ -2,7 +2,7 @@
  * The queue in every table that has `Due` columns: the database is the queue. One statement locks due rows; `due_at` carries the
  * fetch and, while a row is locked, is the end of the lock, so that a dead worker's rows come back by themselves.
  */
-import { sql } from 'kysely'
+import { CompiledQuery, sql } from 'kysely'
 import type { Session, Tx } from './store.ts'
 
 export type QueueTable = 'instances' | 'leases' | 'removals' | 'cleanups' | 'fleets'
@@ -29,11 +29,13 @@ const pairs = (session: Session, held: readonly Locked[]) => {
 /** Locks what is selected in the order of its ids: two who lock rows as they meet them wait for each other until the server ends one. */
 const inOrder = (tx: Tx) => (tx.dialect === 'postgresql' ? sql`order by id for update` : sql``)
 
-/** Is anything due? Costs one index look-up, whatever the table's size. */
-export const anyDue = async (session: Session, table: QueueTable, now: number): Promise<boolean> => {
-  const query = sql`select 1 as one from ${sql.table(table)} where due_at <= ${now} order by due_at limit 1`
-  return (await query.execute(session.db)).rows.length > 0
-}
+const nextDueOf = Object.fromEntries(
+  queueTables.map((table) => [table, CompiledQuery.raw(`select min(due_at) as at from ${table} where due_at is not null`)]),
+) as Record<QueueTable, CompiledQuery>
+
+/** ms: when the first row is due, or was; null: none will be. Costs one index look-up, whatever the table's size. */
+export const nextDueAt = async (session: Session, table: QueueTable): Promise<number | null> =>
+  ((await session.db.executeQuery(nextDueOf[table])).rows[0] as { at: number | null }).at
 
 /** Projects of which something is due. Costs one index look-up for each project that there is, however much is due. */
 export const dueProjects = async (session: Session, table: QueueTable, now: number): Promise<string[]> => {

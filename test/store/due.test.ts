@@ -2,9 +2,9 @@ import { sql, type CompiledQuery } from 'kysely'
 import { expect, it } from 'vitest'
 import { kyselyOn } from '../../src/store/connection.ts'
 import {
-  anyDue,
   extendLocks,
   lockDue,
+  nextDueAt,
   locksOf,
   stillHeld,
   takeDue,
@@ -44,8 +44,7 @@ eachStore('the queue in a table', (open, database) => {
     expect((await lock(store, 'a', 2)).map((one) => one.id).toSorted()).toEqual(['lh_000000000001', 'lh_000000000002'])
     expect((await lock(store, 'b')).map((one) => one.id)).toEqual(['lh_000000000003'])
     expect(await lock(store, 'c')).toEqual([])
-    expect(await store.read((session) => anyDue(session, 'leases', t0))).toBe(false)
-    expect(await store.read((session) => anyDue(session, 'leases', t0 + 1))).toBe(true)
+    expect(await store.read((session) => nextDueAt(session, 'leases'))).toBe(t0 + 1)
   })
 
   it('a lock stands until its end to the millisecond, and then another worker gets the row, with the next fence (leases R43, R47)', async () => {
@@ -158,7 +157,7 @@ eachStore('the queue in a table', (open, database) => {
           const part = await lock(store, owner, 50)
           got.push(...part)
           // Another may have them for a moment only: what is left is looked at again until nothing is.
-          if (part.length === 0 && !(await store.read((session) => anyDue(session, 'leases', t0 + round * lockMs)))) return
+          if (part.length === 0 && ((await store.read((session) => nextDueAt(session, 'leases'))) ?? Infinity) > t0 + round * lockMs) return
         }
       }
       await Promise.all([0, 1, 2, 3].map((worker) => drain(stores[worker % 2] as Store, `w${worker}`)))
@@ -214,16 +213,15 @@ eachStore('the queue in a table', (open, database) => {
       return plans
     }
     const plans = await plansOf(async (tx) => {
-      await anyDue(tx, 'leases', t0)
+      await nextDueAt(tx, 'leases')
       const held = await lockDue(tx, 'leases', 'a', 100, lockMs)
       expect(held).toHaveLength(3)
       await extendLocks(tx, 'leases', held, 'a', lockMs)
       await stillHeld(tx, 'leases', held)
-      await sql`select min(due_at) as at from leases where due_at is not null`.execute(tx.db)
     })
-    expect(plans).toHaveLength(5)
+    expect(plans).toHaveLength(4)
     for (const plan of plans) expect(plan).not.toMatch(/Seq Scan on leases|SCAN leases(?! USING (?:COVERING )?INDEX leases_due)/)
-    for (const plan of [plans[0], plans[1], plans[4]]) expect(plan).toContain('leases_due')
+    for (const plan of [plans[0], plans[1]]) expect(plan).toContain('leases_due')
     // Negative twin: a question that no index answers does scan, and the check above would see it.
     const [scan] = await plansOf((tx) => tx.db.selectFrom('leases').select('id').where('failure_code', '=', 'x').execute())
     expect(scan).toMatch(/Seq Scan on leases|SCAN leases/)
