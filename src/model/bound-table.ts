@@ -107,10 +107,12 @@ const isMarked = ({ slots, at }: Slot, what: number): boolean => ((slots[at + 2]
 
 /** @param salt any 32 bits, others for each sweep */
 export const createBoundTable = (salt: number): BoundTable => {
-  const table = Array.from({ length: shards }, (): Shard => ({ slots: new Uint32Array(smallest * wide), count: 0 }))
+  /** A shard is made when it is first asked for: most sweeps are small. */
+  const table: Record<number, Shard> = {}
   /** Seen, and not in the table: bound since, or to be judged. */
   const others = new Set<string>()
-  const shardOf = (high: number, low: number): Shard => table[spread(high, low) & (shards - 1)] as Shard
+  const shardOf = (high: number, low: number): Shard =>
+    (table[spread(high, low) & (shards - 1)] ??= { slots: new Uint32Array(smallest * wide), count: 0 })
 
   const find = (ref: string): Slot | null => {
     if (ref.length !== 12) return null
@@ -168,7 +170,7 @@ export const createBoundTable = (salt: number): BoundTable => {
     },
     *unseen() {
       let walked = 0
-      for (const { slots } of table)
+      for (const { slots } of Object.values(table))
         for (let at = 0; at < slots.length; at += wide) {
           if (walked++ % pace === pace - 1) yield null
           if (slots[at] !== 0 && !isMarked({ slots, at }, seenMark)) yield halfText(slots[at] as number) + halfText(slots[at + 1] as number)

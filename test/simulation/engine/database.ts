@@ -117,7 +117,10 @@ export const openWorldDatabase = async (): Promise<WorldDatabase> => {
   const kept = ['world', 'schema_version', 'clock', 'chain']
   const emptied = names.filter((name) => !kept.includes(name) && !name.startsWith('sqlite_'))
   const chain = raw.prepare('select * from chain').all() as Record<string, string | number | null>[]
-  const setClock = (now: number): void => void prepared('update clock set frozen_ms = ?').run(now)
+  let time = 0
+  const setClock = (now: number): void => void prepared('update clock set frozen_ms = ?').run((time = now))
+  // What the row says, without reading it hundreds of times in a world.
+  store.now = async () => time
   return {
     store,
     gate: makeGate(),

@@ -84,24 +84,27 @@ const isAccountedFor = ({ database }: World, thing: Thing): boolean => {
   )
 }
 
-/** Columns that hold a time; an end may lie ahead. */
-const timesOf = (world: World): void => {
-  const { database, watch, now } = world
-  const tables = database.rows<{ name: string }>("select name from sqlite_schema where type = 'table' and name not like 'sqlite_%'")
-  for (const { name } of tables) {
-    if (['world', 'violations', 'clock', 'schema_version'].includes(name)) continue
-    const columns = database.rows<{ name: string }>(`select name from pragma_table_info('${name}')`).map((row) => row.name)
+/** Over all columns that hold a time: those before ?1, or after ?2; an end may lie ahead, up to ?3. */
+const wrongTimesIn = (database: World['database']): string =>
+  database
+    .rows<{ name: string; field: string }>(
+      `select t.name, c.name as field from sqlite_schema t, pragma_table_info(t.name) c
+       where t.type = 'table' and t.name not like 'sqlite_%' and t.name not in ('world', 'violations', 'clock', 'schema_version')`,
+    )
     // `held_since` is 0 where no fork was ever made.
-    for (const column of columns.filter((each) => each !== 'held_since' && /(?:^|_)(?:at|since|until)$/.test(each))) {
-      const latest = /due|until|expires|retry|deadline/.test(column) ? now() + 3 * 86_400_000 : now()
-      const bad = database.rows<{ at: number }>(
-        `select ${column} as at from ${name} where ${column} is not null and (${column} < ? or ${column} > ?) limit 1`,
-        world.startedAt - 600_000,
-        latest,
-      )[0]
-      if (bad) watch.violations.push({ invariant: 'I4', what: `${name}.${column} is ${bad.at}, and the time is ${now()}` })
-    }
-  }
+    .filter(({ field }) => field !== 'held_since' && /(?:^|_)(?:at|since|until)$/.test(field))
+    .map(({ name, field }) => {
+      const latest = /due|until|expires|retry|deadline/.test(field) ? '?3' : '?2'
+      return `select '${name}.${field}' as field, ${field} as at from ${name} where ${field} not between ?1 and ${latest}`
+    })
+    .join(' union all ')
+let wrongTimes: string | undefined
+
+const timesOf = ({ database, watch, startedAt, now }: World): void => {
+  wrongTimes ??= wrongTimesIn(database)
+  const wrong = database.rows<{ field: string; at: number }>(wrongTimes, startedAt - 600_000, now(), now() + 3 * 86_400_000)
+  for (const [field, at] of new Map(wrong.map((row) => [row.field, row.at])))
+    watch.violations.push({ invariant: 'I4', what: `${field} is ${at}, and the time is ${now()}` })
 }
 
 /** Whatever was written down is chained within seconds, without a gap. */

@@ -2,7 +2,7 @@
  * The life of one engine, as a process has it: it may end between any two steps, and then no more of its calls reach the store or the provider, and none
  * that were under way come back to it; and it may stand still, and go on later as if nothing had been.
  */
-import { sql } from 'kysely'
+import { CompiledQuery } from 'kysely'
 import type { Session, Store, Tx } from '../../../src/store/store.ts'
 import type { Gate } from './database.ts'
 
@@ -73,6 +73,8 @@ export class Life {
   }
 }
 
+const saysWho = 'update world set who = ?'
+
 /** The store as one engine has it. Every transaction says whose it is, for the triggers. */
 export class MortalStore implements Store {
   readonly dialect: Store['dialect']
@@ -119,7 +121,8 @@ export class MortalStore implements Store {
         entered = true
         this.#gate.entered()
         this.#life.mustLive()
-        await sql`update world set who = ${this.who}`.execute(tx.db)
+        if (tx.each) tx.each(saysWho, [[this.who]])
+        else await tx.db.executeQuery(CompiledQuery.raw(saysWho, [this.who]))
         return body(tx)
       })
       .finally(() => {
