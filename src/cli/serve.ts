@@ -1,5 +1,6 @@
 /** The coordinator: wires store, provider, engine and API, and takes them down again. Everything heavy is loaded here and nowhere else in the CLI. */
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { flushCompileCache } from 'node:module'
 import { join } from 'node:path'
 import type { AddressInfo } from 'node:net'
 import { createApi } from '../api/index.ts'
@@ -187,6 +188,8 @@ const serveOnce = async ({ settings, sweeps, rates, prune, work }: ServeOptions,
   const url = `http://${settings.host.value.includes(':') ? `[${settings.host.value}]` : settings.host.value}:${port}`
   // So that this user's commands find it also when the port came by a flag.
   writeFileSync(join(data, 'serve.url'), `${url}\n`, { mode: 0o600 })
+  // Node writes what it compiled only at a clean exit: a coordinator that is killed would compile everything again at each start.
+  flushCompileCache()
   log.info(
     { url, database: store.description, data, installation: engine.context.installation.installation_id },
     `Leasehold ${packageVersion()} serves on ${url}`,
