@@ -33,7 +33,7 @@ export interface PlayOptions {
   before: Before
   /** Concurrent holders. */
   clients?: number
-  /** Goes on until so many leases were made, however long the faults last (case M11). */
+  /** Goes on until so many leases were asked for, and spreads the faults over them: on a slow machine they would all hit the first few (case M11). */
   leases?: number
   pauseMs?: number
   /** How long everything may take to stand still afterwards. */
@@ -78,8 +78,17 @@ const strike = async (cluster: Cluster, fault: Fault): Promise<void> => {
   }
 }
 
-/** Each replica's faults come one after the other; those of the database beside them. */
-const strikeAll = async (cluster: Cluster, plan: Plan, say: (line: string) => void, unexpected: string[]): Promise<void> => {
+/**
+ * Each replica's faults come one after the other; those of the database beside them.
+ * @param reached whether the load has come so far, from 0 to 1
+ */
+const strikeAll = async (
+  cluster: Cluster,
+  plan: Plan,
+  say: (line: string) => void,
+  unexpected: string[],
+  reached: (share: number) => boolean,
+): Promise<void> => {
   const startedAt = performance.now()
   const lanes = Map.groupBy(plan.faults, (fault) => (fault.kind === 'restart-database' ? 'database' : fault.replica))
   await Promise.all(
@@ -87,6 +96,7 @@ const strikeAll = async (cluster: Cluster, plan: Plan, say: (line: string) => vo
       let late = 0
       for (const fault of faults) {
         await sleep(Math.max(0, fault.atMs + late - (performance.now() - startedAt)))
+        await until(() => reached(fault.atMs / plan.loadMs), 'the load goes on', 600_000)
         say(describeFault(fault))
         const struckAt = performance.now()
         await strike(cluster, fault).catch((error: unknown) => unexpected.push(`${describeFault(fault)}: ${(error as Error).message}`))
@@ -180,7 +190,8 @@ const playOn = async (cluster: Cluster, plan: Plan, options: PlayOptions): Promi
       ),
     5_000,
   )
-  await Promise.all([strikeAll(cluster, plan, say, unexpected), sleep(plan.loadMs)])
+  const reached = (share: number): boolean => told.length >= share * (options.leases ?? 0)
+  await Promise.all([strikeAll(cluster, plan, say, unexpected, reached), sleep(plan.loadMs)])
   over = true
   clearInterval(telling)
   await Promise.all(working)
