@@ -3,6 +3,7 @@ import pg from 'pg'
 import { kyselyOn } from '../connection.ts'
 import { migrateWithin } from '../migrate.ts'
 import { postgresNews } from './news.ts'
+import { outdated, queryPrepared } from './prepared.ts'
 import { postgresClock } from '../time.ts'
 import type { Migration } from '../migrations/index.ts'
 import type { Db, News, Session, Store, Tx } from '../store.ts'
@@ -12,7 +13,7 @@ import { readInteger, storable } from '../values.ts'
 const migrationLock = '7810765853811303265'
 const clockText = `(${postgresClock})`
 // Serialization failure, deadlock, and a unique key that another transaction took at the same moment: the second look sees its row.
-const retryable = new Set(['40001', '40P01', '23505'])
+const retryable = new Set(['40001', '40P01', '23505', outdated])
 const tries = 4
 /**
  * How long a statement may go without an answer. A connection that went dead without a word (a firewall that forgot it, a machine that was unplugged) would else
@@ -30,31 +31,9 @@ const types: pg.CustomTypesConfig = {
       : (pg.types.getTypeParser(oid, format as 'text') as unknown)) as typeof pg.types.getTypeParser,
 }
 
-const mostPrepared = 200
-const preparedAfter = 3
-
-/** Names the statements that come again and again, so that the server parses and plans them once per connection. */
-const createNamer = (): ((text: string) => string | undefined) => {
-  const seen = new Map<string, number>()
-  const names = new Map<string, string>()
-  return (text) => {
-    const name = names.get(text)
-    if (name !== undefined || names.size >= mostPrepared) return name
-    const times = (seen.get(text) ?? 0) + 1
-    if (seen.size > 2_000) seen.clear()
-    seen.set(text, times)
-    if (times < preparedAfter) return undefined
-    names.set(text, `s${names.size + 1}`)
-    return names.get(text)
-  }
-}
-const nameOf = createNamer()
-
 const kyselyOnClient = (client: pg.ClientBase): Db =>
   kyselyOn('postgresql', async (query) => {
-    const name = nameOf(query.sql)
-    const values = query.parameters.map(storable)
-    const result = await client.query({ text: query.sql, values, ...(name === undefined ? {} : { name }) })
+    const result = await queryPrepared(client, query.sql, query.parameters.map(storable))
     return { rows: result.rows as never[], numAffectedRows: BigInt(result.rowCount ?? 0) }
   })
 
