@@ -3,7 +3,7 @@
  * to do yet and is put off. Also moves the dead-man clock of retained boxes and opens their reminder (leases R37).
  */
 import { coalesce } from '../lib/coalesce.ts'
-import { retainSeconds } from '../model/clocks.ts'
+import { hardEnd, retainSeconds } from '../model/clocks.ts'
 import { decideDue, type DueDecision } from '../model/lease.ts'
 import { attemptsOf, identityOf } from '../store/attempts.ts'
 import { findBackend } from '../store/backends.ts'
@@ -22,6 +22,7 @@ import { rearm } from './rearm.ts'
 import { event, leaseTarget, reportFinding, resolveAbout } from './record.ts'
 
 const rearmEveryMs = 3_600_000
+const rearmAgainMs = 30_000
 const settlePollMs = 5_000
 const unboundPollMs = 60_000
 
@@ -46,6 +47,8 @@ const nextDue = (decision: DueDecision, lease: LeaseRow, now: number): number | 
     case 'expire-provisioning':
       return now + settlePollMs
     case 'retained':
+      // Until its clock is moved it ends with its lease's ttl: a call that fails, or a crash before it, can't wait for an hour.
+      if (now < hardEnd(leaseFacts(lease))) return now + rearmAgainMs
       return decision.overdue || lease.retain_until === null ? now + rearmEveryMs : Math.min(now + rearmEveryMs, lease.retain_until)
     case 'expire':
     case 'nothing':
@@ -133,6 +136,17 @@ const nothingRetained = async (tx: Tx, lease: LeaseRow): Promise<void> => {
   await resolveAbout(tx, 'lease', [lease.id], 'retained-overdue')
 }
 
+/** Its clock is moved, so the next look is in no hurry; unless somebody has had the row since. */
+const rest = async (tx: Tx, lease: LeaseRow, held: Held): Promise<void> => {
+  await tx.db
+    .updateTable('leases')
+    .set({ due_at: Math.min(tx.now + rearmEveryMs, lease.retain_until ?? Number.POSITIVE_INFINITY) })
+    .where('id', '=', lease.id)
+    .where('lock_fence', '=', held.fence)
+    .where('due_at', 'is not', null)
+    .execute()
+}
+
 /** Moves the dead-man clock to 24 h from now; past the reminder's time the finding opens, and repeats as findings do. */
 const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean, held: Held): Promise<void> => {
   const { instance, attempt, backend } = await context.store.read(async (session) => {
@@ -148,7 +162,7 @@ const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean,
   const identity = attempt ? identityOf(attempt) : null
   if (instance && identity && backend) {
     const config = JSON.parse(backend.config) as Record<string, unknown>
-    await rearm(context, {
+    const moved = await rearm(context, {
       provider: providerOf(context, instance.provider),
       identity,
       config,
@@ -157,6 +171,7 @@ const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean,
       held,
       table: 'leases',
     })
+    if (!overdue && (moved === 'moved' || moved === 'none')) await context.store.write((tx) => rest(tx, lease, held))
   }
   if (!overdue) return
   await context.store.write(async (tx) => {

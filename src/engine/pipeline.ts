@@ -216,7 +216,8 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   }
 
   const renew = async (): Promise<void> => {
-    const held = [...inWork.values()].map((entry) => entry.held)
+    // What a `take` left to do has no lock to renew, and so none to lose.
+    const held = [...inWork.values()].map((entry) => entry.held).filter((one) => one.standsUntil !== Number.POSITIVE_INFINITY)
     if (held.length === 0) return
     const standsUntil = performance.now() + lockMs
     const kept = await store.write((tx) => extendLocks(tx, spec.table, held, context.replicaId, lockMs))

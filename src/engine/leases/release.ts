@@ -8,6 +8,7 @@ import type { LeaseView } from '../../model/wire.ts'
 import { attemptsOf } from '../../store/attempts.ts'
 import { wakeRow } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
+import { lookAgain } from '../../store/fleets.ts'
 import { leftByFork, readInstallation } from '../../store/installation.ts'
 import { lockInstances } from '../../store/instances.ts'
 import { cancelCreateRequest, createRequest, leaseById, lockLeases, type LeaseRow } from '../../store/leases.ts'
@@ -121,6 +122,8 @@ const release = async (
         due_at: tx.now,
       })
       await wakeRow(tx, 'instances', lease.instance_id)
+      // The clock of its lease may still be on its way to the box, and must not land behind the one that keeps it.
+      if (lease.fleet !== null) await lookAgain(tx, lease.instance_id)
       return appendEvents(tx, [event(tx, 'lease.released', { retained: true }, about)])
     case 'remove':
       await requireOwn(tx, lease)

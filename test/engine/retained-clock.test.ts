@@ -1,0 +1,80 @@
+/** Until its clock is moved, a retained box ends with the ttl of its lease. */
+import { expect, it, onTestFinished, vi } from 'vitest'
+import type { Engine } from '../../src/engine/engine.ts'
+import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
+import { renewMs } from '../../src/engine/pipeline.ts'
+import { retainSeconds } from '../../src/model/clocks.ts'
+import { leaseById } from '../../src/store/leases.ts'
+import { ann, leaseOn } from '../support/engine.ts'
+import { fleetOf, instancesOf } from '../support/fleets.ts'
+import { startedEngines } from '../support/lease-suite.ts'
+import { gate, wipingProvider } from '../support/scripted-provider.ts'
+import { advance, eachStore } from '../support/stores.ts'
+import { briefly, until } from '../support/until.ts'
+
+const dueIn = async ({ context: { store } }: Engine, id: string): Promise<number> =>
+  ((await store.read((session) => leaseById(session, id)))?.due_at ?? 0) - (await store.now())
+
+eachStore('the clock of a box that a release retains (leases R37)', (open) => {
+  const started = startedEngines(open)
+
+  it.each([
+    ['failed', () => Promise.reject(new Error('not now'))],
+    ['was never answered', () => gate().promise],
+  ])('is moved again soon where that %s, and rests for an hour once it is done', async (_how, first) => {
+    const { engine, provider } = await started()
+    const lease = await leaseOn(engine, { ttlSeconds: 600 })
+    let calls = 0
+    provider.rearm = () => {
+      calls++
+      return first()
+    }
+    await releaseLease(engine.context, ann, lease.id, { delete: false })
+    await until(() => calls > 0, 'it is tried')
+    await until(async () => (await instancesOf(engine.context.store))[0]?.due_at === null, 'its instance is settled')
+    await until(async () => (await dueIn(engine, lease.id)) > 0, 'it is put off')
+    expect(await dueIn(engine, lease.id)).toBe(30_000)
+    let moved = 0
+    provider.rearm = async (_box, seconds) => void (moved = seconds)
+    await advance(engine.context.store, 30_000)
+    await until(async () => (await dueIn(engine, lease.id)) === 3_600_000, 'it rests')
+    expect(moved).toBe(retainSeconds)
+  })
+
+  it('is not called off by a renewal of locks, of which it has none', async () => {
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const { engine, provider } = await started(wipingProvider())
+    await fleetOf(engine, 1)
+    const slow = gate()
+    const called = gate<AbortSignal>()
+    provider.rearm = async (_box, seconds, _config, { signal }) => {
+      if (seconds !== retainSeconds) return
+      called.open(signal)
+      await slow.promise
+    }
+    const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 60 })
+    await releaseLease(engine.context, ann, lease.id, { delete: false })
+    const signal = await called.promise
+    vi.advanceTimersByTime(renewMs)
+    await briefly(async () => signal.aborted, 300)
+    expect(signal.aborted).toBe(false)
+    slow.open()
+  })
+
+  it('is set under a higher number than that of its lease, which may still be on its way to a fleet’s box (I3)', async () => {
+    const { engine, provider } = await started(wipingProvider())
+    await fleetOf(engine, 1)
+    const slow = gate()
+    const orders = new Map<number, number>()
+    provider.rearm = async (_box, seconds, _config, { order }) => {
+      orders.set(seconds, order)
+      if (seconds === 61) await slow.promise
+    }
+    const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 60 })
+    const ofLease = await until(() => orders.get(61), 'the clock of its lease is on its way')
+    await releaseLease(engine.context, ann, lease.id, { delete: false })
+    expect(await until(() => orders.get(retainSeconds), 'it is retained')).toBeGreaterThan(ofLease)
+    slow.open()
+  })
+})
