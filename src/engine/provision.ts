@@ -9,7 +9,7 @@ import { judgeLookUp, nextStep } from '../model/provision.ts'
 import type { CreateOutcome, CreateRequest, FindOutcome, Provider } from '../providers/contract.ts'
 import type { AttemptRow } from '../store/attempts.ts'
 import type { OperationClass } from '../model/budget.ts'
-import { passWaits } from './budget/waits.ts'
+import { passWaits, WaitsForBudget } from './budget/waits.ts'
 import { leaseToken } from './lease-token.ts'
 import { providerOf, type EngineContext } from './context.ts'
 import { attemptFacts } from './facts.ts'
@@ -71,7 +71,7 @@ const callCreate = async (
   request: CreateRequest,
   deadlineMs: number,
   held: Held,
-): Promise<CreateOutcome> => {
+): Promise<CreateOutcome | { kind: 'not-called' }> => {
   const { instance } = work
   let creating: Promise<CreateOutcome> | undefined
   try {
@@ -82,6 +82,8 @@ const callCreate = async (
       (signal) => (creating = provider.create(request, { signal })),
     )
   } catch (error) {
+    // Another create was refused for its rate since this one was let in.
+    if (error instanceof WaitsForBudget) return { kind: 'not-called' }
     // We go on without the answer, but should it still come, what it says is kept: it wins over whatever was concluded meanwhile.
     creating
       ?.then(
@@ -142,6 +144,8 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     switch (outcome.kind) {
       case 'created':
         return store.write((tx) => applyCreated(tx, held, work, outcome.resource, outcome.ready))
+      case 'not-called':
+        return store.write((tx) => applyThrottled(tx, held, work))
       case 'rejected':
         if (outcome.rate?.throttled === true) return store.write((tx) => applyThrottled(tx, held, work))
         return store.write((tx) => applyRejected(tx, held, work, outcome))

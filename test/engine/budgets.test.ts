@@ -9,6 +9,7 @@ import { createHeartbeat, createLease, getLease, releaseLease } from '../../src/
 import type { RateReport } from '../../src/model/budget.ts'
 import type { Store } from '../../src/store/store.ts'
 import { ann, leaseOn, leaseWhen, makeEngine, root } from '../support/engine.ts'
+import { fleetOf, instancesOf } from '../support/fleets.ts'
 import { scriptedProvider, testScope, type Scripted } from '../support/scripted-provider.ts'
 import { statementsOf } from '../support/statements.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
@@ -115,6 +116,44 @@ eachStore('a throttled account', (open, database) => {
     await advance(store, 15_000)
     engine.context.signals.wake('remove')
     await leaseWhen(engine, lease.id, (one) => one.cleanup.state === 'gone')
+  })
+
+  it('puts off a create that was let in just before another one was refused: nothing was called, so nothing is uncertain', async () => {
+    const { store, provider, engine } = await begin()
+    const { budgets } = engine.context
+    const admit = budgets.admit.bind(budgets)
+    budgets.admit = async (of, operation) => {
+      await admit(of, operation)
+      if (operation !== 'create') return
+      budgets.admit = admit
+      await budgets.heard(account, 'create', throttled(30_000))
+    }
+    const { lease } = await createLease(engine.context, ann, {})
+    await leaseWhen(engine, lease.id, (one) => one.waitsUntil !== undefined)
+    await advance(store, 31_500)
+    await leaseWhen(engine, lease.id, (one) => one.state === 'active')
+    expect([provider.count('create'), provider.count('find')]).toEqual([1, 0])
+  })
+
+  it('has the boxes of a fleet read no faster than its rate, and all of them in the end', async () => {
+    const { store, provider, engine } = await begin()
+    await fleetOf(engine, 6)
+    await advance(store, 299_999)
+    await engine.context.budgets.heard(account, 'read', {
+      throttled: false,
+      retryAfterMs: null,
+      limit: 100,
+      remaining: 10,
+      resetMs: 10_000,
+    })
+    const now = await advance(store, 1)
+    await until(
+      async () => (await instancesOf(store)).every((row) => row.lock_owner === null && (row.due_at ?? 0) > now),
+      'each had its turn',
+    )
+    expect(provider.count('read')).toBe(0)
+    await advance(store, 250_000)
+    await until(async () => (await instancesOf(store)).every((row) => (row.checked_at ?? 0) > now), 'all are read')
   })
 
   it('is known to the other replicas too, which ask for nothing meanwhile', async () => {

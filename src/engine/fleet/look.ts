@@ -18,13 +18,14 @@ export type Look =
   | { kind: 'unknown'; error: string }
 
 export const lookAt = async (
-  { keyring, installation, store }: Pick<EngineContext, 'keyring' | 'installation' | 'store'>,
+  { keyring, installation, store, budgets }: Pick<EngineContext, 'keyring' | 'installation' | 'store' | 'budgets'>,
   { config }: Pick<ProvisionWork, 'config'>,
   attempt: AttemptRow,
   provider: Provider,
   resource: ResourceIdentity,
   signal: AbortSignal,
 ): Promise<Look> => {
+  await budgets.admit({ provider: provider.name, scope: resource.scope }, 'read')
   try {
     const seen = await withDeadline('reading a box of a fleet', provider.callDeadlineSeconds * 1000, signal, (inner) =>
       provider.read(resource, config, { signal: inner }),
