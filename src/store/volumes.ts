@@ -1,20 +1,21 @@
 /** Where releases keep data, and on which nodes a removal has dealt with it (prune 7.4). */
+import { sql } from 'kysely'
 import type { RemovalId } from '../model/ids.ts'
 import type { CoverageRow } from '../model/prune/sweep/coverage.ts'
 import type { VolumePlace } from '../model/prune/sweep/node-volumes.ts'
-import { forUpdate } from './bulk.ts'
+import { among, forUpdate } from './bulk.ts'
 import type { VolumeCoverageTable } from './schema-volumes.ts'
 import type { Session, Tx } from './store.ts'
 
 type NamedPlace = VolumePlace & { hostname: string | null }
 
-/** @param uid only those of one release */
-export const placesOn = (session: Session, clusterId: string, uid?: string): Promise<NamedPlace[]> =>
+/** @param uids of these releases: the places of all that ever were stay in the table */
+export const placesOn = (session: Session, clusterId: string, uids: readonly string[]): Promise<NamedPlace[]> =>
   session.db
     .selectFrom('volume_places')
     .select(['uid', 'node_id as nodeId', 'volume', 'hostname'])
     .where('cluster_id', '=', clusterId)
-    .$if(uid !== undefined, (query) => query.where('uid', '=', uid ?? ''))
+    .where(sql<boolean>`uid in ${among(session, uids)}`)
     .orderBy('node_id')
     .orderBy('volume')
     .execute()

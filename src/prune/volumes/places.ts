@@ -15,7 +15,8 @@ export const recordPlaces = async (
 ): Promise<void> => {
   const fresh = new Map(placesIn(tasks).map((one) => [keyOf(one), one]))
   if (fresh.size === 0) return
-  for (const one of await store.read((session) => placesOn(session, clusterId))) fresh.delete(keyOf(one))
+  const uids = [...fresh.values()].map((one) => one.uid)
+  for (const one of await store.read((session) => placesOn(session, clusterId, uids))) fresh.delete(keyOf(one))
   if (fresh.size === 0) return
   const nodes = await nodesOn({ swarm, signal })
   const names = new Map(nodes.read ? nodes.value.map((one) => [one.id, one.hostname]) : [])

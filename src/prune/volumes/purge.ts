@@ -35,7 +35,7 @@ const stageOf = (rows: readonly CoverageRow[]): Purged['stage'] =>
 export const purgeVolumes = async (purge: Purge): Promise<Purged> => {
   const { store, context, owner, removalId, reach } = purge
   const { clusterId } = context
-  const places = await store.read((session) => placesOn(session, clusterId, owner.uid))
+  const places = await store.read((session) => placesOn(session, clusterId, [owner.uid]))
   if (owner.names.length === 0 && places.length === 0) return { stage: { complete: true }, lines: [], notes: [] }
   const stored = await store.read((session) => coverageOfRemoval(session, removalId))
   const nodes = await nodesOn(context)

@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest'
+import { addPlaces, placesOn } from '../../../src/store/volumes.ts'
+import { eachStore } from '../../support/stores.ts'
+
+const place = (uid: string) => ({ uid, nodeId: 'node1', volume: `${uid}_data`, hostname: null })
+
+eachStore('where releases keep data', (open) => {
+  it('is read for those that are asked for, not for all that a Swarm ever had', async () => {
+    const store = await open()
+    await store.write((tx) => addPlaces(tx, 'one', ['a', 'b', 'departed'].map(place)))
+    await store.write((tx) => addPlaces(tx, 'another', [place('a')]))
+    expect(await store.read((session) => placesOn(session, 'one', ['a', 'b']))).toEqual([place('a'), place('b')])
+  })
+})
