@@ -1,5 +1,5 @@
 /** This process among those that work on the database: who it is, its alive mark, and which others are known to be dead. */
-import { hostname } from 'node:os'
+import { hostname, uptime } from 'node:os'
 import { bootId, findMachineId, pidNamespaceInode, processAlive, processStart } from '../lib/host.ts'
 import { voidControllerLocks } from '../store/applications.ts'
 import { queueTables, voidLocks } from '../store/due.ts'
@@ -29,16 +29,17 @@ export const describeSelf = (id: string, version: string): Self => ({
   version,
 })
 
-/** Provably dead: of this machine, and either of another boot or no longer among the processes that we can see. */
-const isDead = (self: Self, other: ReplicaRow): boolean => {
+/** Provably dead: of this machine, and either of an earlier boot or no longer among the processes that we can see. */
+const isDead = (self: Self, other: ReplicaRow, now: number): boolean => {
   if (other.id === self.id || other.machine_id !== self.machine_id) return false
-  if (other.boot_id !== self.boot_id) return true
+  // Machines from one image may share their id: what has spoken since we booted runs on another one.
+  if (other.boot_id !== self.boot_id) return other.alive_at < now - uptime() * 1000
   return other.pid_namespace === self.pid_namespace && !processAlive(other.pid, other.pid_start)
 }
 
 /** Rows of a replica that is known to be dead are taken over at once; those of others when their locks end. */
 export const buryDead = async (tx: Tx, self: Self): Promise<string[]> => {
-  const dead = (await runningReplicas(tx)).filter((row) => isDead(self, row)).map((row) => row.id)
+  const dead = (await runningReplicas(tx)).filter((row) => isDead(self, row, tx.now)).map((row) => row.id)
   await markStopped(tx, dead)
   for (const table of queueTables) await voidLocks(tx, table, dead)
   await voidControllerLocks(tx, dead)

@@ -8,6 +8,7 @@ import { isLasting } from '../model/codes.ts'
 import { defaultRetainDays } from '../model/config.ts'
 import { compact, compactReturned, dropResolvedFindings, dropSweepsAfter, readEnded, type Place } from '../store/compacted.ts'
 import { expireEventsAfter } from '../store/events.ts'
+import { dropSilentReplicas } from '../store/replicas.ts'
 import type { EngineContext } from './context.ts'
 
 const everyMs = 3_600_000
@@ -79,6 +80,7 @@ export const compactOld = async (
     after = await store.write((tx) => dropSweepsAfter(tx, now - policy.sweepsMs, page, from))
     await giveWay()
   }
+  if (!stopped()) await store.write(dropSilentReplicas)
   return went
 }
 

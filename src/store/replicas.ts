@@ -12,9 +12,9 @@ export const insertReplica = async (tx: Tx, row: Omit<ReplicaRow, 'started_at' |
     .execute()
 }
 
-/** The alive mark. */
+/** The alive mark. It also refutes whoever took this replica for dead. */
 export const markAlive = async (tx: Tx, id: string, skewMs: number): Promise<void> => {
-  await tx.db.updateTable('replicas').set({ alive_at: tx.now, skew_ms: skewMs }).where('id', '=', id).execute()
+  await tx.db.updateTable('replicas').set({ alive_at: tx.now, skew_ms: skewMs, stopped_at: null }).where('id', '=', id).execute()
 }
 
 export const markStopped = async (tx: Tx, ids: readonly string[]): Promise<void> => {
@@ -25,6 +25,23 @@ export const markStopped = async (tx: Tx, ids: readonly string[]): Promise<void>
 /** Those not known to have stopped. */
 export const runningReplicas = (session: Session): Promise<ReplicaRow[]> =>
   session.db.selectFrom('replicas').selectAll().where('stopped_at', 'is', null).orderBy('started_at').execute()
+
+const shownMs = 3_600_000
+const keptMs = 30 * 86_400_000
+
+/** Without those that have long been silent: of one that was killed in another container nobody ever learns that it has stopped. */
+export const shownReplicas = async (session: Session, self: string, now: number): Promise<ReplicaRow[]> =>
+  (await runningReplicas(session)).filter((row) => row.id === self || row.alive_at > now - shownMs)
+
+/** Counted from the newest mark, which stays: a downtime is measured by it (decisions 1). */
+export const dropSilentReplicas = async (tx: Tx): Promise<void> => {
+  const newest = await lastAliveMark(tx, '')
+  if (newest === null) return
+  await tx.db
+    .deleteFrom('replicas')
+    .where('alive_at', '<', newest - keptMs)
+    .execute()
+}
 
 /** When any replica but this one last said that it lives, in ms; null on a new database. */
 export const lastAliveMark = async (session: Session, except: string): Promise<number | null> =>

@@ -12,7 +12,7 @@ import type { Provider } from '../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
 import { readInstallation } from '../../store/installation.ts'
 import { readPlace } from '../../store/place.ts'
-import { runningReplicas } from '../../store/replicas.ts'
+import { shownReplicas } from '../../store/replicas.ts'
 import type { Session } from '../../store/store.ts'
 import { requireOperator, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
@@ -96,7 +96,7 @@ const checkProviders = async (context: EngineContext, all: readonly BackendRow[]
 
 const checkClocks = async (session: Session, now: number, self: string): Promise<DoctorCheck> => {
   const name = 'clocks'
-  const skews = (await runningReplicas(session)).map((row) => ({
+  const skews = (await shownReplicas(session, self, now)).map((row) => ({
     who: row.id === self ? 'this process' : `replica ${row.id} on ${row.host}`,
     ms: row.id === self ? Date.now() - now : row.skew_ms,
   }))

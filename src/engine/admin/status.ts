@@ -3,7 +3,7 @@ import { sql } from 'kysely'
 import { errorText } from '../../lib/redact.ts'
 import type { StatusView } from '../../model/wire.ts'
 import type { QueueTable } from '../../store/due.ts'
-import { runningReplicas } from '../../store/replicas.ts'
+import { shownReplicas } from '../../store/replicas.ts'
 import type { Session } from '../../store/store.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
@@ -72,7 +72,7 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
       troubles: await troubles(session, project),
       findingsByCode,
       forPerson: forPerson(findingsByCode).map(([code]) => code),
-      replicas: (await runningReplicas(session)).map((row) => ({
+      replicas: (await shownReplicas(session, context.replicaId, now)).map((row) => ({
         id: row.id,
         host: row.host,
         pid: row.pid,
