@@ -69,7 +69,7 @@ export interface ReplicaView {
   self: boolean
   locks: number
   /** Of the pipelines that it holds rows of. */
-  locksOf: { pipeline: 'provision' | 'expire' | 'remove' | 'sweep'; count: number; oldestRenewedAt: string }[]
+  locksOf: { pipeline: 'provision' | 'expire' | 'remove' | 'sweep' | 'fleet'; count: number; oldestRenewedAt: string }[]
 }
 export interface StatusView {
   version: string

@@ -243,7 +243,7 @@ const Replica = component(
     self: flag(),
     locks: whole(),
     locksOf: Type.Array(
-      Type.Object({ pipeline: oneOf(['provision', 'expire', 'remove', 'sweep']), count: whole(), oldestRenewedAt: time() }),
+      Type.Object({ pipeline: oneOf(['provision', 'expire', 'remove', 'sweep', 'fleet']), count: whole(), oldestRenewedAt: time() }),
     ),
   },
   'A process that works on this database.',

@@ -23,7 +23,7 @@ const countByState = async (session: Session, table: QueueTable, project: string
   return Object.fromEntries(rows.map((row) => [row.state, Number(row.n)]))
 }
 
-const queues = { provision: 'instances', expire: 'leases', remove: 'removals', sweep: 'cleanups' } as const
+const queues = { provision: 'instances', expire: 'leases', remove: 'removals', sweep: 'cleanups', fleet: 'fleets' } as const
 
 type Locks = StatusView['replicas'][number]['locksOf']
 

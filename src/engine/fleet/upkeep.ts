@@ -16,7 +16,7 @@ import { graceAfterCoordinatorSeconds, rearm } from '../rearm.ts'
 import { disown, ownAgain } from './disown.ts'
 import { lookAt } from './look.ts'
 import { settle } from './settle.ts'
-import { wakeFleet } from './wake.ts'
+import { recountFleet } from './wake.ts'
 import { wipeBox } from './wipe.ts'
 
 const retryMs = 30_000
@@ -88,5 +88,5 @@ export const tendFleetBox = async (context: EngineContext, held: Held, work: Pro
   if (instance.state === 'idle') await tendIdle(context, held, work, provider, attempt, identity)
   else if (instance.wiping_since !== null) await wipeBox(context, held, work, provider, attempt, identity)
   else return arm(context, held, work, provider, identity)
-  await wakeFleet(context, instance.project, instance.fleet as string)
+  await recountFleet(context, instance.project, instance.fleet as string)
 }
