@@ -158,9 +158,15 @@ const runInside = async (
     const text = (await explainEnd(client, lease, command, Date.now())) ?? otherwise
     if (text !== null) cli.warn(text)
   }
-  const beats = keepBeating(client, lease, (why) => {
-    told ??= tell('running', `lease ${lease.id} has ended under the command: ${why}`)
-  })
+  const beats = keepBeating(
+    client,
+    lease,
+    (why) => {
+      told ??= tell('running', `lease ${lease.id} has ended under the command: ${why}`)
+    },
+    (error, last) =>
+      cli.warn(`a heartbeat failed, and is tried again; without one, lease ${last.id} may end at ${last.expiresAt}: ${messageOf(error)}`),
+  )
   try {
     const { status, unasked } = await superviseCommand(child, access, door, interrupts, (text) => say(cli, flags, text))
     beats.stop()

@@ -90,7 +90,7 @@ describe('run', () => {
     expect(beats).toBeLessThanOrEqual(4)
   })
 
-  it('tolerates beats that fail, and warns once when the lease has ended', async () => {
+  it('tolerates beats that fail, and warns once of that, and once when the lease has ended', async () => {
     let beats = 0
     coordinator.override = ({ path }) => {
       if (!path.endsWith('/heartbeat')) return null
@@ -101,6 +101,7 @@ describe('run', () => {
     const { status, err } = await box.run(['run', '-q', '--idle', '1s', '--', 'sleep', '2'])
     expect(status).toBe(0)
     expect(beats).toBe(3)
+    expect(err.match(/a heartbeat failed, and is tried again; without one, lease lh_\w+ may end at 2/g)).toHaveLength(1)
     expect(err.match(/has ended under the command/g)).toHaveLength(1)
   })
 

@@ -26,8 +26,16 @@ export const beat = async (
 /** A claim that is refused may only be locked, or be put back: the lease has not ended for that. */
 const isFinal = ({ status, code }: ApiError): boolean => [403, 404, 409].includes(status) && code !== 'claim_refused'
 
-/** Beats until stopped. `ended` is told once, when the coordinator says that there is nothing to beat for any more; all else is tolerated. */
-export const keepBeating = (client: Client, lease: LeaseView, ended: (why: string) => void): { stop: () => void } => {
+/**
+ * Beats until stopped. `ended` is told once, when the coordinator says that there is nothing to beat for any more; all else is tolerated.
+ * @param failing told of the first beat that fails after one that did not, with the lease as it was answered last
+ */
+export const keepBeating = (
+  client: Client,
+  lease: LeaseView,
+  ended: (why: string) => void,
+  failing: (error: unknown, last: LeaseView) => void,
+): { stop: () => void } => {
   const controller = new AbortController()
   const { signal } = controller
   const direct = client.url === directAddress
@@ -37,13 +45,17 @@ export const keepBeating = (client: Client, lease: LeaseView, ended: (why: strin
     direct && Date.now() < end ? Math.min(seconds * 1000, end - Date.now() + 50) : seconds * 1000
   const loop = async (): Promise<void> => {
     let seconds = beatSeconds(lease.idleTimeoutSeconds)
+    let last: LeaseView | null = lease
     for (;;) {
       await sleep(pauseMs(seconds), undefined, { signal })
       try {
-        seconds = beatSeconds((await beat(client, lease.id, direct ? { state: 'running' } : {}, signal)).idleTimeoutSeconds)
+        last = await beat(client, lease.id, direct ? { state: 'running' } : {}, signal)
+        seconds = beatSeconds(last.idleTimeoutSeconds)
       } catch (error) {
         if (signal.aborted) return
         if (error instanceof ApiError && isFinal(error)) return ended(error.message)
+        if (last !== null) failing(error, last)
+        last = null
         seconds = Math.min(beatSeconds(lease.idleTimeoutSeconds), retrySeconds)
       }
     }
