@@ -7,7 +7,7 @@ import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { defineList } from './support/lease-actions.ts'
 import { describeLease } from './support/lease-text.ts'
-import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
+import { examples, wholeNumber, withConnection, withDelete, withJson } from './support/options.ts'
 import { emptyText } from './support/report-options.ts'
 import { relative, stateStyle } from './support/text.ts'
 
@@ -93,9 +93,7 @@ const defineRelease = (command: Command, cli: Cli): void => {
     .summary("end anybody's lease")
     .description("Ends anybody's lease. Its box is removed unless it is kept; does not wait for that.")
     .argument('<id>')
-    .option('--delete', 'remove the box, kept or not')
-    .option('--no-delete', 'leave the box, kept or not')
-  withJson(withConnection(command))
+  withJson(withConnection(withDelete(command)))
   examples(command, 'admin release lh_0123456789ab --delete')
   act(command, async (flags, id = '') => {
     const { client } = await cli.session(flags)

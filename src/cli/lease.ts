@@ -6,7 +6,7 @@ import { act, type Cli } from './support/cli.ts'
 import { defineCreate, defineHeartbeat, defineList, showLease } from './support/lease-actions.ts'
 import { describeLease } from './support/lease-text.ts'
 import { getLease, leasePath } from './support/leases.ts'
-import { examples, withConnection, withJson } from './support/options.ts'
+import { examples, withConnection, withDelete, withJson } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   const create = command.command('create').summary('create a lease').description('Creates a lease and waits until its box is ready.')
@@ -44,9 +44,7 @@ const defineRelease = (command: Command, cli: Cli): void => {
       'Ends a lease. Its box is removed unless the lease was made with --keep; does not wait for that. "leasehold stop" and its alias "leasehold release" remove also a kept box, and wait.',
     )
     .argument('<id|slug>')
-    .option('--delete', 'remove the box, kept or not')
-    .option('--no-delete', 'leave the box, kept or not')
-  withJson(withConnection(command))
+  withJson(withConnection(withDelete(command)))
   examples(command, 'lease release brave-otter', 'lease release brave-otter --no-delete')
   act(command, async (flags, identifier = '') => {
     const session = await cli.session(flags)

@@ -171,6 +171,13 @@ describe('lease release and stop', () => {
     expect(coordinator.calls('POST', /\/release$/).map((seen) => seen.body)).toEqual([body])
   })
 
+  it.each(['lease', 'admin'])('%s release refuses --no-delete with --delete, and sends nothing', async (group) => {
+    const { id } = await warm()
+    const { status, err } = await box.run([group, 'release', id, '--no-delete', '--delete'])
+    expect([status, err]).toEqual([2, expect.stringContaining('contradict each other')])
+    expect(coordinator.calls('POST', /\/release$/)).toEqual([])
+  })
+
   it('stop drops the claim only after the removal is proved (leases R39)', async () => {
     const { id } = await warm()
     coordinator.removal = ['removing', 'removing', 'verifying', 'gone']

@@ -1,6 +1,7 @@
 /** Options that several commands share, and readers of their values. A reader that refuses ends the program with exit 2. */
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { parseDuration } from '../../lib/duration.ts'
+import { usageError } from './errors.ts'
 
 const refuse = (problem: string): never => {
   throw new InvalidArgumentError(problem)
@@ -85,6 +86,17 @@ export const withAppSet = (command: Command): Command =>
     .optionsGroup('Options:')
 
 export const withJson = (command: Command): Command => command.option('--json', "print the API's objects as JSON, nothing else")
+
+/** `--delete` and `--no-delete`. Both at once are refused: by itself the later one would win. */
+export const withDelete = (command: Command): Command => {
+  const given = new Set<string>()
+  command.option('--delete', 'remove the box, kept or not').option('--no-delete', 'leave the box, kept or not')
+  for (const name of ['delete', 'no-delete'])
+    command.on(`option:${name}`, () => {
+      if (given.add(name).size > 1) throw usageError('--delete and --no-delete contradict each other: give one of them')
+    })
+  return command
+}
 
 /** Text behind the options of a help page. */
 export const examples = (command: Command, ...lines: string[]): Command =>
