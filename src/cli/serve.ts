@@ -80,6 +80,17 @@ const withdrawUrl = (file: string, url: string): void => {
   }
 }
 
+const offerEveryMs = 2_000
+
+/** When the replica whose address stood there has stopped, this user's commands come to this one. */
+const offerUrl = (file: string, url: string): void => {
+  try {
+    writeFileSync(file, `${url}\n`, { mode: 0o600, flag: 'wx' })
+  } catch {
+    // One stands there.
+  }
+}
+
 /** Its admin token turns this user's commands to the coordinator, which knows nothing of direct leases. */
 const warnOfDirect = (data: string, log: Logger): void => {
   const leases = openClaims(data)
@@ -200,7 +211,9 @@ const serveOnce = async ({ settings, sweeps, rates, prune, work }: ServeOptions,
   const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
   const asked = Promise.withResolvers<NodeJS.Signals>()
   for (const name of names) process.once(name, asked.resolve)
+  const offering = setInterval(() => offerUrl(join(data, 'serve.url'), url), offerEveryMs)
   const signal = await Promise.race([asked.promise, engine.forked.then(() => null)])
+  clearInterval(offering)
   if (signal !== null) log.info({ signal }, 'stopping: calls in flight are let finish')
   await api.close()
   await served?.close(stopGraceMs)

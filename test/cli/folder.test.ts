@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { cleanEnvironment, executable, freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
+import { until } from '../support/until.ts'
 
 let data: string
 beforeEach(() => {
@@ -52,5 +53,14 @@ describe('serve.url', () => {
     writeFileSync(file, 'http://127.0.0.1:1\n')
     await second.stop()
     expect(readFileSync(file, 'utf8')).toBe('http://127.0.0.1:1\n')
+  })
+
+  it('names a coordinator that still runs once another has withdrawn its own', async () => {
+    const file = join(data, 'serve.url')
+    const staying = await startCoordinator({ data, port: await freePort() })
+    rmSync(file)
+    await until(() => existsSync(file) && readFileSync(file, 'utf8') === `${staying.url}\n`, 'its address stands there again')
+    await staying.stop()
+    expect(existsSync(file)).toBe(false)
   })
 })
