@@ -39,7 +39,7 @@ const requireKnown = async (client: Client, flags: Flags): Promise<void> => {
   const after = (flags['after'] as number | undefined) ?? 0
   if (after > 0 && (await readPage(client, flags, 0, 1, 0)).events.length > 0) return
   throw new CliError(
-    `no event that this token may see is about ${JSON.stringify(target)}: nothing of that id or name is known`,
+    `no event that this token may see is about ${JSON.stringify(target)}: nothing of that id or name is known, or its events are no longer kept`,
     exitCodes.notFound,
   )
 }

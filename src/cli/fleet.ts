@@ -135,7 +135,10 @@ const defineDelete = (command: Command, cli: Cli): void => {
       await client.call<{ fleet: FleetView }>('DELETE', `/v1/fleets/${segment(name)}`, { query: { project: settings.project.value } })
     ).body
     const left = fleet.ready + fleet.coming + fleet.ending
-    const held = fleet.taken === 0 ? '' : `; ${fleet.taken} go when their leases end`
+    const held =
+      fleet.taken === 0
+        ? ''
+        : `; it drains until ${counted(fleet.taken, 'more is', 'more are')} neither leased nor retained ("leasehold explain ${fleet.name}" names them)`
     cli.show(flags, fleet, () => `fleet ${fleet.name} is deleted, ${counted(left, 'box is', 'boxes are')} taken back${held}\n`)
   })
 }

@@ -5,6 +5,7 @@ import type { Store } from '../../src/store/store.ts'
 import { makeBench, type Bench } from '../api/support.ts'
 import { sqliteDatabase } from '../support/databases.ts'
 import { until } from '../support/until.ts'
+import { startCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
 
 describe('fleet', () => {
@@ -57,7 +58,9 @@ describe('fleet', () => {
     await fleetWhen((fleet) => fleet.ready === 2)
 
     const deleted = await box.run(['fleet', 'delete', 'ci'])
-    expect(deleted.out).toBe('fleet ci is deleted, 2 boxes are taken back; 1 go when their leases end\n')
+    expect(deleted.out).toBe(
+      'fleet ci is deleted, 2 boxes are taken back; it drains until 1 more is neither leased nor retained ("leasehold explain ci" names them)\n',
+    )
     await fleetWhen((fleet) => fleet.state === 'draining' && fleet.ready + fleet.ending === 0 && fleet.taken === 1)
     expect((await box.run(['warmup', '--fleet', 'ci'])).err).toContain('has no fleet "ci"')
     expect((await box.run(['stop', 'calm-otter'])).status).toBe(0)
@@ -65,6 +68,29 @@ describe('fleet', () => {
     // Drained, its name may be given again.
     expect((await box.run(['fleet', 'create', 'ci', '--size', '0'])).status).toBe(0)
     expect((await box.run(['fleet', 'delete', 'ci'])).status).toBe(0)
+  })
+
+  it('explains a retained box as one, which its slug names at another address of the same database too', async () => {
+    await json('fleet', 'create', 'ci', '--size', '1', '--ttl', '1h')
+    await fleetWhen((fleet) => fleet.ready === 1)
+    const { id } = await json<LeaseView>('warmup', '--fleet', 'ci', '--slug', 'kept', '--keep')
+    expect((await box.run(['explain', 'ci'])).out).not.toContain('it is retained')
+    await json('lease', 'release', 'kept')
+    await json('fleet', 'delete', 'ci')
+    await fleetWhen((fleet) => fleet.ready + fleet.coming + fleet.ending === 0)
+    const { out } = await box.run(['explain', 'ci'])
+    expect(out).toContain(`it is retained, and stays until "leasehold stop ${id}"`)
+    expect(out).not.toContain('it ends by itself')
+
+    const stranger = await startCoordinator()
+    expect(
+      (await box.run(['stop', 'kept', '--url', stranger.url], { environment: { ...box.environment, LEASEHOLD_TOKEN: 'canary-token' } }))
+        .status,
+    ).toBe(4)
+    await stranger.close()
+    const { port } = bench.api.server.address() as { port: number }
+    expect((await box.run(['stop', 'kept', '--url', `http://localhost:${port}`])).status).toBe(0)
+    expect(await json<FleetView[]>('fleet', 'list')).toEqual([])
   })
 
   it.each([

@@ -149,7 +149,7 @@ const send = async ({ cli, client, request, signal }: CreateOptions, id: string,
       if (error instanceof NoAnswer && error.sent) sent.lost = true
       // Nobody was there from the start: say so at once rather than after a minute.
       if (!mayWork || !sent.anything || performance.now() > deadline) throw error
-      if (pauseMs === 250) cli.say(`${messageOf(error)}; asking again for the same lease`)
+      if (pauseMs === 250) cli.say(`${messageOf(error)}; for up to ${replayMs / 1000} s, asking again for the same lease`)
       await sleep(pauseMs, undefined, { signal }).catch(() => {
         throw signal.reason
       })

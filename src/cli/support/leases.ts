@@ -28,9 +28,16 @@ export const getLease = async (client: Client, identifier: string, claims?: Clai
         message: `"${identifier}" is a direct lease, which the coordinator does not know: add --direct`,
       })
     if (isLeaseId(identifier)) throw error
-    const claimed = known.filter((claim) => claim.coordinator === client.url)
-    if (claimed.length !== 1) throw new ApiError(404, { ...error.answer, message: `${error.answer.message} ${slugAdvice}` })
-    return (await client.get<{ lease: LeaseView }>(leasePath((claimed[0] as { leaseID: string }).leaseID), options)).lease
+    const unknown = new ApiError(404, { ...error.answer, message: `${error.answer.message} ${slugAdvice}` })
+    const here = known.filter((claim) => claim.coordinator === client.url)
+    // Another address may be another replica of the same database.
+    const [claim, ...more] = here.length > 0 ? here : known.filter((one) => !isDirectClaim(one))
+    if (claim === undefined || more.length > 0) throw unknown
+    const { lease } = await client.get<{ lease: LeaseView }>(leasePath(claim.leaseID), options).catch((second: unknown) => {
+      throw second instanceof ApiError && second.status === 404 && here.length === 0 ? unknown : second
+    })
+    if (lease.slug !== identifier) throw unknown
+    return lease
   }
 }
 

@@ -1,5 +1,6 @@
 /** Why a fleet has the boxes that it has, and what became of a lease whose box went back to one. */
 import { decideFleet, isReady, youngEnds } from '../../model/fleet.ts'
+import { rowsIn } from '../../store/bulk.ts'
 import { endedMembers, livingMembers, type FleetRow } from '../../store/fleets.ts'
 import type { InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
@@ -11,13 +12,15 @@ import { conclusionNode, node, type Told } from './told.ts'
 
 const recentMs = 1_800_000
 
-const memberNode = (row: InstanceRow, ttlSeconds: number, aside: string | undefined, now: number) => {
+const memberNode = (row: InstanceRow, ttlSeconds: number, aside: string | undefined, retained: boolean, now: number) => {
   const ready = aside === undefined && isReady({ state: row.state, deadAt: row.dead_at, checkedAt: row.checked_at }, ttlSeconds, now)
   const state = row.wiping_since === null ? row.state : 'being wiped'
   const whose = row.lease_id === null ? '' : `, of lease ${row.lease_id}`
   return node('instance', row.changed_at, `instance ${row.id} (${row.name}) is ${state}${ready ? ' and ready' : ''}${whose}`, [
     aside === undefined ? null : node('instance', row.changed_at, `it is set aside, neither given out nor counted: ${aside}`),
-    row.dead_at === null ? null : node('instance', row.dead_at, 'it ends by itself, unless its clock is moved'),
+    retained ? node('instance', row.changed_at, `it is retained, and stays until "leasehold stop ${row.lease_id}"`) : null,
+    // The clock of a retained box is moved without a word in this row.
+    row.dead_at === null || retained ? null : node('instance', row.dead_at, 'it ends by itself, unless its clock is moved'),
     row.checked_at === null ? null : node('instance', row.checked_at, 'it was seen alive'),
   ])
 }
@@ -54,6 +57,15 @@ export const explainFleet = async (session: Session, row: FleetRow, now: number)
   const aside = await setAside(session, members, await readObstaclesOfBoxes(session, now))
   const all = [...members, ...ended].map((member) => memberFacts(member, aside))
   const words = wordsOf(row, decideFleet(fleetFacts(row), all, now).create)
+  const leases = await rowsIn(
+    session,
+    'leases',
+    'id',
+    members.flatMap((member) => member.lease_id ?? []),
+  )
+  const retained = new Set<string | null>(
+    leases.filter((lease) => lease.state === 'released' && lease.release_deletes === 0).map(({ id }) => id),
+  )
   const young = youngEnds(fleetFacts(row), all, now)
   return {
     type: 'fleet',
@@ -72,7 +84,7 @@ export const explainFleet = async (session: Session, row: FleetRow, now: number)
             Math.max(...young.map((one) => one.changedAt)),
             `${young.length} ended young without having served, the last of them`,
           ),
-      ...members.map((member) => memberNode(member, row.ttl_seconds, aside.get(member.id), now)),
+      ...members.map((member) => memberNode(member, row.ttl_seconds, aside.get(member.id), retained.has(member.lease_id), now)),
     ]),
   }
 }

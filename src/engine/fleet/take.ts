@@ -13,7 +13,9 @@ import { isClear, readObstaclesOfBoxes, setAside } from './aside.ts'
 /** @throws LeaseholdError not_found, also for one that is deleted */
 export const requireFleet = async (context: EngineContext, project: string, name: string): Promise<FleetRow> => {
   const fleet = await context.store.read((session) => fleetById(session, fleetId(project, name)))
-  if (!fleet || fleet.deleted_at !== null)
+  if (fleet?.deleted_at != null)
+    throw new LeaseholdError('not_found', `project "${project}" has no fleet "${name}" any more: it is deleted, and drains`)
+  if (!fleet)
     throw new LeaseholdError('not_found', `project "${project}" has no fleet "${name}"; "leasehold fleet list" shows those that there are`)
   return fleet
 }
