@@ -17,7 +17,7 @@ import { fleetPipeline } from './fleet/index.ts'
 import { lookAtIdle } from '../store/fleets.ts'
 import { provisionPipeline } from './provision.ts'
 import { removePipeline } from './remove.ts'
-import { describeSelf, type Self } from './replica.ts'
+import { describeSelf, sharedSettings, type Self } from './replica.ts'
 import { createRetention, defaultRetain, type RetainPolicy } from './retain.ts'
 import { createSealer } from './seal.ts'
 import { createSignals } from './signals.ts'
@@ -81,8 +81,6 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
   const store = withFeed(options.store, eventsTtlMs, log)
   const installation = await installationOf(store)
   const replicaId = `re_${uuidv7Hex(Date.now())}${hex(2)}`
-  const self = describeSelf(replicaId, options.version)
-  const awake = createAwake(store, self, log, options.watchClocks ?? true)
   const callsPerSecond = options.callsPerSecond ?? defaultCallsPerSecond
   const budgets = createBudgets(store, callsPerSecond)
   const meter = options.meter ?? noMeter
@@ -104,6 +102,9 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     work: options.work ?? 'all',
     awake: () => awake.awake(),
   }
+  const retain = options.retain ?? defaultRetain
+  const self = describeSelf(replicaId, options.version, sharedSettings(context, eventsTtlMs, retain))
+  const awake = createAwake(store, self, log, options.watchClocks ?? true)
   const pipelines = [
     createPipeline(context, provisionPipeline(context)),
     createPipeline(context, expirePipeline(context), (now) => {
@@ -115,7 +116,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     createPipeline(context, fleetPipeline(context)),
   ]
   const enrolment = createEnrolment(context)
-  const retention = createRetention(context, eventsTtlMs, options.retain ?? defaultRetain)
+  const retention = createRetention(context, eventsTtlMs, retain)
   const sealer = createSealer(context)
   const newsroom = createNewsroom(store.news, replicaId, context.signals, log)
   const whereabouts = createWhereabouts(store, installation.installation_id, log, options.watchClocks ?? true)

@@ -1,10 +1,13 @@
 /** This process among those that work on the database: who it is, its alive mark, and which others are known to be dead. */
 import { hostname, uptime } from 'node:os'
 import { bootId, findMachineId, pidNamespaceInode, processAlive, processStart } from '../lib/host.ts'
+import type { ReplicaSettings } from '../model/replica-settings.ts'
 import { voidControllerLocks } from '../store/applications.ts'
 import { queueTables, voidLocks } from '../store/due.ts'
 import { insertReplica, markStopped, runningReplicas, type ReplicaRow } from '../store/replicas.ts'
 import type { Tx } from '../store/store.ts'
+import type { EngineContext } from './context.ts'
+import type { RetainPolicy } from './retain.ts'
 
 export interface Self {
   id: string
@@ -15,10 +18,12 @@ export interface Self {
   pid: number
   pid_start: string
   version: string
+  /** JSON of `ReplicaSettings`. */
+  settings: string
 }
 
 /** Facts that make this process itself. Where the host does not say them, others only ever wait for its locks to end. */
-export const describeSelf = (id: string, version: string): Self => ({
+export const describeSelf = (id: string, version: string, settings: ReplicaSettings): Self => ({
   id,
   host: hostname(),
   machine_id: findMachineId() ?? `unknown-${id}`,
@@ -27,6 +32,36 @@ export const describeSelf = (id: string, version: string): Self => ({
   pid: process.pid,
   pid_start: processStart(process.pid) ?? '',
   version,
+  settings: JSON.stringify(settings),
+})
+
+const dayMs = 86_400_000
+
+/** What all replicas of a database should have alike. */
+export const sharedSettings = (context: EngineContext, eventsTtlMs: number, retain: RetainPolicy): ReplicaSettings => ({
+  fourEyes: context.fourEyes,
+  limitPerSweep: context.limits.perSweep,
+  limitSharePercent: context.limits.sharePercent,
+  limitPerDay: context.limits.perDay,
+  maxLeasesPerProject: context.caps.leasesPerProject,
+  maxLeasesPerOwner: context.caps.leasesPerOwner,
+  maxCreatesPerProject: context.caps.createsPerProject,
+  maxCreatesPerOwner: context.caps.createsPerOwner,
+  eventsTtlSeconds: eventsTtlMs / 1000,
+  retainLeasesDays: retain.leasesMs / dayMs,
+  retainFindingsDays: retain.findingsMs / dayMs,
+  retainSweepsDays: retain.sweepsMs / dayMs,
+  ...Object.fromEntries(
+    [...context.providers.keys()].flatMap((provider): [string, ReplicaSettings[string]][] => {
+      const { mode, intervalMs, graceMs } = context.sweepSettings(provider)
+      return [
+        [`sweep.${provider}.mode`, mode.value],
+        [`sweep.${provider}.intervalSeconds`, intervalMs.value / 1000],
+        [`sweep.${provider}.graceSeconds`, graceMs.value / 1000],
+        [`rate.${provider}.callsPerSecond`, context.callsPerSecond(provider)],
+      ]
+    }),
+  ),
 })
 
 /** Provably dead: of this machine, and either of an earlier boot or no longer among the processes that we can see. */

@@ -79,6 +79,8 @@ export interface ReplicasTable {
   /** This process's wall clock minus the database's clock, at its last word. */
   skew_ms: number
   stopped_at: number | null
+  /** JSON of `ReplicaSettings`; null: of a version that does not say them. */
+  settings: Generated<string | null>
 }
 export interface ProjectsTable {
   name: string

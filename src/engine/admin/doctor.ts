@@ -18,6 +18,7 @@ import { requireOperator, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { countTroubles, forPerson, openFindingsByCode, sweepModes, troubles, visibleCircuits } from './attention.ts'
 import { checkDatabase } from './doctor-database.ts'
+import { checkReplicas } from './doctor-replicas.ts'
 import { visibleFreezes } from './freezes.ts'
 import { visibleStops } from './installation.ts'
 
@@ -239,6 +240,7 @@ export const runDoctor = async (context: EngineContext, actor: Actor, dataFolder
       backends: await listBackends(session, actor.project),
       checks: [
         await checkClocks(session, now, context.replicaId),
+        ...(await checkReplicas(session, now)),
         ...(await checkSweeps(session, context, actor)),
         ...(await checkCircuits(session, actor, now)),
         ...(await checkRemovals(session, actor.project)),

@@ -22,6 +22,7 @@ import { prune } from './0017-prune.ts'
 import { volumes } from './0018-volumes.ts'
 import { returned } from './0019-returned.ts'
 import { owned } from './0020-owned.ts'
+import { settings } from './0021-settings.ts'
 
 export interface Migration {
   number: number
@@ -53,4 +54,5 @@ export const migrations: readonly Migration[] = [
   volumes,
   returned,
   owned,
+  settings,
 ]

@@ -1,0 +1,9 @@
+import type { Migration } from './index.ts'
+
+/** What each replica decides by, so that two which differ are noticed. */
+export const settings: Migration = {
+  number: 21,
+  name: 'settings',
+  mark: 'expand',
+  statements: ['alter table replicas add column settings text'],
+}
