@@ -4,15 +4,12 @@ import { addHold } from '../../src/engine/admin/index.ts'
 import type { Actor } from '../../src/engine/actor.ts'
 import { silentLog } from '../../src/engine/context.ts'
 import { createEngine } from '../../src/engine/engine.ts'
-import { readReceipt } from '../../src/engine/receipt/index.ts'
-import { sealAll } from '../../src/engine/seal.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
-import type { LeaseView } from '../../src/model/wire.ts'
-import type { ReceiptRemovalView, ReceiptView } from '../../src/model/wire-audit.ts'
+import type { ReceiptRemovalView } from '../../src/model/wire-audit.ts'
 import { receiptText } from '../../src/cli/support/receipt-text.ts'
-import type { Store } from '../../src/store/store.ts'
 import { verify } from '../support/audit-chain.ts'
 import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
+import { only, receipt, released, seal } from '../support/receipts.ts'
 import { everything } from '../support/scripted-provider.ts'
 import { long, sweepWorld, t0, type SweepWorld } from '../support/sweep-world.ts'
 import { advance, eachStore } from '../support/stores.ts'
@@ -31,12 +28,7 @@ eachStore('the receipt of a deletion', (open) => {
     worlds.push(world)
     return world
   }
-  const seal = async (store: Store): Promise<void> => {
-    await advance(store, 6_000)
-    await sealAll(store, 're_test')
-    await until(async () => (await verify(store)).unsealed.count === 0, 'all is sealed')
-  }
-  const receipt = (w: SweepWorld, key: string, actor: Actor = root): Promise<ReceiptView> => readReceipt(w.engine.context, actor, key)
+
   it('says in words why it was ordered, also of what a fleet ordered', async () => {
     const w = await start()
     const lease = await leaseOn(w.engine, long)
@@ -55,17 +47,6 @@ eachStore('the receipt of a deletion', (open) => {
       expect((await only(w, lease.id)).causeText).toBe(words)
     }
   })
-
-  const only = async (w: SweepWorld, key: string): Promise<ReceiptRemovalView> => {
-    const { removals } = await receipt(w, key)
-    expect(removals).toHaveLength(1)
-    return removals[0] as ReceiptRemovalView
-  }
-  const released = async (w: SweepWorld): Promise<LeaseView> => {
-    const lease = await leaseOn(w.engine, long)
-    await releaseLease(w.engine.context, ann, lease.id, {})
-    return leaseWhen(w.engine, lease.id, (view) => view.cleanup.state === 'gone')
-  }
 
   it('tells who ordered it, the call with its answer, the proof, and where each stands in the chain, by every key that names it', async () => {
     const w = await start()
@@ -236,135 +217,6 @@ eachStore('the receipt of a deletion', (open) => {
       removals: [],
       summary: 'nothing was deleted: no removal was ever ordered for it',
     })
-  })
-
-  it('a record that was changed since shows as one that does not hold; before, it held', async () => {
-    const w = await start()
-    const lease = await released(w)
-    await seal(w.store)
-    expect((await only(w, lease.id)).open).toEqual([])
-    await w.store.write(async (tx) => {
-      const row = await tx.db.selectFrom('audit').selectAll().where('kind', '=', 'outcome').executeTakeFirstOrThrow()
-      await tx.db.updateTable('audit').set({ body: '{"kind":"gone","requestId":"forged"}' }).where('id', '=', row.id).execute()
-    })
-    const one = await only(w, lease.id)
-    expect(one.calls[0]?.answer?.record.chain).toBe('broken')
-    expect(one.calls[0]?.intent.chain).toBe('verified')
-    expect(one.open[0]).toMatch(/^the chain does not hold at record 2 /)
-    // Somebody who changes what the removal's own row says does not change what was sealed.
-    await w.store.write((tx) => tx.db.updateTable('removals').set({ evidence: '{"orderedBy":"nobody"}' }).execute())
-    const after = await only(w, lease.id)
-    expect(after.orderedBy).toBe('ann')
-    expect(after.open[0]).toMatch(/^the removal's own row says something else/)
-  })
-
-  it.each([
-    ['intent', 1, /^the intent before the answer of .* is missing$/],
-    ['outcome', 2, /^the provider took its removal on at .*, and the record of that answer is missing$/],
-    ['proof', 3, /^the proof that .*#1 is absent is missing$/],
-  ] as const)('where the %s was taken away it says so, and does not claim to know what was done (case M, I7)', async (kind, seq, said) => {
-    const w = await start()
-    const lease = await released(w)
-    await seal(w.store)
-    expect(await receipt(w, lease.id)).toMatchObject({ whole: true, removals: [{ verdict: 'deleted', missing: [] }] })
-    await w.store.write((tx) => tx.db.deleteFrom('audit').where('kind', '=', kind).execute())
-    const told = await receipt(w, lease.id)
-    const [one] = told.removals
-    expect(told).toMatchObject({ whole: false, removals: [{ verdict: 'unknown' }] })
-    expect(one?.missing[0]).toMatch(said)
-    expect(one?.summary).toMatch(/^what was done to box .* can not be told: audit records of its removal are missing/)
-    const cut = one?.missing.some((text) => text.startsWith(`audit record ${seq}, the one before au_`))
-    expect(cut).toBe(seq < 3)
-    expect(receiptText(told).join('\n')).toContain('MISSING: ')
-  })
-
-  it('where all of its records were taken away it does not say that nothing was called', async () => {
-    const w = await start()
-    const lease = await released(w)
-    const untouched = await leaseOn(w.engine, long)
-    w.provider.boxes.delete(untouched.cloudID as string)
-    await releaseLease(w.engine.context, ann, untouched.id, {})
-    await leaseWhen(w.engine, untouched.id, (view) => view.cleanup.state === 'gone')
-    await w.store.write((tx) =>
-      tx.db
-        .deleteFrom('audit')
-        .where('ref', '=', lease.ref as never)
-        .execute(),
-    )
-    const told = await receipt(w, lease.id)
-    expect(told.whole).toBe(false)
-    expect(told.removals[0]?.missing).toHaveLength(3)
-    const text = receiptText(told).join('\n')
-    expect(text).toContain('no call is recorded')
-    expect(text).not.toMatch(/no call was made|was absent already|was deleted/)
-    // The twin: where really nothing was called nothing is missing.
-    expect(await receipt(w, untouched.id)).toMatchObject({ whole: true, removals: [{ verdict: 'already-absent', missing: [] }] })
-  })
-
-  it('where the rows of its removals were taken away its records still tell that something was done (case M, I7)', async () => {
-    const w = await start()
-    const lease = await released(w)
-    const untouched = await leaseOn(w.engine, long)
-    await w.store.write((tx) =>
-      tx.db
-        .deleteFrom('removals')
-        .where('ref', '=', lease.ref as never)
-        .execute(),
-    )
-    for (const key of [lease.id, lease.ref as string]) {
-      const told = await receipt(w, key)
-      expect(told).toMatchObject({ whole: false, removals: [] })
-      expect(told.summary).toMatch(/^what was done can not be told: 3 audit records of its removals stand, and their rows are gone$/)
-    }
-    await seal(w.store)
-    const verified = await verify(w.store)
-    expect(verified).toMatchObject({ ok: false, problem: { what: 'removal-missing', seq: 1 } })
-    // The twin: what nothing was ever ordered for is whole.
-    expect(await receipt(w, untouched.id)).toMatchObject({
-      whole: true,
-      summary: 'nothing was deleted: no removal was ever ordered for it',
-    })
-  })
-
-  it('where one of several rows was taken away, every name that asks for all of them says so, and of which ref (case M, I7)', async () => {
-    const w = await start({ mode: 'delete', graceMs: 0 })
-    // Two removals of one ref: the release, and a sweep that takes back what turned up again.
-    const { lease, key } = await w.orphan()
-    for (let i = 0; i < 3 && w.provider.count('remove') < 2; i++) await w.sweep()
-    const rows = () => w.store.read(({ db }) => db.selectFrom('removals').selectAll().orderBy('opened_at').execute())
-    await until(async () => (await rows()).filter((row) => row.state === 'gone').length === 2, 'both are gone')
-    const [first, second] = await rows()
-    const names = [lease.id, lease.slug, lease.instanceID, lease.ref as string, key]
-    // The twin: with both rows it is whole.
-    for (const name of names) expect(await receipt(w, name), name).toMatchObject({ whole: true, removals: [{}, {}] })
-    for (const gone of [first, second]) {
-      if (!gone) throw new Error('there are not two')
-      const left = gone === first ? second : first
-      await w.store.write((tx) => tx.db.deleteFrom('removals').where('id', '=', gone.id).execute())
-      for (const name of names) {
-        const told = await receipt(w, name)
-        expect(told, name).toMatchObject({ whole: false, removals: [{ removalID: left?.id }] })
-        expect(told.summary).toMatch(
-          new RegExp(
-            `^what was done can not all be told: 3 audit records of ${lease.ref} stand, and the rows of their removals are gone; `,
-          ),
-        )
-      }
-      // What is asked for by its own id is that and no more.
-      expect(await receipt(w, left?.id ?? '')).toMatchObject({ whole: true, removals: [{}] })
-      await w.store.write((tx) => tx.db.insertInto('removals').values(gone).execute())
-    }
-  })
-
-  it('where a member was cut out of its row it says so, and does not claim to know what was done (case M, I7)', async () => {
-    const w = await start()
-    const lease = await released(w)
-    await seal(w.store)
-    expect(await receipt(w, lease.id)).toMatchObject({ whole: true })
-    await w.store.write((tx) => tx.db.updateTable('removals').set({ identity: '[]', progress: '[]' }).execute())
-    const told = await receipt(w, lease.id)
-    expect(told).toMatchObject({ whole: false, removals: [{ verdict: 'unknown' }] })
-    expect(told.removals[0]?.missing[0]).toMatch(/^the removal's own row does not name box .*, which its records are of$/)
   })
 
   it('shows no secret, whatever a provider puts into its words, and no token of an attempt', async () => {
