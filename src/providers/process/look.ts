@@ -1,12 +1,12 @@
 /** The two reads: everything that carries a ref, and one box by its identity. */
-import { existsSync } from 'node:fs'
+import { lstatSync } from 'node:fs'
 import type { ScopeId } from '../../model/ids.ts'
 import type { Contradiction, FindOutcome, ReadOutcome, ResourceIdentity } from '../contract.ts'
 import { type Box, listBoxes, readBox } from './folder.ts'
 import { parseNativeId, seenFromElsewhere } from './identity.ts'
 import { type Inspection, contradictionsOf, foundOf, inspectAll, mistaken } from './inspect.ts'
 import { locate } from './locate.ts'
-import { localLocation } from './words.ts'
+import { errorCode, localLocation } from './words.ts'
 
 interface Look {
   inspections: Inspection[]
@@ -48,11 +48,23 @@ export const findBoxes = async (dataFolder: string, scope: ScopeId, ref: string,
   return { kind: 'complete', found, contradictions: look.contradictions }
 }
 
+/** Null: it is gone. What may not be looked at is not (I5). */
+const whatStands = (folder: string): string | null => {
+  try {
+    lstatSync(folder)
+    return 'is still there'
+  } catch (error) {
+    const code = errorCode(error)
+    return code === 'ENOENT' || code === 'ENOTDIR' ? null : `can not be looked at (${code}) and may still be there`
+  }
+}
+
 /** A replica or a restored database may have another data folder than the box's maker. Nothing outside of our own is touched, so what stands there is reported. */
 const absent = ({ nativeId, facts }: ResourceIdentity, proof: string, contradictions: Contradiction[]): ReadOutcome => {
   const folder = facts['folder']
-  if (folder === undefined || !existsSync(folder)) return { kind: 'absent', proof, contradictions }
-  const left = `its folder ${folder} is still there, outside of this coordinator's data folder`
+  const stands = folder === undefined ? null : whatStands(folder)
+  if (stands === null) return { kind: 'absent', proof, contradictions }
+  const left = `its folder ${folder} ${stands}, outside of this coordinator's data folder`
   const why = `${nativeId} has ended, and ${left}: delete it by hand, and give all replicas one data folder`
   return {
     kind: 'absent',

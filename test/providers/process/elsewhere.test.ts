@@ -1,4 +1,5 @@
-import { existsSync, rmSync } from 'node:fs'
+import { existsSync, rmSync, symlinkSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { context } from '../../conformance/request.ts'
 import { openBoxes } from './support.ts'
@@ -17,4 +18,14 @@ it('the folder of a box that was made under another data folder is reported, and
   })
   rmSync(folder, { recursive: true })
   expect(await read()).toMatchObject({ kind: 'absent', proof: expect.stringMatching(/folder (is|are) gone/) as string, contradictions: [] })
+  // A ring of links bars the way for root too, as a permission does for others.
+  const above = dirname(folder)
+  rmSync(above, { recursive: true })
+  symlinkSync(above, above)
+  const barred = await read()
+  rmSync(above)
+  expect(barred).toMatchObject({
+    proof: expect.stringContaining(`${folder} can not be looked at (ELOOP)`) as string,
+    contradictions: [{ why: expect.stringContaining(folder) as string }],
+  })
 })
