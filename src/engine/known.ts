@@ -2,8 +2,9 @@
  * A misspelt filter would show nothing, and nothing looks like "all is well": what is asked for must be known here. Known is also what is gone and has left
  * something behind: a deleted project, a backend that has drained, the owner of an old lease.
  */
-import { sql } from 'kysely'
+import { sql, type RawBuilder } from 'kysely'
 import { LeaseholdError } from '../model/errors.ts'
+import { isWrittenByUs } from '../model/labels.ts'
 import { parseLabel, type ReportFilter } from '../model/report-filter.ts'
 import { hasLabel } from '../store/report-conditions.ts'
 import { listBackends } from '../store/backends.ts'
@@ -12,6 +13,7 @@ import { listTokens } from '../store/tokens.ts'
 import type { Session } from '../store/store.ts'
 import { listedProject, type Actor } from './actor.ts'
 import type { EngineContext } from './context.ts'
+import { membersOf } from './sweep/shown.ts'
 
 export interface Asked extends ReportFilter {
   project?: string | undefined
@@ -21,13 +23,11 @@ export interface Asked extends ReportFilter {
 
 const most = 20
 const namesOf = (names: Iterable<string>): string[] => [...new Set(names)].toSorted()
-const listed = (names: readonly string[]): string =>
-  names.length === 0
-    ? 'there is none'
-    : `there is ${names.slice(0, most).join(', ')}${names.length > most ? ` and ${names.length - most} more` : ''}`
+const listed = (names: readonly string[], none = 'there is none'): string =>
+  names.length === 0 ? none : `there is ${names.slice(0, most).join(', ')}${names.length > most ? ` and ${names.length - most} more` : ''}`
 
-const refuse = (field: string, name: string, what: string, there: readonly string[]): never => {
-  throw new LeaseholdError('bad_request', `${field}: ${what} ${JSON.stringify(name)} is known here; ${listed(there)}`)
+const refuse = (field: string, name: string, what: string, there: readonly string[], none?: string): never => {
+  throw new LeaseholdError('bad_request', `${field}: ${what} ${JSON.stringify(name)} is known here; ${listed(there, none)}`)
 }
 
 const exists = async (
@@ -102,6 +102,21 @@ const requireKind = (context: Pick<EngineContext, 'providers'>, name: string): v
 }
 
 const mostLabels = 10_000
+const mostFindings = 500
+
+/** Those of leases, and those that the newest findings saw on resources. */
+const knownLabels = async (session: Session, mine: RawBuilder<unknown>): Promise<[string, string][]> => {
+  const leases = await sql<{ labels: string }>`select distinct labels from leases where ${mine} limit ${mostLabels}`.execute(session.db)
+  const findings = await sql<{ evidence: string }>`select evidence from findings where ${mine} and target_type = 'resource'
+    order by last_seen_at desc limit ${mostFindings}`.execute(session.db)
+  return [
+    ...leases.rows.flatMap((row) => Object.entries(JSON.parse(row.labels) as Record<string, string>)),
+    ...findings.rows
+      .flatMap(membersOf)
+      .flatMap((member) => Object.entries(member.labels ?? {}))
+      .filter(([key]) => !isWrittenByUs(key) && !/^leasehold/i.test(key)),
+  ]
+}
 
 /**
  * A label that nobody has ever had would show nothing. Asked only where nothing is shown: what is shown as unknown says by itself that more may be there.
@@ -118,10 +133,10 @@ export const requireLabel = async (session: Session, project: string | null, tex
   const seen = await sql<{ one: number }>`select 1 as one from findings where ${mine} and evidence like ${member} escape '\\'
     limit 1`.execute(session.db)
   if (had.rows.length > 0 || seen.rows.length > 0) return
-  const { rows } = await sql<{ labels: string }>`select distinct labels from leases where ${mine} limit ${mostLabels}`.execute(session.db)
-  const all = rows.flatMap((row) => Object.entries(JSON.parse(row.labels) as Record<string, string>))
+  const all = await knownLabels(session, mine)
   const values = all.filter(([key]) => key === label.key).map(([key, value]) => `${key}=${value}`)
-  refuse('label', text, 'nothing with the label', namesOf(values.length > 0 ? values : all.map(([key]) => key)))
+  const there = namesOf(values.length > 0 ? values : all.map(([key]) => key))
+  refuse('label', text, 'nothing with the label', there, 'no lease and no finding has a label that anybody gave it')
 }
 
 /**

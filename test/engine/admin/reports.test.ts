@@ -152,6 +152,18 @@ eachStore('the filters of reports', (open) => {
   })
 
   describe('findings', () => {
+    it('refuse a label that nothing has with those that were listed, also where no lease has one', async () => {
+      const w = await world()
+      const of = (label: string) => listFindings(w.engine.context, root, { limit, label })
+      const { box } = await w.orphan()
+      w.provider.boxes.set(box.resource.nativeId, { ...box, labels: { ...box.labels, team: 'ops' } })
+      const unlisted = await of('team=ops').catch((error: unknown) => String(error))
+      await w.sweep()
+      await expect(of('team=opps')).rejects.toThrow(/; there is team=ops$/)
+      await expect(of('teem=ops')).rejects.toThrow(/; there is team$/)
+      expect(unlisted).toMatch(/; no lease and no finding has a label that anybody gave it$/)
+    })
+
     it('are narrowed by the owner of their ref, the kind and labels of what was listed, and how long they stand', async () => {
       const w = await world()
       const context = w.engine.context
