@@ -29,6 +29,8 @@ export interface GateFacts {
   openOrphans: number
   /** The earliest time at which an open finding is to be reported again; null: none is open. */
   reportDueAt: number | null
+  /** The first end of a hold from `cleanAt` on, past or to come; null: none ends, or nothing is told as protected. */
+  holdEndsAt: number | null
   /** A kind that was denied at the last listing can be listed now (orphans R102). */
   deniedKindReadable: boolean
 }
@@ -41,6 +43,7 @@ export type GateReason =
   | 'last-not-clean'
   | 'orphan-open'
   | 'report-due'
+  | 'hold-ended'
   | 'permission-appeared'
   | 'late-surfacing'
   | 'full-sweep'
@@ -57,6 +60,7 @@ export const gateOpen = (facts: GateFacts): GateReason[] => {
     ['last-not-clean', facts.lastOutcome !== null && facts.lastOutcome !== 'clean'],
     ['orphan-open', facts.mode === 'delete' && facts.openOrphans > 0],
     ['report-due', facts.reportDueAt !== null && facts.reportDueAt <= facts.now],
+    ['hold-ended', facts.holdEndsAt !== null && facts.holdEndsAt <= facts.now],
     ['permission-appeared', facts.deniedKindReadable],
     [
       'late-surfacing',

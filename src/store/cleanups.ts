@@ -28,6 +28,13 @@ export const enrol = async (tx: Tx, project: string, backend: string, dueAt: num
   return (result.numInsertedOrUpdatedRows ?? 0n) > 0n
 }
 
+/** Those whose open findings name this hold are due at once. */
+export const wakeCleanupsOfHold = async (tx: Tx, holdId: string): Promise<void> => {
+  await sql`update cleanups set due_at = ${tx.now} where lock_owner is null and due_at > ${tx.now} and exists (
+    select 1 from findings f where f.project = cleanups.project and f.backend = cleanups.backend and f.state = 'open'
+      and f.code = 'protected' and f.evidence like ${`%${holdId}%`})`.execute(tx.db)
+}
+
 /** A row as it was read: whoever has locked it since, or was asked for a sweep, has changed one of these. */
 export interface PutOff {
   id: string

@@ -2,6 +2,7 @@
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { HoldView } from '../../model/wire.ts'
+import { wakeCleanupsOfHold } from '../../store/cleanups.ts'
 import { appendEvents } from '../../store/events.ts'
 import { holdById, insertHold, listHolds as list, removeHold as remove, type HoldRow } from '../../store/holds.ts'
 import { findInstance } from '../../store/instances.ts'
@@ -142,7 +143,7 @@ export const listHolds = async (context: EngineContext, actor: Actor, all = fals
 }
 
 /**
- * What it held back is tried again at once. Removing twice changes nothing.
+ * What it held back is tried again at once, and what it protected is judged anew. Removing twice changes nothing.
  * @throws LeaseholdError forbidden, not_found
  */
 export const removeHold = async (context: EngineContext, actor: Actor, id: string): Promise<HoldView> => {
@@ -163,9 +164,11 @@ export const removeHold = async (context: EngineContext, actor: Actor, id: strin
       { project: hold.project, scope: null },
       { action: 'hold.remove', hold: id, targetType: hold.target_type, targetID: hold.target_id },
     )
+    await wakeCleanupsOfHold(tx, id)
     await wakeHeldRemovals(tx)
     return (await holdById(tx, id)) as HoldRow
   })
   context.signals.wake('remove')
+  context.signals.wake('sweep')
   return holdView(row)
 }

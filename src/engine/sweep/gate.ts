@@ -16,6 +16,7 @@ export interface Activity {
   orphans: number
   oldest_report: number | null
   unreported: number | null
+  hold_ends: number | null
   denied: number
   open_until: number | null
 }
@@ -38,6 +39,8 @@ const activity = sql`
   (select count(*) ${open} and code = 'orphan') as orphans,
   (select min(reported_at) ${open}) as oldest_report,
   (select min(first_seen_at) ${open} and reported_at is null) as unreported,
+  case when exists (select 1 ${open} and code = 'protected')
+    then (select min(coalesce(removed_at, until_at)) from holds where coalesce(removed_at, until_at) >= c.clean_at) end as hold_ends,
   (select count(*) from cells where project = c.project and backend = c.backend and scope = coalesce(b.scope, '') and state = 'denied') as denied,
   (select open_until from circuits where provider = b.provider and scope = coalesce(b.scope, '')) as open_until
   from cleanups c join backends b on b.project = c.project and b.name = c.backend`
@@ -94,6 +97,7 @@ export const gateOf = (
     lastClosedAt: activity.closed,
     openOrphans: Number(activity.orphans),
     reportDueAt: due.length === 0 ? null : Math.min(...due),
+    holdEndsAt: activity.hold_ends,
     deniedKindReadable: false,
   })
   const requested = cleanup.requested_at !== null && (cleanup.listed_at === null || cleanup.requested_at >= cleanup.listed_at)

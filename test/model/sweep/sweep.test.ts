@@ -31,6 +31,7 @@ const idle: GateFacts = {
   lastClosedAt: null,
   openOrphans: 0,
   reportDueAt: null,
+  holdEndsAt: null,
   deniedKindReadable: false,
 }
 
@@ -52,6 +53,8 @@ describe('the activity gate (orphans R40-R44)', () => {
     ['an orphan is open and the mode is report', { openOrphans: 1 }, []],
     ['a report is due (R68, U6)', { reportDueAt: T }, ['report-due']],
     ['a report is due in a ms', { reportDueAt: T + 1 }, []],
+    ['a hold has ended', { holdEndsAt: T }, ['hold-ended']],
+    ['a hold ends in a ms', { holdEndsAt: T + 1 }, []],
     ['a denied kind can be listed now (R102)', { deniedKindReadable: true }, ['permission-appeared']],
     [
       '24 h since the last listing',

@@ -1,0 +1,39 @@
+/** What a hold protected is judged anew when the hold ends, also where nothing else happens. */
+import { afterEach, expect, it } from 'vitest'
+import { addHold, removeHold } from '../../../src/engine/admin/index.ts'
+import { root } from '../../support/engine.ts'
+import { eachStore } from '../../support/stores.ts'
+import { until } from '../../support/until.ts'
+import { openCases } from './support.ts'
+
+eachStore('the end of a hold in an idle project', (open) => {
+  const cases = openCases()
+  afterEach(() => cases.close())
+  const held = async (durationSeconds: number | null) => {
+    const one = await cases.open(await open())
+    const { cloudID } = await one.orphan()
+    const targetID = `simulated/sim-a/${cloudID}`
+    const hold = await addHold(one.engine.context, root, { targetType: 'resource', targetID, reason: 'mine', durationSeconds })
+    await one.sweep(3_600)
+    await one.scheduled(60)
+    const listings = one.count('list')
+    await one.scheduled()
+    // The twin: while it stands, nothing is listed for its sake.
+    expect(one.count('list')).toBe(listings)
+    expect(await one.told()).toEqual([`protected ${cloudID}`])
+    return { one, hold, cloudID }
+  }
+
+  it('by a person is swept for at once, and a quarantine begins', async () => {
+    const { one, hold, cloudID } = await held(null)
+    await removeHold(one.engine.context, root, hold.id)
+    await until(async () => (await one.told()).join() === `orphan ${cloudID}`, 'it is an orphan again')
+    expect(one.count('remove')).toBe(0)
+  })
+
+  it('by its time is a reason for the next sweep to list', async () => {
+    const { one, cloudID } = await held(7_200)
+    await one.scheduled()
+    expect(await one.told()).toEqual([`orphan ${cloudID}`])
+  })
+})
