@@ -1,7 +1,7 @@
 /** What the steps of a removal have in common: the batched transactions, failing, giving up, and the one call. */
 import { coalesce } from '../lib/coalesce.ts'
 import { redact } from '../lib/redact.ts'
-import { resourceKey } from '../model/removal.ts'
+import { isFound, resourceKey } from '../model/removal.ts'
 import type { Precondition, Provider, RemoveOutcome, ResourceIdentity } from '../providers/contract.ts'
 import { heldNow } from '../store/due.ts'
 import type { EngineContext } from './context.ts'
@@ -59,6 +59,13 @@ export interface RemovalTools {
 /** Only what may still be seen as in use by a member that went a moment ago. */
 const mayBeStale = (work: RemovalWork, answer: RemoveOutcome): boolean =>
   progressOf(work.removal).length > 0 && work.removal.tries < quickTries && (answer.kind === 'blocked' || answer.kind === 'retryLater')
+
+/** The mode governs what was found, also in the middle of a plan; what was ended by its holder or clock goes in every mode. */
+export const stoppedByMode = (context: EngineContext, { removal }: RemovalWork): string | null => {
+  if (!isFound(removal.cause)) return null
+  const { value } = context.sweepSettings(removal.provider).mode
+  return value === 'delete' ? null : `mode ${value}`
+}
 
 export const createTools = (context: EngineContext): RemovalTools => {
   const { store, log, signals } = context
@@ -127,7 +134,8 @@ export const createTools = (context: EngineContext): RemovalTools => {
       return giveBack(failed({ held, work, error, contradiction: null }))
     }
     // It waits for a person, or for the label to go; what is not as it was found is judged afresh.
-    const { protectedBy, changed } = judged
+    const { changed } = judged
+    const protectedBy = judged.protectedBy ?? stoppedByMode(context, work)
     if (protectedBy !== null) return giveBack(store.write((tx) => applyHeld(tx, held, work, protectedBy)))
     if (changed !== null) return giveBack(store.write((tx) => applyDropped(tx, held, work, changed)))
     const intent = await intend({ held, work, identity, fingerprint: judged.fingerprint })

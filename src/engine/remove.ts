@@ -28,7 +28,7 @@ import { judge } from './remove-judge.ts'
 import { currentMember } from './remove-members.ts'
 import { loadRemovals, type RemovalWork } from './remove-load.ts'
 import { needsPerson } from './remove-stop.ts'
-import { createTools } from './remove-tools.ts'
+import { createTools, stoppedByMode } from './remove-tools.ts'
 import { seeLeft } from './removal-left.ts'
 import { applyUnseen, believed, countsFrom } from './remove-young.ts'
 import { applyReached, applyUnreached } from './remove-unreached.ts'
@@ -103,13 +103,6 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     tools.settle(work)
   }
 
-  /** The mode governs what was found, also in the middle of a plan; what was ended by its holder or clock goes in every mode. */
-  const stoppedByMode = ({ removal }: RemovalWork): string | null => {
-    if (!isFound(removal.cause)) return null
-    const { value } = context.sweepSettings(removal.provider).mode
-    return value === 'delete' ? null : `mode ${value}`
-  }
-
   /** Has it gone by other hands? Read, and nothing else: taking it back is the sweeps' matter now, or a person's. Of a group all must be gone. */
   const lookAtGivenUp = async (held: Held, work: RemovalWork): Promise<void> => {
     const { removal } = work
@@ -178,7 +171,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     if (work.removal.state === 'gave-up') return lookAtGivenUp(held, work)
     if (work.backendMissing && kindOf(work) === 'unheld')
       return tools.giveUp(held, work, `backend ${work.removal.backend} does not exist any more`)
-    const holder = heldBy(work.target, work.holds, work.frozenScopes) ?? stoppedByMode(work)
+    const holder = heldBy(work.target, work.holds, work.frozenScopes) ?? stoppedByMode(context, work)
     const provider = context.providers.get(work.removal.provider)
     if (!provider) return putOff(held, work, `this coordinator has no provider "${work.removal.provider}"`)
     const unreached = await reach(held, work, provider)

@@ -180,6 +180,17 @@ eachStore('a plan', (open) => {
     expect(standing(w)).toBe(4 - calls)
   })
 
+  it('that was approved calls nothing where the mode flips while its removals are read (I8)', async () => {
+    const w = await world()
+    await ripe(w, 4)
+    const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
+    w.provider.onRead = () => void (w.settings.mode = 'report')
+    await approvePlan(w.engine.context, bea, plan?.id ?? '', 'looked through')
+    const held = () => w.store.read(({ db }) => db.selectFrom('removals').select('id').where('held_by', '=', 'mode report').execute())
+    await until(async () => (await held()).length === standing(w), 'all that stands is held')
+    expect(standing(w)).toBe(4)
+  })
+
   it.each([
     [600, 'waiting', 1],
     [602, 'begun', 0],
