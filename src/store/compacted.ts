@@ -155,6 +155,7 @@ export const dropResolvedFindings = async (tx: Tx, cutoff: number, limit: number
 
 /**
  * Certificates of sweeps from before `cutoff`, a page of them: not the newest of a backend, and none that a removal stands on, which its audit records name.
+ * A removal does not remember each sweep that went on with it: these are known by the removals that their own plan names.
  * @param after where the page before ended
  * @returns where this page ended; null: there is no older one
  */
@@ -162,6 +163,7 @@ export const dropSweepsAfter = async (tx: Tx, cutoff: number, limit: number, aft
   const query = sql<{ id: string; started_at: number; kept: number }>`select s.id, s.started_at,
     case when exists (select 1 from removals r where r.scope = s.scope and r.opened_at between s.started_at and s.finished_at)
       or exists (select 1 from removals r where r.scope = s.scope and r.begun_at is not null and r.begun_at between s.started_at and s.finished_at)
+      or s.certificate like '%"removals":["%'
       or not exists (select 1 from sweeps n where n.project = s.project and n.backend = s.backend and n.started_at > s.started_at)
       then 1 else 0 end as kept
     from sweeps s
