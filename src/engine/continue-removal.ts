@@ -2,6 +2,7 @@
 import type { Baseline } from '../model/group-removal.ts'
 import { memberNames, wholeKey } from '../model/member-key.ts'
 import type { ResourceIdentity } from '../providers/contract.ts'
+import { answeredMembers } from '../store/audit.ts'
 import { unlocked } from '../store/due.ts'
 import { appendEvents } from '../store/events.ts'
 import type { RemovalRow } from '../store/removals.ts'
@@ -16,10 +17,12 @@ import { baselineOf, boundMembers, goneOf, identitiesOf, namesIn, progressOf, re
  */
 export const continueRemoval = async (tx: Tx, row: RemovalRow, one: Ended): Promise<void> => {
   const gone = new Set(goneOf(row).map(wholeKey))
-  const partial = progressOf(row).length > 0
   const planned = one.members ?? []
   const seen = new Set(planned.map(wholeKey))
   const bound = identitiesOf(row)
+  const answered = bound.length > 1 ? await answeredMembers(tx, row.id) : []
+  // What went by our own call after the last look is in no progress yet: unbound, its absence would never be proved (I7).
+  const partial = progressOf(row).length > 0 || (one.members !== undefined && [...answered].some((key) => !seen.has(key)))
   const identity =
     one.members === undefined ? bound : [...bound.filter((member) => gone.has(wholeKey(member)) || !seen.has(wholeKey(member))), ...planned]
   const { numUpdatedRows } = await tx.db
