@@ -108,7 +108,6 @@ export const applyProgress = async (tx: Tx, { held, work, identity, proof }: Mem
       state: 'removing',
       progress: JSON.stringify(merged.progress),
       accepted_at: null,
-      started_at: stored.started_at ?? tx.now,
       polls: 0,
       tries: 0,
       failures: 0,

@@ -56,13 +56,16 @@ const proofGaps = (removal: RemovalRow, records: readonly AuditRecord[], elsewhe
 
 /** What it proved absent once it was bound and had begun to call: what had gone before that is no member of it. */
 const isOfMember = (removal: RemovalRow, record: AuditRecord): boolean => {
+  // One that was gone on with before anything went is bound anew, and its row says nothing of the calls until then.
+  if (removal.continued_at !== null && record.at < (removal.started_at ?? removal.continued_at)) return false
   const since = baselineOf(removal)?.boundAt ?? removal.started_at
   return record.kind === 'intent' || (record.kind === 'proof' && since !== null && record.at > since)
 }
 
 /** What it binds is bound before its first call, and never leaves its row: what a record is of, and the row does not name, was cut out of that. */
 const rowGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[] => {
-  const named = new Set(identitiesOf(removal).map(wholeKey))
+  // What a look proved gone beside the bound stands in the progress alone, by its whole key.
+  const named = new Set([...identitiesOf(removal).map(wholeKey), ...progressOf(removal)])
   if (removal.version !== 2 || removal.evidence === null) return []
   const about = records.filter((record) => isOfMember(removal, record))
   const cut = new Map(

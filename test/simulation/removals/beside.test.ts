@@ -61,6 +61,7 @@ eachStore('what a sweep found beside a recorded machine', (open) => {
     const { one, machine } = await diskAlone(true)
     vanish(one, machine)
     await one.advanceUntil(async () => (await removalOf(one)).state === 'gone', 'a look finds it gone', 300)
+    expect(await readReceipt(one.engine.context, root, (await removalOf(one)).id)).toMatchObject({ whole: true })
     expect((await one.store.read(({ db }) => db.selectFrom('instances').select('state').executeTakeFirstOrThrow())).state).toBe(
       'terminated',
     )
