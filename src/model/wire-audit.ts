@@ -118,6 +118,8 @@ export interface ReceiptCallView {
   /** What the read just before showed. */
   readState: string | null
   readTags: { ref: string | null; installation: string | null; attempt: string | null } | null
+  /** What it stood on, where the removal was gone on with on another ground since; null: the removal's own. */
+  earlierGround: { cause: string; orderedBy: string; found: ReceiptFoundView | null } | null
   intent: ReceiptRecordView
   /** null: never learned. */
   answer: { at: string; kind: string; detail: string | null; requestID: string | null; record: ReceiptRecordView } | null

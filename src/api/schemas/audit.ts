@@ -171,6 +171,10 @@ const ReceiptCall = Type.Object({
     { ref: textOrNull(), installation: textOrNull(), attempt: textOrNull() },
     'The tags that the read just before showed.',
   ),
+  earlierGround: nullable<NonNullable<ReceiptCallView['earlierGround']>>(
+    { cause: text(), orderedBy: text(), found },
+    'What it stood on, where the removal was gone on with on another ground since. Null: the removal’s own.',
+  ),
   intent: ref(ReceiptRecord),
   answer: nullable<NonNullable<ReceiptCallView['answer']>>(
     { at: time(), kind: text(), detail: textOrNull(), requestID: textOrNull(), record: ref(ReceiptRecord) },

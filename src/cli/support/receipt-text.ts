@@ -55,6 +55,11 @@ const readText = (call: ReceiptCallView): string => {
   return `read just before: ${call.readState ?? 'not recorded'}${said}`
 }
 
+const groundLines = (ground: ReceiptCallView['earlierGround']): string[] =>
+  ground === null
+    ? []
+    : [`on an earlier ground, ordered by ${ground.orderedBy}: ${ground.cause}`, ...(ground.found === null ? [] : foundLines(ground.found))]
+
 const callLines = (call: ReceiptCallView, number: number): string[] => {
   const { resource, answer } = call
   const id = answer?.requestID === null || answer === null ? '' : `, request ${answer.requestID}`
@@ -62,6 +67,7 @@ const callLines = (call: ReceiptCallView, number: number): string[] => {
     `call ${number}: ${resource.kind} ${resource.nativeID} in ${resource.location}, identity ${resource.immutableID}`,
     ...indented([
       `${call.at}  intent, fence ${call.fence ?? 'not recorded'} ${sealText(call.intent)}`,
+      ...groundLines(call.earlierGround),
       readText(call),
       answer === null
         ? 'its answer was never recorded'

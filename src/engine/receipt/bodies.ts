@@ -28,7 +28,7 @@ export const detailOf = (body: Loose): string | null => {
   return text === null || seconds === null ? text : `${text} (after ${seconds} s)`
 }
 
-const evidenceIn = (record: AuditRecord): RemovalEvidence | null => {
+export const evidenceIn = (record: AuditRecord): RemovalEvidence | null => {
   const evidence = bodyOf(record)['evidence']
   return typeof evidence === 'object' && evidence !== null && 'orderedBy' in evidence ? (evidence as RemovalEvidence) : null
 }

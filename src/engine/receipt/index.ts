@@ -12,7 +12,7 @@ import { requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { iso } from '../views.ts'
 import { removalsAskedFor, type Asked } from './asked.ts'
-import { evidenceOf } from './bodies.ts'
+import { evidenceIn, evidenceOf } from './bodies.ts'
 import { chainedRecords } from './chained.ts'
 import { receiptOf } from './removal.ts'
 import { pruneRemovalsNamed } from '../../store/prune-removals.ts'
@@ -34,7 +34,7 @@ const tell = async (session: Session, { asked, all }: Asked): Promise<ReceiptVie
   const chained = await chainedRecords(session, records)
   const evidence = new Map(shown.map((row) => [row.id, evidenceOf(row, of.get(row.id) ?? [])]))
   const attemptRows = new Map((await rowsIn(session, 'attempts', 'id', [...attempts])).map((row) => [row.id, row]))
-  const sweepIds = [...evidence.values()].flatMap((one) => one?.found?.sweep ?? [])
+  const sweepIds = [...evidence.values(), ...records.map(evidenceIn)].flatMap((one) => one?.found?.sweep ?? [])
   const sweeps = new Map((await rowsIn(session, 'sweeps', 'id', sweepIds)).map((row) => [row.id, row]))
   return shown.map((removal) =>
     receiptOf({
@@ -46,7 +46,7 @@ const tell = async (session: Session, { asked, all }: Asked): Promise<ReceiptVie
         .flatMap((row) => (of.get(row.id) ?? []).filter((record) => record.kind === 'proof')),
       chained,
       attempt: attemptRows.get(removal.attempt_id),
-      sweep: sweeps.get(evidence.get(removal.id)?.found?.sweep ?? ''),
+      sweeps,
     }),
   )
 }

@@ -77,6 +77,7 @@ export const prunedReceipt = async (session: Session, removal: PruneRemoval): Pr
         fence: numberIn(said, 'fence'),
         readState,
         readTags: null,
+        earlierGround: null,
         intent: record,
         answer: answer ?? null,
       }

@@ -24,7 +24,7 @@ import { baselineOf, boundMembers, goneOf, namesIn } from '../removal-row.ts'
 import { iso, isoOrNull } from '../views.ts'
 import { keyOf, membersOf } from './asked.ts'
 import { missingRecords } from './missing.ts'
-import { detailOf, inner, numberIn, resourceIn, textIn } from './bodies.ts'
+import { detailOf, evidenceIn, inner, numberIn, resourceIn, textIn } from './bodies.ts'
 import type { Chained } from './chained.ts'
 
 export interface Told {
@@ -36,8 +36,8 @@ export interface Told {
   siblingProofs: readonly AuditRecord[]
   chained: Chained
   attempt: AttemptRow | undefined
-  /** The sweep that ordered it, where its row is kept. */
-  sweep: SweepRow | undefined
+  /** By id, the sweeps that ordered it or went on with it, where their rows are kept. */
+  sweeps: ReadonlyMap<string, SweepRow>
 }
 
 const causes: Record<Exclude<RemovalCause, ReasonOf<'orphan'>>, string> = {
@@ -69,7 +69,15 @@ const tagsIn = (read: Record<string, unknown>, attempt: AttemptRow | undefined):
   return { ref: textIn(tags, 'ref'), installation: textIn(tags, 'installation'), attempt: named }
 }
 
-const callsOf = ({ records, chained, attempt }: Told): ReceiptCallView[] => {
+const earlierGroundOf = (intent: AuditRecord, told: Told): ReceiptCallView['earlierGround'] => {
+  const then = evidenceIn(intent)
+  if (then === null || JSON.stringify(then) === JSON.stringify(told.evidence)) return null
+  const cause = textIn(bodyOf(intent), 'cause') ?? 'unreadable'
+  return { cause, orderedBy: then.orderedBy, found: then.found ? foundView(then.found, told) : null }
+}
+
+const callsOf = (told: Told): ReceiptCallView[] => {
+  const { records, chained, attempt } = told
   const answers = new Map(records.filter((record) => record.kind === 'outcome').map((record) => [record.intent_id, record]))
   return records
     .filter((record) => record.kind === 'intent')
@@ -84,6 +92,7 @@ const callsOf = ({ records, chained, attempt }: Told): ReceiptCallView[] => {
         fence: numberIn(body, 'fence'),
         readState: textIn(read, 'state'),
         readTags: tagsIn(read, attempt),
+        earlierGround: earlierGroundOf(intent, told),
         intent: recordOf(chained, intent),
         answer:
           answer && answered
@@ -120,7 +129,7 @@ const approvalView = (given: PlanApproval | undefined): ReceiptFoundView['planAp
     ? null
     : { approvedBy: given.by, approvedAt: iso(given.at), reason: given.reason === '' ? null : redact(given.reason), madeBy: given.madeBy }
 
-const foundView = (found: FoundEvidence, { sweep }: Told): ReceiptFoundView => ({
+const foundView = (found: FoundEvidence, { sweeps }: Told): ReceiptFoundView => ({
   reason: found.reason,
   reasonText: reasonText(found.reason),
   findingID: found.finding,
@@ -131,7 +140,7 @@ const foundView = (found: FoundEvidence, { sweep }: Told): ReceiptFoundView => (
   sweepID: found.sweep,
   listedAt: iso(found.listedAt),
   coverage: found.coverage,
-  certificate: certificateOf(sweep),
+  certificate: certificateOf(sweeps.get(found.sweep)),
   planID: found.plan?.id ?? null,
   planSize: found.plan?.size ?? null,
   planApproval: approvalView(found.plan?.approval),
