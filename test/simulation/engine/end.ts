@@ -1,4 +1,6 @@
 /** The end of a world: it settles, and then everything that is left must be accounted for. */
+import { readReceipt } from '../../../src/engine/receipt/index.ts'
+import { root } from '../../support/engine.ts'
 import { providerName } from './cloud.ts'
 import { nextDueAt } from './database.ts'
 import { byHand } from './people.ts'
@@ -135,6 +137,18 @@ const endsTold = ({ database, watch }: World): void => {
       watch.violations.push({ invariant: 'I9', what: `lease ${id} is ${state}, and its events say ${codes ?? 'nothing'}` })
 }
 
+/** Nobody has touched the audit, so every removal can be told from it. */
+const receiptsWhole = async ({ database, watch }: World): Promise<void> => {
+  for (const { id } of database.rows<{ id: string }>('select id from removals')) {
+    const { whole, summary, removals } = await readReceipt(database, root, id)
+    if (!whole)
+      watch.violations.push({
+        invariant: 'I7',
+        what: `the receipt of ${id} is not whole: ${summary}; ${removals.flatMap((one) => one.missing).join('; ')}`,
+      })
+  }
+}
+
 export const judgeEnd = async (world: World): Promise<void> => {
   const { database, cloud, watch } = world
   const settled = await settle(world)
@@ -165,4 +179,5 @@ export const judgeEnd = async (world: World): Promise<void> => {
   timesOf(world)
   endsTold(world)
   await sealed(world)
+  await receiptsWhole(world)
 }
