@@ -11,6 +11,10 @@ export interface SweepCellView {
   resources: number
   /** Up to when it was provably seen; null: it never was. A denied cell keeps what it had. */
   cleanAt: string | null
+  /** The hash of its last page: SHA-256 of the hash before (empty at first) and each immutable id behind a newline. Null: no page came. */
+  pageChain: string | null
+  /** What a probe of its permission was answered right before the listing; null: there was none. */
+  probe: 'allowed' | 'denied' | null
 }
 export interface SweepPlanView {
   /** begin: within the limits; wait: beyond them, nothing is begun. */

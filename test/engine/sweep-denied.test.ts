@@ -1,6 +1,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { releaseLease } from '../../src/engine/leases/index.ts'
-import type { ListingItem } from '../../src/providers/contract.ts'
+import { sha256 } from '../../src/lib/sha256.ts'
+import type { ListedResource, ListingItem } from '../../src/providers/contract.ts'
 import { readEvents } from '../../src/store/events.ts'
 import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
 import { everything, scriptedProvider, type Scripted } from '../support/scripted-provider.ts'
@@ -67,6 +68,20 @@ eachStore('a kind that may not be listed', (open) => {
     expect(last?.cells.find((cell) => cell.kind === 'disk')).toMatchObject({ state: 'denied', cleanAt: first.clean_at })
   })
 
+  it('has no page chain in the certificate, while that of another kind follows from its pages, in their order', async () => {
+    const { w, provider } = await begin()
+    await leaseOn(w.engine, long)
+    const boxes = [...provider.boxes.values()] as ListedResource[]
+    expect(boxes).toHaveLength(2)
+    provider.onList = ([location = '']) => [
+      ...boxes.map((box): ListingItem => ({ type: 'page', location, kind: 'box', resources: [box] })),
+      { type: 'coverage', coverage: { location, kind: 'box', state: { kind: 'complete' }, pages: 2 } },
+      { type: 'coverage', coverage: { location, kind: 'disk', state: { kind: 'denied', permission: 'disk.list' }, pages: 0 } },
+    ]
+    const pageChain = boxes.reduce((before, { resource }) => sha256(`${before}\n${resource.immutableId}`), '')
+    expect((await w.round())?.cells).toMatchObject([{ pageChain }, { pageChain: null }])
+  })
+
   it('is asked for once an interval, and listed as soon as the permission is there, without any activity (orphans R40, R102)', async () => {
     const { w, provider, disks } = await begin()
     disks.allowed = false
@@ -78,7 +93,14 @@ eachStore('a kind that may not be listed', (open) => {
     expect((await w.certificates()).length).toBe(sweeps)
     expect(provider.count('list')).toBe(lists + 3)
     disks.allowed = true
-    expect(await w.round(intervalMs)).toMatchObject({ outcome: 'clean', reasons: ['permission-appeared'] })
+    expect(await w.round(intervalMs)).toMatchObject({
+      outcome: 'clean',
+      reasons: ['permission-appeared'],
+      cells: [
+        { kind: 'box', probe: null },
+        { kind: 'disk', probe: 'allowed' },
+      ],
+    })
     expect(await w.open()).toEqual([])
     expect((await cells(w))['disk']).toEqual({ state: 'complete', at: (await w.cleanup()).clean_at })
     // Nothing is denied any more, so nothing is asked any more (orphans R39).

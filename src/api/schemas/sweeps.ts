@@ -1,7 +1,7 @@
 /** Sweeps and explanations: what is asked for, and what is answered. */
 import { Type } from 'typebox'
 import { findingCodes, type FindingCode } from '../../model/codes.ts'
-import type { ExplanationNodeView, SweepOrphanView, SweepPlanView } from '../../model/wire.ts'
+import type { ExplanationNodeView, SweepCellView, SweepOrphanView, SweepPlanView } from '../../model/wire.ts'
 import { closed, component, flagOrNull, limit, may, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
 
 const project = (description: string) => may(text({ minLength: 1, description }))
@@ -45,6 +45,14 @@ export const SweepCell = component(
     pages: whole(),
     resources: whole(),
     cleanAt: timeOrNull(),
+    pageChain: textOrNull({
+      description: 'The hash of its last page: SHA-256 of the hash before (empty at first) and each immutable id behind a newline.',
+    }),
+    probe: Type.Unsafe<SweepCellView['probe']>({
+      type: ['string', 'null'],
+      enum: ['allowed', 'denied', null],
+      description: 'What a probe of its permission was answered right before the listing.',
+    }),
   },
   'One location and kind of a listing. Absence is concluded from complete cells only.',
 )

@@ -61,6 +61,8 @@ export const certificateView = (
     ...cell,
     state: cell.state as SweepView['cells'][number]['state'],
     cleanAt: isoOrNull(cell.cleanAt ?? null),
+    pageChain: cell.pageChain ?? null,
+    probe: cell.probe ?? null,
   })),
   counts: certificate.counts,
   verdicts: certificate.verdicts,

@@ -3,8 +3,16 @@ import { cellKey, nothingListed, type Guard, type Inventory } from '../../model/
 import { shortPlanId } from '../../model/limits.ts'
 import type { Ended } from '../../model/sweep.ts'
 import type { Planned } from './plan.ts'
+import type { Probes } from './probe.ts'
 import type { Inspection } from './run.ts'
 import type { Watermarks } from './watermarks.ts'
+
+/** Why a sweep listed. */
+export interface Occasion {
+  reasons: readonly string[]
+  /** Missing: nothing was probed. */
+  probes?: Probes
+}
 
 export interface Certificate {
   scope: string | null
@@ -12,8 +20,18 @@ export interface Certificate {
   endedAt: number
   mode: string
   reasons: readonly string[]
-  /** `cleanAt`: up to when the cell was provably seen; of a certificate that an older version wrote it is missing. */
-  cells: { location: string; kind: string; state: string; why: string | null; pages: number; resources: number; cleanAt?: number | null }[]
+  /** As in `SweepCellView`; what is optional is missing in a certificate that an older version wrote. */
+  cells: {
+    location: string
+    kind: string
+    state: string
+    why: string | null
+    pages: number
+    resources: number
+    cleanAt?: number | null
+    pageChain?: string | null
+    probe?: 'allowed' | 'denied' | null
+  }[]
   guard: string
   counts: { listed: number; expected: number; seen: number; groups: number; oursInScope: number }
   verdicts: Record<string, number>
@@ -66,7 +84,7 @@ const listingError = (inventory: Inventory): string | null => {
 export const certificateOf = (
   inspection: Inspection,
   mode: string,
-  reasons: readonly string[],
+  { reasons, probes }: Occasion,
   plan: Planned | null,
   ended: Ended,
   endedAt: number,
@@ -106,6 +124,8 @@ export const certificateOf = (
           pages: cell.pages,
           resources: cell.resources,
           cleanAt: watermarks.get(cellKey(cell.location, cell.kind)) ?? null,
+          pageChain: inspection.listing.pageChains.get(cellKey(cell.location, cell.kind)) ?? null,
+          probe: probes?.get(cellKey(cell.location, cell.kind)) ?? null,
         })),
         guard: guardText(inventory.guard),
         counts: {

@@ -28,7 +28,7 @@ export const dryRun = async (context: EngineContext, work: SweepWork, signal: Ab
   if (inspection.kind !== 'inspected') {
     const ended = sweepOutcome(factsWithout(inspection))
     return {
-      certificate: certificateOf(inspection, mode, ['dry-run'], null, ended, now, new Map()),
+      certificate: certificateOf(inspection, mode, { reasons: ['dry-run'] }, null, ended, now, new Map()),
       orphans: [],
       plan: null,
       eligible: null,
@@ -57,7 +57,7 @@ export const dryRun = async (context: EngineContext, work: SweepWork, signal: Ab
     const toBegin = planned === null ? 0 : beginsNow(planned).length
     const ended = sweepOutcome({ ...facts, deletionsInProgress: facts.deletionsInProgress - toBegin, deletionsToBegin: toBegin })
     return {
-      certificate: certificateOf(inspection, mode, ['dry-run'], plan, ended, now, new Map()),
+      certificate: certificateOf(inspection, mode, { reasons: ['dry-run'] }, plan, ended, now, new Map()),
       orphans,
       plan,
       eligible: { entries: eligible, scope, oursInScope },

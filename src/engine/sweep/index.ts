@@ -18,7 +18,7 @@ import { endStranded, noteAccount } from '../account.ts'
 import type { EngineContext } from '../context.ts'
 import type { Held, PipelineSpec } from '../pipeline.ts'
 import { reportFinding, resolveAbout, systemActor } from '../record.ts'
-import { certificateOf } from './certificate.ts'
+import { certificateOf, type Occasion } from './certificate.ts'
 import { noteDenied } from './denied.ts'
 import { noteFindings, remindStanding, type Noted } from './findings.ts'
 import { noteCircuit } from './circuit.ts'
@@ -30,7 +30,7 @@ import { approvalOf, holdsMet, loadApproved, settleGranted, writePlan } from './
 import { beginPlan, beginsNow, countsIn, eligibleOrphans, planSweep, type OrphanEntry, type Planned } from './plan.ts'
 import { dropDrained, isDrained, nothingOpen } from './drain.ts'
 import { inspect, type Inspected, type Inspection } from './run.ts'
-import { deniedKindReadable } from './probe.ts'
+import { probeDenied } from './probe.ts'
 import { isStopped, noteRewound } from './rewound.ts'
 import { noteVanished } from './vanished.ts'
 import { noteCells, type Watermarks } from './watermarks.ts'
@@ -184,7 +184,7 @@ const apply = async (
   held: Held,
   work: SweepWork,
   inspection: Inspection,
-  reasons: readonly string[],
+  occasion: Occasion,
 ): Promise<Ended | null> =>
   context.store.write(async (tx) => {
     // Who lost the lock writes nothing: no finding, no event, no watermark (orphans R83).
@@ -219,7 +219,7 @@ const apply = async (
       tx,
       sweepId,
       ended.outcome,
-      JSON.stringify(certificateOf(inspection, mode, reasons, plan, certified, tx.now, watermarks)),
+      JSON.stringify(certificateOf(inspection, mode, occasion, plan, certified, tx.now, watermarks)),
     )
     const drained =
       inspection.kind === 'inspected' && ended.outcome === 'clean' && isDrained(work, inspection) && (await nothingOpen(tx, work))
@@ -245,9 +245,10 @@ const apply = async (
 const shut: Gate = { reasons: [], denied: false, circuitOpenUntil: null }
 
 /** Only where nothing else opens the gate, and the account is not left alone, is asked for what was denied (orphans R102). */
-const reasonsOf = async (context: EngineContext, work: SweepWork, gate: Gate, signal: AbortSignal): Promise<Gate['reasons']> => {
-  if (gate.reasons.length > 0 || !gate.denied || gate.circuitOpenUntil !== null) return gate.reasons
-  return (await deniedKindReadable(context, work, signal)) ? ['permission-appeared'] : []
+const occasionOf = async (context: EngineContext, work: SweepWork, gate: Gate, signal: AbortSignal): Promise<Occasion> => {
+  if (gate.reasons.length > 0 || !gate.denied || gate.circuitOpenUntil !== null) return { reasons: gate.reasons }
+  const probes = await probeDenied(context, work, signal)
+  return { reasons: [...probes.values()].includes('allowed') ? ['permission-appeared'] : [], probes }
 }
 
 /** orphans R53, R58, R87: an owner that is stuck, and an active one without provisioning data, are errors in the log, for as long as they stand. */
@@ -292,7 +293,8 @@ export const sweepPipeline = (context: EngineContext): PipelineSpec => ({
       })
     const now = await context.store.now()
     const gate = work.settings.mode.value === 'off' ? shut : await context.store.read((session) => readGate(session, work, now))
-    const reasons = await reasonsOf(context, work, gate, held.signal)
+    const occasion = await occasionOf(context, work, gate, held.signal)
+    const { reasons } = occasion
     // A person who asks is answered also by an account that is left alone.
     const waits = gate.circuitOpenUntil !== null && !reasons.includes('requested')
     if (reasons.length === 0 || waits)
@@ -305,7 +307,7 @@ export const sweepPipeline = (context: EngineContext): PipelineSpec => ({
     if (scope !== null) await context.budgets.admit({ provider, scope }, 'read')
     const inspection = await inspect(context, work, held.signal)
     if (inspection.kind === 'raised') context.log.warn({ backend: held.id, error: inspection.error }, 'a sweep failed')
-    const ended = await applyOrFail(context, held, work, inspection, reasons)
+    const ended = await applyOrFail(context, held, work, inspection, occasion)
     if (ended !== null && inspection.kind === 'inspected') logJudged(context, work, inspection)
     context.log.info({ backend: held.id, outcome: ended?.outcome ?? 'lost its lock', why: ended?.why ?? [] }, 'sweep ended')
     context.signals.wake('remove')

@@ -2,6 +2,7 @@
  * The listing of one scope, page by page. What an active instance is bound to is let go of at once, so that a scope of a million resources costs the memory
  * of its exceptions; the evidence of the rest is read after its page, in one statement. No stretch works long without yielding.
  */
+import { createHash } from 'node:crypto'
 import { giveWay } from '../../lib/turns.ts'
 import { showsBound, type SeenResource, type SweepPolicy } from '../../model/evidence.ts'
 import { cellKey, type CoverageReport } from '../../model/inventory.ts'
@@ -23,6 +24,8 @@ export interface Listing {
   coverage: CoverageReport[]
   /** Distinct as the provider gives them, by `cellKey`. */
   resources: Map<string, number>
+  /** The hash of the last page, which covers all before it, by `cellKey`. */
+  pageChains: Map<string, string>
   /** What is not plainly tracked, to be formed into groups and judged. */
   kept: SeenResource[]
   /** Owner resources that are plainly tracked. */
@@ -101,6 +104,7 @@ export const listScope = async (
     locations,
     coverage: [],
     resources: new Map(),
+    pageChains: new Map(),
     kept: [],
     bound: await viewBound(context, work, startedAt, signal),
     tracked: 0,
@@ -117,13 +121,19 @@ export const listScope = async (
       case 'contradiction':
         listing.contradictions.push(item.contradiction)
         break
-      case 'page':
+      case 'page': {
+        const key = cellKey(item.location, item.kind)
+        const link = createHash('sha256').update(listing.pageChains.get(key) ?? '')
         await listing.bound.refresh()
         for (let at = 0; at < item.resources.length; at += refsAStatement) {
-          await sift(context, listing, policy, item.resources.slice(at, at + refsAStatement))
+          const part = item.resources.slice(at, at + refsAStatement)
+          link.update(`\n${part.map(({ resource }) => resource.immutableId).join('\n')}`)
+          await sift(context, listing, policy, part)
           await giveWay()
         }
+        listing.pageChains.set(key, link.digest('hex'))
         break
+      }
     }
   }
   listing.contradictions = await ofOurRefs(context, policy, listing.contradictions)

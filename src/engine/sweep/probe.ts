@@ -11,41 +11,52 @@ interface Denied {
   kind: string
 }
 
+/** What the provider answered, by `cellKey`. It is asked up to the first that is allowed. */
+export type Probes = ReadonlyMap<string, 'allowed' | 'denied'>
+
 /** Without a probe of its own the provider lists the locations in question, as far as it takes to come to what was denied there. */
-const listedNow = async (work: SweepWork, denied: readonly Denied[], signal: AbortSignal): Promise<boolean> => {
+const listedNow = async (work: SweepWork, denied: readonly Denied[], signal: AbortSignal): Promise<Probes> => {
+  const probes = new Map<string, 'allowed' | 'denied'>()
   const left = new Set(denied.map(({ location, kind }) => cellKey(location, kind)))
   const locations = [...new Set(denied.map(({ location }) => location))]
   for await (const item of work.provider.list(locations, work.config, { signal })) {
     signal.throwIfAborted()
-    if (item.type === 'page' && left.has(cellKey(item.location, item.kind))) return true
-    if (item.type !== 'coverage' || !left.delete(cellKey(item.coverage.location, item.coverage.kind))) continue
-    if (item.coverage.state.kind === 'complete') return true
-    if (left.size === 0) return false
+    if (item.type === 'contradiction') continue
+    const { location, kind } = item.type === 'page' ? item : item.coverage
+    const key = cellKey(location, kind)
+    if (!left.delete(key)) continue
+    if (item.type === 'page' || item.coverage.state.kind === 'complete') return probes.set(key, 'allowed')
+    if (item.coverage.state.kind === 'denied') probes.set(key, 'denied')
+    if (left.size === 0) break
   }
-  return false
+  return probes
 }
 
-const mayListNow = async (work: SweepWork, denied: readonly Denied[], signal: AbortSignal): Promise<boolean> => {
+const mayListNow = async (work: SweepWork, denied: readonly Denied[], signal: AbortSignal): Promise<Probes> => {
   const { provider, config } = work
   if (provider.mayList === undefined) return listedNow(work, denied, signal)
-  for (const { location, kind } of denied) if (await provider.mayList(location, kind, config, { signal })) return true
-  return false
+  const probes = new Map<string, 'allowed' | 'denied'>()
+  for (const { location, kind } of denied) {
+    if (await provider.mayList(location, kind, config, { signal })) return probes.set(cellKey(location, kind), 'allowed')
+    probes.set(cellKey(location, kind), 'denied')
+  }
+  return probes
 }
 
 /** A probe that fails shows no permission, and is no failure of the account. */
-export const deniedKindReadable = async (context: EngineContext, work: SweepWork, signal: AbortSignal): Promise<boolean> => {
+export const probeDenied = async (context: EngineContext, work: SweepWork, signal: AbortSignal): Promise<Probes> => {
   const { project, name: backend, scope } = work.backend
-  if (scope === null) return false
+  if (scope === null) return new Map()
   const denied = (await context.store.read((session) => cellsOf(session, { project, backend, scope }))).filter(
     (row) => row.state === 'denied',
   )
-  if (denied.length === 0) return false
+  if (denied.length === 0) return new Map()
   try {
     return await withDeadline('the probe of what was denied', work.provider.callDeadlineSeconds * 1000, signal, (inner) =>
       mayListNow(work, denied, inner),
     )
   } catch (error) {
     context.log.debug({ backend: work.cleanup.id, error: errorText(error) }, 'what was denied could not be asked for')
-    return false
+    return new Map()
   }
 }

@@ -39,7 +39,17 @@ eachStore('sweeps on demand', (open) => {
       reasons: expect.arrayContaining(['requested']),
     })
     expect(first.cells).toEqual([
-      { location: 'here', kind: 'box', state: 'complete', why: null, pages: 1, resources: 1, cleanAt: expect.any(String) },
+      {
+        location: 'here',
+        kind: 'box',
+        state: 'complete',
+        why: null,
+        pages: 1,
+        resources: 1,
+        cleanAt: expect.any(String),
+        pageChain: expect.any(String),
+        probe: null,
+      },
     ])
     expect(first.counts).toMatchObject({ listed: 1, expected: 1, seen: 1 })
     const second = await w.sweep()
