@@ -47,7 +47,7 @@ export const load = async (
 ): Promise<{ rate: number; p50: number; p99: number }> => {
   let next = Math.floor(Math.random() * paths.length)
   const share = Math.ceil(paths.length / connections)
-  const result = await autocannon({
+  const running = autocannon({
     url: `http://127.0.0.1:${served.port}`,
     connections,
     ...(seconds === 'once' ? { amount: paths.length } : { duration: seconds }),
@@ -63,7 +63,11 @@ export const load = async (
       )
     },
   })
+  // Its own duration includes making the requests, before it has sent one: a second for 100,000 paths.
+  const startedAt = performance.now()
+  const result = await running
+  const tookSeconds = (performance.now() - startedAt) / 1000
   if (result.non2xx > 0 || result.errors > 0)
     throw new Error(`${paths[0]}: ${result.non2xx} answers other than 2xx, ${result.errors} errors`)
-  return { rate: result.requests.total / result.duration, p50: result.latency.p50, p99: result.latency.p99 }
+  return { rate: result.requests.total / tookSeconds, p50: result.latency.p50, p99: result.latency.p99 }
 }
