@@ -33,7 +33,7 @@ export interface PlayOptions {
   before: Before
   /** Concurrent holders. */
   clients?: number
-  /** Goes on until so many leases were asked for, and spreads the faults over them: on a slow machine they would all hit the first few (case M11). */
+  /** Goes on until so many leases were made, and spreads the faults over them: on a slow machine they would all hit the first few (case M11). */
   leases?: number
   pauseMs?: number
   /** How long everything may take to stand still afterwards. */
@@ -170,7 +170,9 @@ const playOn = async (cluster: Cluster, plan: Plan, options: PlayOptions): Promi
       },
     })
   const startedAt = performance.now()
-  const done = (): boolean => over && told.length >= (options.leases ?? 0)
+  // A create that was cancelled before it came is no lease.
+  const reached = (share: number): boolean => told.filter((one) => one.ids.length > 0).length >= share * (options.leases ?? 0)
+  const done = (): boolean => over && reached(1)
   const loads = Array.from({ length: options.clients ?? 8 }, (_, i): Load => {
     const backends = plan.backends.map((one) => (one === 'boxes' ? 'local' : one))
     const seed = plan.seed * 1000 + i
@@ -190,7 +192,6 @@ const playOn = async (cluster: Cluster, plan: Plan, options: PlayOptions): Promi
       ),
     5_000,
   )
-  const reached = (share: number): boolean => told.length >= share * (options.leases ?? 0)
   await Promise.all([strikeAll(cluster, plan, say, unexpected, reached), sleep(plan.loadMs)])
   over = true
   clearInterval(telling)
