@@ -8,6 +8,7 @@ import { isLasting } from '../model/codes.ts'
 import { defaultRetainDays } from '../model/config.ts'
 import { compact, compactReturned, dropResolvedFindings, dropSweepsAfter, readEnded, type Place } from '../store/compacted.ts'
 import { expireEventsAfter } from '../store/events.ts'
+import { tallyRemovals } from '../store/removal-tally.ts'
 import { dropSilentReplicas } from '../store/replicas.ts'
 import type { EngineContext } from './context.ts'
 
@@ -80,6 +81,7 @@ export const compactOld = async (
     after = await store.write((tx) => dropSweepsAfter(tx, now - policy.sweepsMs, page, from))
     await giveWay()
   }
+  while (!stopped() && (await store.write(tallyRemovals))) await giveWay()
   if (!stopped()) await store.write(dropSilentReplicas)
   return went
 }

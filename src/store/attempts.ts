@@ -1,5 +1,4 @@
 /** One try to create for a ref. What a call taught is written here, also by a worker that has lost its lock (I3). */
-import { setImmediate as yieldToOthers } from 'node:timers/promises'
 import { sql } from 'kysely'
 import { hex, uuidv7Hex } from '../lib/ids.ts'
 import { rowsIn } from './bulk.ts'
@@ -60,28 +59,13 @@ export const insertOpenAttempt = async (
     .execute()
 }
 
-const attemptsAStatement = 2000
-
-/**
- * Every location that a backend ever made something in (orphans U8). The embedded database works in our own thread: there the table, which keeps every attempt
- * for ever, is walked in parts, and others come in between.
- */
+/** Every location that a backend ever made something in (orphans U8): one look into the index for each, however many attempts there were. */
 export const usedLocations = async (store: Store, project: string, backend: string): Promise<string[]> => {
-  if (store.dialect === 'postgresql') {
-    const query = sql<{ location: string }>`select distinct location from attempts where project = ${project} and backend = ${backend}`
-    return (await store.read(({ db }) => query.execute(db))).rows.map((row) => row.location)
-  }
-  const found = new Set<string>()
-  for (let after = 0; ;) {
-    const query = sql<{ last: number | null; used: string }>`select max(at) as last,
-      json_group_array(distinct location) filter (where project = ${project} and backend = ${backend}) as used
-      from (select rowid as at, project, backend, location from attempts where rowid > ${after} order by rowid limit ${attemptsAStatement})`
-    const part = (await store.read(({ db }) => query.execute(db))).rows[0]
-    if (part === undefined || part.last === null) return [...found]
-    for (const location of JSON.parse(part.used) as string[]) found.add(location)
-    after = part.last
-    await yieldToOthers()
-  }
+  const first = sql`select min(location) from attempts where project = ${project} and backend = ${backend}`
+  const query = sql<{ name: string }>`with recursive used (name) as (
+      select (${first}) union all select (${first} and location > used.name) from used where name is not null)
+    select name from used where name is not null`
+  return (await store.read(({ db }) => query.execute(db))).rows.map((row) => row.name)
 }
 
 export const updateAttempt = async (tx: Tx, id: AttemptId, values: Updateable<AttemptsTable>): Promise<void> => {

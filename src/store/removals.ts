@@ -9,6 +9,13 @@ import type { Session, Tx } from './store.ts'
 
 export type RemovalRow = Selectable<RemovalsTable>
 
+/** Each in the words of its partial index. */
+const states = { open: "state not in ('gone', 'gave-up', 'closed')", 'gave-up': "state = 'gave-up'", closed: "state = 'closed'" }
+
+/** A condition on `removals` that reads none of those that are gone, which in time are nearly all. */
+export const isInState = (...wanted: (keyof typeof states)[]) =>
+  sql.raw<boolean>(`id in (${wanted.map((state) => `select id from removals where ${states[state]}`).join(' union all ')})`)
+
 export const removalsByIds = (session: Session, ids: readonly string[]): Promise<RemovalRow[]> => rowsIn(session, 'removals', 'id', ids)
 
 export const lockRemoval = (tx: Tx, id: string): Promise<RemovalRow | undefined> =>
@@ -24,7 +31,7 @@ export const unfinishedRemovals = (session: Session, project: string | null): Pr
   session.db
     .selectFrom('removals')
     .selectAll()
-    .where('state', 'not in', ['gone', 'closed'])
+    .where(isInState('open', 'gave-up'))
     .$if(project !== null, (query) => query.where('project', '=', project as string))
     .orderBy('opened_at')
     .orderBy('id')

@@ -139,3 +139,13 @@ export interface FindingsTable {
   last_complete_at: number | null
   sweep_id: string | null
 }
+
+/** The old removals, counted once. */
+export interface RemovalTallyTable {
+  /** Always 1. */
+  id: number
+  /** The id of the last removal that is counted. */
+  through: string
+  /** JSON: pairs of a project and its number. */
+  counts: string
+}

@@ -4,9 +4,19 @@
  */
 import type { Generated } from 'kysely'
 import type { InstanceState, LeaseState, RemovalState, Role } from '../model/wire.ts'
-import type { BudgetsTable, CellsTable, CircuitsTable, CleanupsTable, FindingsTable, PlansTable, SweepsTable } from './schema-sweeps.ts'
+import type {
+  BudgetsTable,
+  CellsTable,
+  CircuitsTable,
+  CleanupsTable,
+  FindingsTable,
+  PlansTable,
+  RemovalTallyTable,
+  SweepsTable,
+} from './schema-sweeps.ts'
 import type { CompactedTable, FleetsTable } from './schema-fleets.ts'
 import type { PruneTables } from './schema-prune.ts'
+import type { ReplicasTable } from './schema-replicas.ts'
 import type { StopCode } from '../model/stop.ts'
 import type { AuditKind } from '../model/wire-audit.ts'
 import type { AttemptId, InstallationId, InstanceId, LeaseId, Ref, RemovalId, ScopeId } from '../model/ids.ts'
@@ -64,23 +74,6 @@ export interface ClockTable {
   /** Written by tests only. */
   offset_ms: number
   frozen_ms: number | null
-}
-export interface ReplicasTable {
-  id: string
-  host: string
-  machine_id: string
-  boot_id: string
-  pid_namespace: string
-  pid: number
-  pid_start: string
-  version: string
-  started_at: number
-  alive_at: number
-  /** This process's wall clock minus the database's clock, at its last word. */
-  skew_ms: number
-  stopped_at: number | null
-  /** JSON of `ReplicaSettings`; null: of a version that does not say them. */
-  settings: Generated<string | null>
 }
 export interface ProjectsTable {
   name: string
@@ -385,6 +378,7 @@ export interface Schema extends PruneTables {
   plans: PlansTable
   findings: FindingsTable
   removals: RemovalsTable
+  removal_tally: RemovalTallyTable
   holds: HoldsTable
   freezes: FreezesTable
   events: EventsTable

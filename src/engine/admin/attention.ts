@@ -7,6 +7,7 @@ import type { CircuitView, SweepModeView, TroubleView } from '../../model/wire.t
 import { listBackends } from '../../store/backends.ts'
 import { listCircuits } from '../../store/circuits.ts'
 import { readInstallation } from '../../store/installation.ts'
+import { isInState } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
 import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
@@ -46,7 +47,8 @@ export const troubles = async (session: Session, project: string | null): Promis
   const rows = await session.db
     .selectFrom('removals')
     .selectAll()
-    .where((where) => where.or([where('state', '=', 'gave-up'), where.and([where('state', 'not in', ['gone', 'closed']), isTroubled])]))
+    .where(isInState('open', 'gave-up'))
+    .where((where) => where.or([where('state', '=', 'gave-up'), isTroubled]))
     .where('opened_at', '>=', await ownSince(session))
     .$if(project !== null, (query) => query.where('project', '=', project as string))
     .orderBy('failed_at', 'desc')
@@ -77,8 +79,8 @@ export const countTroubles = async (
       .selectFrom('removals')
       .select((select) => select.fn.countAll().as('n'))
       .where('opened_at', '>=', since)
-      .$if(condition === 'gave-up', (query) => query.where('state', '=', 'gave-up'))
-      .$if(condition !== 'gave-up', (query) => query.where('state', 'not in', ['gone', 'gave-up', 'closed']).where(isTroubled))
+      .$if(condition === 'gave-up', (query) => query.where(isInState('gave-up')))
+      .$if(condition !== 'gave-up', (query) => query.where(isInState('open')).where(isTroubled))
       // As `isUnreached` and `failsOn` say it.
       .$if(condition === 'stuck', (query) =>
         query.where(sql<boolean>`(${isOutOfReach} or failures >= ${stuckAfter} or failed_at - first_failed_at >= ${longFailingMs})`),

@@ -3,6 +3,7 @@ import { sql } from 'kysely'
 import { errorText } from '../../lib/redact.ts'
 import type { StatusView } from '../../model/wire.ts'
 import type { QueueTable } from '../../store/due.ts'
+import { countRemovals } from '../../store/removal-tally.ts'
 import { shownReplicas } from '../../store/replicas.ts'
 import type { Session } from '../../store/store.ts'
 import { requireFull, type Actor } from '../actor.ts'
@@ -87,7 +88,7 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
       counts: {
         leases: await countByState(session, 'leases', project),
         instances: await countByState(session, 'instances', project),
-        removals: await countByState(session, 'removals', project),
+        removals: await countRemovals(session, project),
         findings: Object.values(findingsByCode).reduce((sum, n) => sum + n, 0),
       },
     }

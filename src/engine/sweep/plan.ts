@@ -11,7 +11,7 @@ import type { Session, Tx } from '../../store/store.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { instancesByIds } from '../../store/instances.ts'
-import { unfinishedRemovalsOf } from '../../store/removals.ts'
+import { isInState, unfinishedRemovalsOf } from '../../store/removals.ts'
 import type { AttemptId, InstanceId, Ref } from '../../model/ids.ts'
 import type { RemovalEvidence } from '../../model/removal-evidence.ts'
 import { membersIn, objectIn } from '../../model/removal-record.ts'
@@ -73,8 +73,9 @@ export const countsIn =
 const leaderKind = (kinds: readonly string[], ownerKind: string): string =>
   kinds.includes(ownerKind) ? ownerKind : (kinds.toSorted(compare)[0] ?? '')
 
-/** As `isOpenRemoval` says it. */
-const isOpen = sql<boolean>`state not in ('gone', 'gave-up', 'closed')`
+/** Both in the words of the index `removals_found`. */
+const wasFound = sql<boolean>`substr(cause, 1, 7) = 'orphan.'`
+const begunAt = sql<number>`coalesce(continued_at, begun_at, opened_at)`
 
 /** What sweeps have removed in this scope lately: for the day's limit, and for how far each kind of removal is trusted. */
 const history = async (
@@ -86,13 +87,13 @@ const history = async (
   const ofSweeps = session.db
     .selectFrom('removals')
     .where('scope', '=', scope as never)
-    .where('cause', 'like', 'orphan.%')
+    .where(wasFound)
   const rows = await ofSweeps
     .select(['id', 'provider', 'cause', 'identity', 'planned', 'state', 'failures', 'first_failed_at', 'held_by'])
-    .select((select) => select.fn.coalesce('continued_at', 'begun_at', 'opened_at').as('begunAt'))
+    .select(begunAt.as('begunAt'))
     .orderBy('begunAt', 'desc')
     .orderBy('id', 'desc')
-    .limit(historyLimit)
+    .limit(sql.lit(historyLimit))
     .execute()
   const canaries = canariesOf(
     rows.map((row) => ({
@@ -109,19 +110,21 @@ const history = async (
     })),
   )
   // Of all, however many: a limit of a day may be larger than what is read of it (I8).
-  const counts = await ofSweeps
-    .select([
-      sql<number>`coalesce(sum(case when coalesce(continued_at, begun_at, opened_at) > ${now - dayMs} then 1 else 0 end), 0)`.as('begun'),
-      sql<number>`coalesce(sum(case when ${isOpen} and failures > 0 then 1 else 0 end), 0)`.as('failing'),
-      sql<number>`coalesce(sum(case when ${isOpen} and failures = 0 then 1 else 0 end), 0)`.as('inProgress'),
-    ])
+  const { begun } = await ofSweeps
+    .select(sql<number>`count(*)`.as('begun'))
+    .where(begunAt, '>', now - dayMs)
     .executeTakeFirstOrThrow()
-  return {
-    begunInLastDay: Number(counts.begun),
-    canaries,
-    failing: Number(counts.failing),
-    inProgress: Number(counts.inProgress),
-  }
+  // The account is asked for beside the count: as a condition it would have all of its removals read.
+  const mine = sql`scope = ${scope} and ${wasFound}`
+  const open = await session.db
+    .selectFrom('removals')
+    .select([
+      sql<number>`count(*) filter (where ${mine} and failures > 0)`.as('failing'),
+      sql<number>`count(*) filter (where ${mine} and failures = 0)`.as('inProgress'),
+    ])
+    .where(isInState('open'))
+    .executeTakeFirstOrThrow()
+  return { begunInLastDay: begun, canaries, ...open }
 }
 
 const attemptOf = ({ noted: { judged } }: OrphanEntry): AttemptId[] =>

@@ -23,6 +23,7 @@ import { volumes } from './0018-volumes.ts'
 import { returned } from './0019-returned.ts'
 import { owned } from './0020-owned.ts'
 import { settings } from './0021-settings.ts'
+import { age } from './0022-age.ts'
 
 export interface Migration {
   number: number
@@ -55,4 +56,5 @@ export const migrations: readonly Migration[] = [
   returned,
   owned,
   settings,
+  age,
 ]

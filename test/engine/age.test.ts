@@ -1,0 +1,109 @@
+/** Ledger, attempts and removals stay for ever, and nothing that runs again and again reads more of them for that. */
+import { sql, type CompiledQuery } from 'kysely'
+import { afterEach, expect, it } from 'vitest'
+import { readStatus, runDoctor } from '../../src/engine/admin/index.ts'
+import { compactOld, defaultRetain } from '../../src/engine/retain.ts'
+import { timeHex } from '../../src/lib/ids.ts'
+import { usedLocations } from '../../src/store/attempts.ts'
+import { insertEach } from '../../src/store/bulk.ts'
+import { countRemovals } from '../../src/store/removal-tally.ts'
+import { unfinishedRemovals } from '../../src/store/removals.ts'
+import type { Store } from '../../src/store/store.ts'
+import { root } from '../support/engine.ts'
+import { statementsOf } from '../support/statements.ts'
+import { eachStore } from '../support/stores.ts'
+import { engines, sweepRounds, t0 } from '../support/sweep-rounds.ts'
+import { until } from '../support/until.ts'
+
+const old = 5_000
+const longAgo = t0 - 365 * 86_400_000
+
+/** As many again of the one box that there was, a year ago; every other one was found by a sweep, and every tenth is another project's. */
+const addPast = (store: Store): Promise<void> =>
+  store.write(async (tx) => {
+    const copies = async (table: 'ledger' | 'attempts' | 'removals', own: (n: number) => object): Promise<void> => {
+      const first = await tx.db.selectFrom(table).selectAll().executeTakeFirstOrThrow()
+      const copy = (n: number) => ({ ...first, ref: `old${n}`, project: n % 10 === 0 ? 'other' : 'default', ...own(n) })
+      await insertEach(
+        tx,
+        table,
+        Array.from({ length: old }, (_, n) => copy(n)),
+      )
+    }
+    await copies('ledger', (n) => ({ owner_id: `in_${n}`, owner_name: `old-${n}`, issued_at: longAgo, owner_closed_at: longAgo + n }))
+    await copies('attempts', (n) => ({
+      id: `at_${n}`,
+      instance_id: `in_${n}`,
+      token: `token-${n}`,
+      ...(n === 7 || n === 10 ? { location: `far-${n}` } : {}),
+    }))
+    await copies('removals', (n) => ({
+      id: `rm_${timeHex(longAgo + n)}`,
+      attempt_id: `at_${n}`,
+      instance_id: `in_${n}`,
+      lease_id: `lh_${n}`,
+      opened_at: longAgo + n,
+      ...(n % 2 === 0 ? { cause: 'orphan.owner-ended' } : {}),
+      ...(n === 3 ? { state: 'closed' } : {}),
+    }))
+    if (tx.dialect === 'postgresql') await sql`analyze`.execute(tx.db)
+  })
+
+/** PostgreSQL says how many rows it went through. SQLite says its way: all of a table or of a whole index, or all of an account. */
+const readsThePast = async (store: Store, query: CompiledQuery): Promise<boolean> => {
+  const explain = store.dialect === 'sqlite' ? 'explain query plan' : 'explain (analyze, costs off)'
+  const { rows } = await store.write(({ db }) => db.executeQuery<Record<string, string>>({ ...query, sql: `${explain} ${query.sql}` }))
+  const plan = rows.map((row) => row['detail'] ?? row['QUERY PLAN']).join('\n')
+  if (store.dialect === 'postgresql') return /(?:rows=|loops=|Filter: )\d{4}/.test(plan)
+  return /SCAN (?:ledger|attempts|removals|audit|events)\b(?!.*_(?:open|gave_up|closed|due|due_project|unsealed)$)|_opened \(scope=\?\)|rowid>/m.test(
+    plan,
+  )
+}
+
+eachStore('a database with a long past', (open) => {
+  const world = engines()
+  afterEach(() => world.stop())
+  const aged = async () => {
+    const w = world.keep(await sweepRounds(await open(), { mode: 'delete' }))
+    await w.orphan()
+    w.provider.boxes.clear()
+    await addPast(w.store)
+    return w
+  }
+
+  it('is not read by a lease, a sweep that deletes, status, doctor or the list of removals', async () => {
+    const w = await aged()
+    const { context } = w.engine
+    await compactOld(context, defaultRetain)
+    const queries = new Map<string, CompiledQuery>()
+    const daily = async (): Promise<void> => {
+      await w.orphan()
+      await w.round()
+      await w.round()
+      expect((await w.certificates()).at(-1)?.plan).toMatchObject({ kind: 'begin' })
+      await until(() => w.provider.boxes.size === 0, 'an orphan is taken back')
+      for (const actor of [root, { ...root, project: 'default' }]) {
+        await readStatus(context, actor, { version: 'test', expiryPaused: null })
+        await runDoctor(context, actor, null)
+        await w.store.read((session) => unfinishedRemovals(session, actor.project))
+      }
+    }
+    await statementsOf(w.store, daily, (query) => queries.set(query.sql, query))
+    const slow: string[] = []
+    for (const query of queries.values())
+      if (/^\s*(select|with)/.test(query.sql) && (await readsThePast(w.store, query))) slow.push(query.sql)
+    expect(slow).toEqual([])
+    const all = await w.store.read(async ({ db }) => sql`select state, count(*) from removals group by state`.compile(db))
+    expect(await readsThePast(w.store, all)).toBe(true)
+  })
+
+  it('counts every removal, before and after the old ones are tallied, also by two at once, and knows every location', async () => {
+    const { store, engine } = await aged()
+    const counts = () => store.read(async (session) => [await countRemovals(session, null), await countRemovals(session, 'other')])
+    const expected = [{ closed: 1, gone: old }, { gone: old / 10 }]
+    expect(await counts()).toEqual(expected)
+    await Promise.all([compactOld(engine.context, defaultRetain), compactOld(engine.context, defaultRetain)])
+    expect(await counts()).toEqual(expected)
+    expect(await usedLocations(store, 'default', 'local')).toEqual(['far-7', 'here'])
+  })
+})
