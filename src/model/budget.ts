@@ -52,6 +52,8 @@ const regainedASecond = 0.005
 /** Answers to calls that were under way together count as one. */
 const sameMomentMs = 1_000
 const longestPauseMs = 60_000
+/** A provider that means longer says so again; one wrong header must not stop removals for a year. */
+const longestToldMs = 3_600_000
 
 export const burstOf = (rate: number): number => Math.max(smallestBurst, rate * burstSeconds)
 
@@ -138,7 +140,7 @@ export const reserve = (
 /** How long a throttled account is left alone, in ms. */
 const pauseMs = (report: RateReport, throttles: number): number => {
   const emptyFor = report.remaining !== null && report.remaining <= 0 ? report.resetMs : null
-  if (report.retryAfterMs !== null || emptyFor !== null) return Math.max(report.retryAfterMs ?? 0, emptyFor ?? 0)
+  if (report.retryAfterMs !== null || emptyFor !== null) return Math.min(longestToldMs, Math.max(report.retryAfterMs ?? 0, emptyFor ?? 0))
   return Math.min(longestPauseMs, 1000 * 2 ** Math.min(throttles, 10))
 }
 

@@ -135,6 +135,18 @@ eachStore('a throttled account', (open, database) => {
     expect([provider.count('create'), provider.count('find')]).toEqual([1, 0])
   })
 
+  it('is not called for a wipe either', async () => {
+    const { provider, engine } = await begin()
+    const { cloudID } = await leaseOn(engine)
+    const { resource } = provider.boxes.get(cloudID ?? '')!
+    Object.assign(provider, { wipe: { clear: async () => ({ kind: 'wiped' }) } })
+    const context = { signal: new AbortController().signal, stands: () => true }
+    const clear = () => engine.context.providers.get(provider.name)?.wipe?.clear(resource, {}, context)
+    expect(await clear()).toEqual({ kind: 'wiped' })
+    await engine.context.budgets.heard(account, 'read', throttled(30_000))
+    await expect(clear()).rejects.toBeInstanceOf(WaitsForBudget)
+  })
+
   it('has the boxes of a fleet read no faster than its rate, and all of them in the end', async () => {
     const { store, provider, engine } = await begin()
     await fleetOf(engine, 6)

@@ -36,6 +36,11 @@ describe('a budget', () => {
     expect(reserve({}, 'delete', 10_000, null, t0)).toMatchObject({ granted: 10_000, until: null })
   })
 
+  it('waits as long as it is told to, but asks again after an hour', () => {
+    const waits = (ms: number) => (learn({}, 'delete', throttled(ms), 5, t0).delete?.blockedUntil ?? 0) - t0
+    expect([waits(600_000), waits(365 * 86_400_000)]).toEqual([600_000, 3_600_000])
+  })
+
   it('with a setting grants that rate over time, and says when the next call has room', () => {
     const { budget, granted } = spend({}, 'create', 10, t0, 60_000)
     expect(granted).toBeGreaterThanOrEqual(600)

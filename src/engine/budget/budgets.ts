@@ -143,8 +143,10 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
   }
 
   const count = (local: Local, operation: OperationClass): void => {
-    if (local.made[operation].length >= mostCounted) observed(local, operation)
-    if (local.made[operation].length < mostCounted) local.made[operation].push(performance.now())
+    const made = local.made[operation]
+    // The newer half shows the rate as well.
+    if (made.length >= mostCounted) made.splice(0, mostCounted / 2)
+    made.push(performance.now())
   }
 
   return {

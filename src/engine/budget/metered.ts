@@ -4,7 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import type { OperationClass } from '../../model/budget.ts'
-import type { ListingItem, Provider, Rated } from '../../providers/contract.ts'
+import type { ListingItem, Provider, Rated, Wipe } from '../../providers/contract.ts'
 import { measured, type Meter } from '../meter.ts'
 import type { Account, Budgets } from './budgets.ts'
 import { WaitsForBudget } from './waits.ts'
@@ -132,10 +132,16 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
     [Name in 'inspect' | 'list' | 'mayList' | 'rearm' | 'relabel' | 'refreshAccess']: (own: NonNullable<Provider[Name]>) => Provider[Name]
   }
 
+  const wiping = (wipe: Wipe): Wipe => ({
+    clear: (resource, ...rest) => call(inScope(resource.scope), 'read', 'wipe', () => wipe.clear(resource, ...rest)),
+    leftovers: (resource, ...rest) => call(inScope(resource.scope), 'read', 'leftovers', () => wipe.leftovers(resource, ...rest)),
+  })
+
   return new Proxy(provider, {
     get(target, key) {
       const own = Reflect.get(target, key, target) as unknown
       if (Object.hasOwn(counted, key)) return counted[key as keyof Provider]
+      if (key === 'wipe' && target.wipe) return wiping(target.wipe)
       if (typeof own !== 'function') return own
       const bound = own.bind(target) as never
       return Object.hasOwn(optional, key) ? optional[key as keyof typeof optional](bound) : bound
