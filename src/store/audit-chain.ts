@@ -60,9 +60,9 @@ export const writeSeals = async (tx: Tx, held: Held, seals: readonly Seal[], own
     tx.dialect === 'sqlite'
       ? sql`(select json_extract(value, '$[0]') as id, json_extract(value, '$[1]') as seq, json_extract(value, '$[2]') as hash from json_each(${json}))`
       : sql`(select value->>0 as id, (value->>1)::bigint as seq, value->>2 as hash from json_array_elements(${json}::json))`
-  // What is chained is never chained again.
+  // What is chained is never chained again. Asked as `seq is null`, PostgreSQL would read all that wait for each batch.
   const written = await sql`update audit set seq = v.seq, hash = v.hash from ${values} as v
-    where audit.id = v.id and audit.seq is null`.execute(tx.db)
+    where audit.id = v.id and coalesce(audit.seq, -1) = -1`.execute(tx.db)
   if (written.numAffectedRows !== BigInt(seals.length)) throw new Error('audit records that were to be sealed are not there any more')
   return true
 }

@@ -21,6 +21,7 @@ export const closeOwners = async (tx: Tx, refs: readonly Ref[]): Promise<void> =
     .updateTable('ledger')
     .set({ owner_closed_at: tx.now })
     .where(sql<boolean>`ref in ${among(tx, refs)}`)
-    .where('owner_closed_at', 'is', null)
+    // Asked as `is null`, PostgreSQL would go through an index of the whole ledger.
+    .where(sql<boolean>`coalesce(owner_closed_at, -1) = -1`)
     .execute()
 }
