@@ -17,7 +17,7 @@ import { providerOf, type EngineContext } from './context.ts'
 import { leaseFacts } from './facts.ts'
 import type { Ended } from './ended.ts'
 import { openRemovals } from './open-removals.ts'
-import type { Held, PipelineSpec } from './pipeline.ts'
+import { batch, type Held, type PipelineSpec } from './pipeline.ts'
 import { rearm } from './rearm.ts'
 import { event, leaseTarget, reportFinding, resolveAbout } from './record.ts'
 
@@ -195,7 +195,7 @@ const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean,
 
 export const expirePipeline = (context: EngineContext): PipelineSpec => {
   const apply = coalesce((rows: Locked[]) => context.store.write(async (tx) => applyDue(tx, rows, await stillHeld(tx, 'leases', rows))), {
-    largest: 100,
+    largest: batch,
   })
   const wake = (outcomes: readonly Outcome[]): void => {
     const kinds = new Set(outcomes.map(({ decision, lease }) => lease && decision.kind))

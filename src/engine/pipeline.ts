@@ -14,7 +14,8 @@ import type { PipelineName } from './signals.ts'
 /** decisions, Defaults: a lock stands 30 s and is renewed while its row is worked on. */
 export const lockMs = 30_000
 export const renewMs = 10_000
-const batch = 100
+/** Rows that share a transaction: half of what one project may have in work, so that one batch is written while the other is worked on. */
+export const batch = 200
 
 /** A row being worked on. `signal` ends when the lock is lost: the next call to a provider then does not happen (I3). */
 export interface Held extends Locked {

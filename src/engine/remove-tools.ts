@@ -5,7 +5,7 @@ import { isFound, resourceKey } from '../model/removal.ts'
 import type { Precondition, Provider, RemoveOutcome, ResourceIdentity } from '../providers/contract.ts'
 import { heldNow } from '../store/due.ts'
 import type { EngineContext } from './context.ts'
-import { stillStands, type Held } from './pipeline.ts'
+import { batch, stillStands, type Held } from './pipeline.ts'
 import { createReach, type Reach, type Unreached } from './reach.ts'
 import { applyAnswers, proofBy, type Answered, type Proof } from './remove-answers.ts'
 import { applyFailed, applyHeld, applyPoll, recordOutcome, writeIntents, type Failed, type IntentOf } from './remove-apply.ts'
@@ -71,7 +71,8 @@ export const createTools = (context: EngineContext): RemovalTools => {
   const { store, log, signals } = context
   const askReach = createReach(context)
   const installation = context.installation.installation_id
-  const many = { largest: 100 }
+  // While the server writes one batch, this process can make the next.
+  const many = { largest: batch, concurrent: store.dialect === 'postgresql' ? 2 : 1 }
   const intend = coalesce((intents: IntentOf[]) => store.write((tx) => writeIntents(tx, intents)), many)
   const isOurs = coalesce(async (held: Held[]) => {
     const ours = await store.read((session) => heldNow(session, 'removals', held))

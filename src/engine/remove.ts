@@ -16,7 +16,7 @@ import { identityColumns, identityOf, updateAttempt } from '../store/attempts.ts
 import type { Provider, ResourceIdentity } from '../providers/contract.ts'
 import { passWaits } from './budget/waits.ts'
 import type { EngineContext } from './context.ts'
-import type { Held, PipelineSpec } from './pipeline.ts'
+import { batch, type Held, type PipelineSpec } from './pipeline.ts'
 import { outOfReachMs, type Unreached } from './reach.ts'
 import { rearm } from './rearm.ts'
 import { applyHeld, applyPoll, applyPutOff } from './remove-apply.ts'
@@ -48,7 +48,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
   const { store, log } = context
   const tools = createTools(context)
   const { installation } = tools
-  const load = coalesce((ids: string[]) => loadRemovals(store, ids), { largest: 100 })
+  const load = coalesce((ids: string[]) => loadRemovals(store, ids), { largest: batch })
 
   /** The identity that the attempt recorded, else what its own look-up finds, else null: then a person is asked. */
   const identityFor = async (
