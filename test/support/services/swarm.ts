@@ -66,7 +66,8 @@ export const startSwarm = async (nodes = 1): Promise<Swarm> => {
     (at: string): Swarm['docker'] =>
     async (args, input) => {
       const child = run('docker', ['-H', `unix://${at}`, ...args], { maxBuffer: 16 * 1024 * 1024 })
-      child.child.stdin?.end(input ?? '')
+      // A command that reads nothing may be over already; its exit status says how it went.
+      child.child.stdin?.on('error', () => {}).end(input ?? '')
       return (await child).stdout
     }
   const loadImage = async (programs: readonly string[] = []): Promise<string> => {
