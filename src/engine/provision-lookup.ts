@@ -69,7 +69,8 @@ export const applyContradiction = async (tx: Tx, held: Held, work: ProvisionWork
 
 export const applyNotFound = async (tx: Tx, held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
   const fresh = await reload(tx, held, work)
-  if (!fresh?.attempt || fresh.attempt.outcome !== 'open') return
+  // The late answer of an earlier holder has settled it meanwhile: the next step goes by that.
+  if (fresh?.attempt?.outcome !== 'open') return putOff(tx, held, work, 0)
   await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
   const sighted = { ...fresh.attempt, absent_since: fresh.attempt.absent_since ?? tx.now, absent_count: fresh.attempt.absent_count + 1 }
   const callerDead = fresh.attempt.called_by !== null && (await isKnownDead(tx, fresh.attempt.called_by))
@@ -89,7 +90,7 @@ export const applyNotFound = async (tx: Tx, held: Held, work: ProvisionWork, pro
 /** It exists, and two facts say that this attempt made it. Adopted only for somebody who can still learn of it; else the lease fails and it goes. */
 export const applyFound = async (tx: Tx, held: Held, work: ProvisionWork, found: FoundResource, adoptable: boolean): Promise<void> => {
   const fresh = await reload(tx, held, work)
-  if (!fresh?.attempt || fresh.attempt.outcome !== 'open') return
+  if (fresh?.attempt?.outcome !== 'open') return putOff(tx, held, work, 0)
   await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
   await updateAttempt(tx, fresh.attempt.id, { ...identityColumns(found.resource), outcome: 'bound', ended_at: null })
   const attempt = (await attemptById(tx, fresh.attempt.id)) as AttemptRow
