@@ -172,10 +172,8 @@ describe('lease release and stop', () => {
   })
 
   it.each(['lease', 'admin'])('%s release refuses --no-delete with --delete, and sends nothing', async (group) => {
-    const { id } = await warm()
-    const { status, err } = await box.run([group, 'release', id, '--no-delete', '--delete'])
-    expect([status, err]).toEqual([2, expect.stringContaining('contradict each other')])
-    expect(coordinator.calls('POST', /\/release$/)).toEqual([])
+    const { status, err } = await box.run([group, 'release', (await warm()).id, '--no-delete', '--delete'])
+    expect([status, err, coordinator.calls('POST', /\/release$/)]).toEqual([2, expect.stringContaining('contradict each other'), []])
   })
 
   it('stop drops the claim only after the removal is proved (leases R39)', async () => {
