@@ -158,7 +158,8 @@ const serveOnce = async ({ settings, sweeps, rates, prune, work }: ServeOptions,
   })
   const giveUp = async (served: ServedPrune | null): Promise<void> => {
     await served?.close(0)
-    await engine.stop(0)
+    // Its last word needs the database, which may be why it gives up.
+    await engine.stop(0).catch(() => {})
     await store.close()
     unlock()
   }
@@ -170,7 +171,11 @@ const serveOnce = async ({ settings, sweeps, rates, prune, work }: ServeOptions,
           await giveUp(null)
           throw error
         })
-  await engine.start()
+  // Half started it would neither serve nor end, and its alive marks would hide the downtime (decisions 1).
+  await engine.start().catch(async (error: unknown) => {
+    await giveUp(served)
+    throw error
+  })
   const api = await createApi({
     context: engine.context,
     engine,

@@ -148,8 +148,11 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
       await Promise.all(pipelines.map((pipeline) => pipeline.stop(graceMs)))
       await sealer.stop()
       await newsroom.stop()
-      await whereabouts.stop()
-      await awake.stop()
+      try {
+        await whereabouts.stop()
+      } finally {
+        await awake.stop()
+      }
     },
     ready: () => running,
     forked: whereabouts.forked,

@@ -3,8 +3,9 @@ import { execFile } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { cleanEnvironment, executable, freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
+import { cleanEnvironment, executable, freePort, killCoordinators, leasehold, startCoordinator } from '../support/coordinator.ts'
 import { until } from '../support/until.ts'
 
 let data: string
@@ -39,6 +40,18 @@ describe('in a folder that was deleted', () => {
 
   it('help is still given', async () => {
     expect((await inDeleted('run', '--help')).status).toBe(0)
+  })
+})
+
+describe('a coordinator whose database fails in the middle of its start', () => {
+  it('ends, so that its supervisor starts it again', async () => {
+    const port = await freePort()
+    await (await startCoordinator({ data, port })).stop()
+    const database = new DatabaseSync(join(data, 'leasehold.db'))
+    database.exec('alter table instances rename column fleet to broken')
+    database.close()
+    const ran = await leasehold(['serve'], { env: { LEASEHOLD_DATA: data, LEASEHOLD_PORT: String(port) }, cwd: data })
+    expect(ran).toMatchObject({ status: 1, stderr: expect.stringContaining('no such column') })
   })
 })
 
