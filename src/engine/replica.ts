@@ -9,18 +9,7 @@ import type { Tx } from '../store/store.ts'
 import type { EngineContext } from './context.ts'
 import type { RetainPolicy } from './retain.ts'
 
-export interface Self {
-  id: string
-  host: string
-  machine_id: string
-  boot_id: string
-  pid_namespace: string
-  pid: number
-  pid_start: string
-  version: string
-  /** JSON of `ReplicaSettings`. */
-  settings: string
-}
+export type Self = Omit<ReplicaRow, 'started_at' | 'alive_at' | 'stopped_at' | 'skew_ms'>
 
 /** Facts that make this process itself. Where the host does not say them, others only ever wait for its locks to end. */
 export const describeSelf = (id: string, version: string, settings: ReplicaSettings): Self => ({
