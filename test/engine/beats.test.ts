@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { applyToKnown } from '../../src/engine/leases/beat-apply.ts'
 import { leaseById, type LeaseRow } from '../../src/store/leases.ts'
 import type { Tx } from '../../src/store/store.ts'
-import { createHeartbeat, getLease, releaseLease } from '../../src/engine/leases/index.ts'
+import { createHeartbeat, createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
 import { gate } from '../support/scripted-provider.ts'
 import { startedEngines } from '../support/lease-suite.ts'
@@ -57,23 +57,20 @@ eachStore('the beats of a lease', (open) => {
 
   it('a beat calls no provider, and costs as many statements among many leases as alone (leases R28)', async () => {
     const { engine, provider } = await started()
+    const { store } = engine.context
     const beat = createHeartbeat(engine.context)
     const lease = await leaseOn(engine)
+    // No pipeline runs, so every statement is the beat's own.
+    await engine.stop()
+    const beaten = (): Promise<string[]> => statementsOf(store, () => beat(ann, lease.id, {}))
     const calls = provider.calls.length
-    /** The looks of the pipelines for work, and what the sealer does, are not its own. */
-    const isOwn = (text: string): boolean =>
-      /leases|instances|attempts/.test(text) && (!/due_at/.test(text) || /seen_due_at|due_at = \?/.test(text))
-    const beaten = async (): Promise<string[]> => (await statementsOf(engine.context.store, () => beat(ann, lease.id, {}))).filter(isOwn)
     // What never changes of a lease is read with its first beat, and known after.
     await beaten()
     const alone = await beaten()
-    for (let i = 0; i < 20; i++) await leaseOn(engine)
-    const called = provider.calls.length
-    const amongMany = await beaten()
+    for (let i = 0; i < 20; i++) await createLease(engine.context, ann, {})
     expect(alone.length).toBeGreaterThan(0)
-    expect(amongMany).toEqual(alone)
-    expect(called - calls).toBe(20)
-    expect(provider.calls.length).toBe(called)
+    expect(await beaten()).toEqual(alone)
+    expect(provider.calls.length).toBe(calls)
   })
 
   it('what another replica changed since this one last beat is seen, and counts (leases R20-R23)', async () => {
