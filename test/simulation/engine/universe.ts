@@ -44,22 +44,19 @@ export const openUniverse = (
   monotonic: 'runs' | 'stands' = 'runs',
 ): Universe => {
   const ids = chanceOf(seed ^ 0x1d5)
-  const timers = new Map<number, Timer>()
-  let serial = 0
+  const timers = new Map<unknown, Timer>()
   let now = 0
   let immediates = 0
   let open = true
 
   const start = (run: () => void, ms: number, every: boolean): object => {
-    const id = ++serial
     const wait = Math.max(1, Math.floor(ms) || 1)
-    if (open) timers.set(id, { due: now + wait, every: every ? wait : null, run })
-    const handle = { unref: () => handle, ref: () => handle, [Symbol.toPrimitive]: () => id }
+    const handle = { unref: () => handle, ref: () => handle }
+    if (open) timers.set(handle, { due: now + wait, every: every ? wait : null, run })
     return handle
   }
-  const stop = (handle: unknown): void => {
-    if (typeof handle === 'object' && handle !== null) timers.delete(Number(handle))
-  }
+  /** By the handle itself: by its number, one of an earlier world would stop a timer of this one. */
+  const stop = (handle: unknown): void => void timers.delete(handle)
   const immediate = (run: (...args: unknown[]) => void, ...args: unknown[]): NodeJS.Immediate => {
     immediates++
     return realImmediate(() => {
@@ -78,6 +75,7 @@ export const openUniverse = (
   const dateNow = Date.now
   const performanceNow = Reflect.get(performance, 'now') as () => number
   const mathRandom = Math.random
+  const signalTimeout = Reflect.get(AbortSignal, 'timeout')
   const { randomBytes, randomFillSync, randomInt } = crypto
   const promised = timersPromises.setImmediate
 
@@ -92,6 +90,11 @@ export const openUniverse = (
   Date.now = () => startAt + now + wallIsAheadMs
   performance.now = () => 1_000 + (monotonic === 'runs' ? now : 0)
   Math.random = ids.next
+  AbortSignal.timeout = (ms) => {
+    const end = new AbortController()
+    start(() => end.abort(new DOMException('timed out', 'TimeoutError')), ms, false)
+    return end.signal
+  }
   Object.assign(crypto, {
     randomBytes: (size: number) => Buffer.from(Array.from({ length: size }, () => ids.pick(256))),
     randomFillSync: (bytes: Buffer) => bytes.set(bytes.map(() => ids.pick(256))),
@@ -107,7 +110,7 @@ export const openUniverse = (
   const fireDue = (): boolean => {
     const due = [...timers].filter(([, timer]) => timer.due <= now)
     if (due.length === 0) return false
-    due.sort(([a, one], [b, two]) => one.due - two.due || a - b)
+    due.sort(([, one], [, two]) => one.due - two.due)
     for (const [id, timer] of due) {
       // Cleared by one that fired before it.
       if (!timers.has(id)) continue
@@ -132,6 +135,7 @@ export const openUniverse = (
       Date.now = dateNow
       performance.now = performanceNow
       Math.random = mathRandom
+      AbortSignal.timeout = signalTimeout
       useUpDrawnBytes()
       Object.assign(crypto, { randomBytes, randomFillSync, randomInt })
       Object.assign(timersPromises, { setImmediate: promised })
