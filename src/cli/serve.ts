@@ -8,6 +8,7 @@ import { firstStart, needsAdminToken } from '../engine/admin/index.ts'
 import { createEngine, type Engine } from '../engine/engine.ts'
 import { installationOf } from '../engine/installation.ts'
 import { secret } from '../lib/ids.ts'
+import { withTeardown, type AtEnd } from '../lib/teardown.ts'
 import { tryFileLock } from '../store/claim-lock.ts'
 import { isDirectClaim } from '../model/claim.ts'
 import { openClaims } from '../store/claims.ts'
@@ -16,13 +17,14 @@ import type { Store } from '../store/store.ts'
 import { createLog, type Logger } from '../telemetry/log.ts'
 import { createMetrics } from '../telemetry/metrics.ts'
 import { createProviders } from './serve-providers.ts'
-import { openPrune, startPrune, type ServedPrune } from './serve-prune.ts'
+import { openPrune, startPrune } from './serve-prune.ts'
 import { packageVersion } from './support/version.ts'
 import { CliError, exitCodes, messageOf } from './support/errors.ts'
 import type { ServeOptions } from './support/serve-options.ts'
 import { sweepsOff } from '../model/sweep-settings.ts'
 
 const stopGraceMs = 10_000
+const stopSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 const dayMs = 86_400_000
 
 /** One coordinator per SQLite folder: the kernel holds the lock, so it goes when its holder dies, however that dies. */
@@ -109,7 +111,7 @@ export const serve = async (options: ServeOptions): Promise<void> => {
   const log = createLog(options.settings.logLevel.value)
   let port = options.settings.port.value
   for (;;) {
-    const end = await serveOnce(options, port, log)
+    const end = await withTeardown((atEnd) => serveOnce(options, port, log, atEnd))
     if (end.kind === 'signal') return
     // Under the address that its clients know.
     port = end.port
@@ -119,12 +121,21 @@ export const serve = async (options: ServeOptions): Promise<void> => {
 
 type End = { kind: 'signal' } | { kind: 'forked'; port: number }
 
-const serveOnce = async ({ settings, sweeps, rates, prune, work }: ServeOptions, wantedPort: number, log: Logger): Promise<End> => {
+/** A start that fails is taken down too: half started it would neither serve nor end, and its alive marks would hide the downtime (decisions 1). */
+const serveOnce = async (
+  { settings, sweeps, rates, prune, work }: ServeOptions,
+  wantedPort: number,
+  log: Logger,
+  atEnd: AtEnd,
+): Promise<End> => {
+  const asked = Promise.withResolvers<NodeJS.Signals>()
+  for (const name of stopSignals) atEnd(() => process.removeListener(name, asked.resolve))
   const data = settings.data.value
   mkdirSync(data, { recursive: true, mode: 0o700 })
   chmodSync(data, 0o700)
-  const unlock = settings.databaseUrl.value === null ? await lockFolder(data) : () => {}
+  if (settings.databaseUrl.value === null) atEnd(await lockFolder(data))
   const store = await openDatabase(settings, data)
+  atEnd(() => store.close())
   const providers = createProviders(data, (await installationOf(store)).installation_id)
   const metrics = createMetrics({ ofProcess: true })
   const engine = await createEngine({
@@ -156,26 +167,11 @@ const serveOnce = async ({ settings, sweeps, rates, prune, work }: ServeOptions,
     // A database may name a provider that this program does not have.
     sweepSettings: (provider) => sweeps.get(provider) ?? sweepsOff(`no provider "${provider}"`),
   })
-  const giveUp = async (served: ServedPrune | null): Promise<void> => {
-    await served?.close(0)
-    // Its last word needs the database, which may be why it gives up.
-    await engine.stop(0).catch(() => {})
-    await store.close()
-    unlock()
-  }
+  atEnd(() => engine.stop(stopGraceMs))
   const tokenFile = await ensureAdminToken(engine, data)
-  const served =
-    prune === null
-      ? null
-      : await openPrune(prune, engine.context, data, process.env).catch(async (error: unknown) => {
-          await giveUp(null)
-          throw error
-        })
-  // Half started it would neither serve nor end, and its alive marks would hide the downtime (decisions 1).
-  await engine.start().catch(async (error: unknown) => {
-    await giveUp(served)
-    throw error
-  })
+  const served = prune === null ? null : await openPrune(prune, engine.context, data, process.env)
+  atEnd(() => served?.close(stopGraceMs))
+  await engine.start()
   const api = await createApi({
     context: engine.context,
     engine,
@@ -186,11 +182,11 @@ const serveOnce = async ({ settings, sweeps, rates, prune, work }: ServeOptions,
     host: settings.host.value,
     prune: served?.prune ?? null,
   })
+  atEnd(() => api.close())
   try {
     if (served !== null) await startPrune(served)
     await api.listen({ host: settings.host.value, port: wantedPort })
   } catch (error) {
-    await giveUp(served)
     if (error instanceof CliError) throw error
     const inUse = (error as { code?: string }).code === 'EADDRINUSE'
     throw new CliError(
@@ -204,6 +200,7 @@ const serveOnce = async ({ settings, sweeps, rates, prune, work }: ServeOptions,
   const url = `http://${settings.host.value.includes(':') ? `[${settings.host.value}]` : settings.host.value}:${port}`
   // So that this user's commands find it also when the port came by a flag.
   writeFileSync(join(data, 'serve.url'), `${url}\n`, { mode: 0o600 })
+  atEnd(() => withdrawUrl(join(data, 'serve.url'), url))
   // Node writes what it compiled only at a clean exit: a coordinator that is killed would compile everything again at each start.
   flushCompileCache()
   log.info(
@@ -213,19 +210,10 @@ const serveOnce = async ({ settings, sweeps, rates, prune, work }: ServeOptions,
   if (tokenFile !== null)
     log.info({}, `first start: the admin's token is in ${tokenFile}; the commands of this user on this machine find it by themselves`)
   warnOfDirect(data, log)
-  const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
-  const asked = Promise.withResolvers<NodeJS.Signals>()
-  for (const name of names) process.once(name, asked.resolve)
+  for (const name of stopSignals) process.once(name, asked.resolve)
   const offering = setInterval(() => offerUrl(join(data, 'serve.url'), url), offerEveryMs)
   const signal = await Promise.race([asked.promise, engine.forked.then(() => null)])
   clearInterval(offering)
   if (signal !== null) log.info({ signal }, 'stopping: calls in flight are let finish')
-  await api.close()
-  await served?.close(stopGraceMs)
-  await engine.stop(stopGraceMs)
-  await store.close()
-  withdrawUrl(join(data, 'serve.url'), url)
-  unlock()
-  for (const name of names) process.removeListener(name, asked.resolve)
   return signal === null ? { kind: 'forked', port } : { kind: 'signal' }
 }
