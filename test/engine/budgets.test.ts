@@ -10,7 +10,7 @@ import type { RateReport } from '../../src/model/budget.ts'
 import type { Store } from '../../src/store/store.ts'
 import { ann, leaseOn, leaseWhen, makeEngine, root } from '../support/engine.ts'
 import { fleetOf, instancesOf } from '../support/fleets.ts'
-import { scriptedProvider, testScope, type Scripted } from '../support/scripted-provider.ts'
+import { scriptedProvider, testScope, wipingProvider, type Scripted } from '../support/scripted-provider.ts'
 import { statementsOf } from '../support/statements.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
 import { until } from '../support/until.ts'
@@ -30,10 +30,9 @@ eachStore('a throttled account', (open, database) => {
   afterEach(async () => {
     for (const engine of engines.splice(0)) await engine.stop(0)
   })
-  const begin = async (): Promise<{ store: Store; provider: Scripted; engine: Engine }> => {
+  const begin = async (provider = scriptedProvider()): Promise<{ store: Store; provider: Scripted; engine: Engine }> => {
     const store = await open()
     await setClock(store, t0)
-    const provider = scriptedProvider()
     const engine = await makeEngine(store, provider)
     engines.push(engine)
     await engine.start()
@@ -147,6 +146,19 @@ eachStore('a throttled account', (open, database) => {
     await expect(clear()).rejects.toBeInstanceOf(WaitsForBudget)
   })
 
+  it('loses no box of a fleet when it is throttled in the middle of a wipe: that waits, and is done again', async () => {
+    const { store, provider, engine } = await begin(wipingProvider())
+    await fleetOf(engine, 1)
+    const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 3600 })
+    provider.onClear = async () => void (await engine.context.budgets.heard(account, 'read', throttled(30_000)))
+    await releaseLease(engine.context, ann, lease.id, {})
+    await until(async () => (await instancesOf(store)).some((row) => row.id === lease.instanceID && row.waits_until !== null), 'it waits')
+    provider.onClear = undefined
+    await advance(store, 60_000)
+    await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'returned')
+    expect(provider.count('clear')).toBe(2)
+  })
+
   it('has the boxes of a fleet read no faster than its rate, and all of them in the end', async () => {
     const { store, provider, engine } = await begin()
     await fleetOf(engine, 6)
@@ -208,6 +220,8 @@ eachStore('a throttled account', (open, database) => {
   it('where nothing limits an account, a call writes nothing, and a beat asks for nothing', async () => {
     const { engine, store } = await begin()
     const lease = await leaseOn(engine)
+    // Or what its pipelines send meanwhile would be counted.
+    await engine.stop()
     const budgets = createBudgets(store, () => null)
     await budgets.admit(account, 'read')
     const statements = await statementsOf(store, async () => {

@@ -13,6 +13,7 @@ import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
+import { passWaits } from '../budget/waits.ts'
 import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../open-removals.ts'
 import { stillStands, type Held } from '../pipeline.ts'
@@ -76,10 +77,16 @@ const recordAnswer = (tx: Tx, work: ProvisionWork, intentId: string, answer: Wip
     recordOf(tx, work, 'outcome', intentId, { kind: answer.kind, ...(answer.kind === 'failed' ? { why: redact(answer.why) } : {}) }),
   ])
 
-const clear = (provider: Provider, wipe: Wipe, work: ProvisionWork, identity: ResourceIdentity, held: Held): Promise<WipeOutcome> =>
+const clear = (
+  provider: Provider,
+  wipe: Wipe,
+  work: ProvisionWork,
+  identity: ResourceIdentity,
+  held: Held,
+): Promise<WipeOutcome & { error?: unknown }> =>
   withDeadline(`wiping ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, held.signal, (signal) =>
     wipe.clear(identity, work.config, { signal, stands: () => !signal.aborted && stillStands(held) }),
-  ).catch((error: unknown) => ({ kind: 'failed', why: errorText(error) }) as const)
+  ).catch((error: unknown) => ({ kind: 'failed', why: errorText(error), error }) as const)
 
 const prove = async (provider: Provider, wipe: Wipe, work: ProvisionWork, identity: ResourceIdentity, held: Held): Promise<Verdict> => {
   const seen = await withDeadline(
@@ -87,7 +94,10 @@ const prove = async (provider: Provider, wipe: Wipe, work: ProvisionWork, identi
     provider.callDeadlineSeconds * 1000,
     held.signal,
     (signal) => wipe.leftovers(identity, work.config, { signal }),
-  ).catch((error: unknown): LeftoverOutcome => ({ kind: 'incomplete', why: errorText(error) }))
+  ).catch((error: unknown): LeftoverOutcome => {
+    passWaits(error)
+    return { kind: 'incomplete', why: errorText(error) }
+  })
   if (seen.kind === 'incomplete') return { kind: 'failed', why: `what is left in it could not be listed: ${seen.why}` }
   if (seen.left.length > 0)
     return { kind: 'failed', why: `still there: ${seen.left.slice(0, 5).join(', ')}${seen.left.length > 5 ? ', …' : ''}` }
@@ -162,6 +172,8 @@ export const wipeBox = async (
   if (intent.kind === 'lost' || !stillStands(held)) return
   const answer = await clear(provider, wipe, work, identity, held)
   await context.store.write((tx) => recordAnswer(tx, work, intent.id, answer))
+  // Only now: its intent has an outcome also where the account's rate let no call through.
+  passWaits(answer.error)
   const verdict: Verdict = answer.kind === 'wiped' ? await prove(provider, wipe, work, identity, held) : answer
   // A lost lock or our own end says nothing of the box: whoever has the row next begins again.
   if (!stillStands(held)) return
