@@ -115,7 +115,7 @@ export const decideDue = (lease: LeaseFacts, now: number): DueDecision => {
     if (!isExpired(lease.expiresAt, now)) {
       const at = Math.min(lease.expiresAt, hardEnd(lease))
       const warnAt = idleWarningAt(lease)
-      if (warnAt === null || lease.state !== 'active') return { kind: 'later', at }
+      if (warnAt === null) return { kind: 'later', at }
       if (now < warnAt) return { kind: 'later', at: warnAt }
       return { kind: 'warn-idle', at, leftSeconds: Math.ceil((lease.expiresAt - now) / 1000) }
     }

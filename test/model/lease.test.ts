@@ -158,7 +158,7 @@ describe('what the due time of a lease means', () => {
     ['active', -360_001, { kind: 'later', at: t0 + 1_440_000 }],
     ['active', -1, { kind: 'warn-idle', at: t0 + 1_800_000, leftSeconds: 1 }],
     ['active', 0, { kind: 'expire' }],
-    ['provisioning', -1, { kind: 'later', at: t0 + 1_800_000 }],
+    ['provisioning', -1, { kind: 'warn-idle', at: t0 + 1_800_000, leftSeconds: 1 }],
     ['provisioning', 0, { kind: 'expire-provisioning' }],
     ['released', 0, { kind: 'nothing' }],
     ['expired', 0, { kind: 'nothing' }],
