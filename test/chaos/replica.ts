@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, existsSync, fstatSync, globSync, openSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { cleanEnvironment } from '../support/coordinator.ts'
+import { cleanEnvironment, executable } from '../support/coordinator.ts'
 import { until } from '../support/until.ts'
 
 /** libfaketime of this machine; null: it is not installed. */
@@ -53,6 +53,8 @@ export interface Replica {
 const setpriv = '/usr/bin/setpriv'
 const restartMs = 300
 const stopMs = 25_000
+/** A start of the version before may hang, and can't be mended any more: it gets a supervisor's start timeout. This version gets none. */
+const olderStartMs = 60_000
 
 export const startReplica = (options: ReplicaOptions): Replica => {
   const { name, port, logFile } = options
@@ -90,7 +92,9 @@ export const startReplica = (options: ReplicaOptions): Replica => {
     const started = spawn(tied[0] as string, [...tied.slice(1), 'serve'], { env, cwd: options.data, stdio: ['ignore', 'ignore', log] })
     closeSync(log)
     child = started
+    const hung = program === executable ? undefined : setTimeout(() => void (served() || kill()), olderStartMs)
     started.once('exit', (status, signal) => {
+      clearTimeout(hung)
       if (!wanted) return
       if (!killing) {
         unasked.push({ replica: name, status, signal, served: served(), log: life().slice(-2_000) })
