@@ -134,8 +134,8 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
       await whereabouts.start()
       await store.write(lookAtIdle)
       if (context.work === 'all') {
+        await enrolment.start()
         for (const pipeline of pipelines) pipeline.start()
-        enrolment.start()
       }
       retention.start()
       sealer.start()

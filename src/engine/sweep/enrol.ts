@@ -41,21 +41,22 @@ export const enrolMissing = async (context: EngineContext): Promise<number> => {
 }
 
 export interface Enrolment {
-  start(): void
+  /** Resolves when those that are missing now are enrolled, or the log says why not. */
+  start(): Promise<void>
   stop(): void
 }
 
 export const createEnrolment = (context: EngineContext): Enrolment => {
   let timer: NodeJS.Timeout | undefined
-  const run = (): void =>
-    void enrolMissing(context).then(
+  const run = (): Promise<unknown> =>
+    enrolMissing(context).then(
       (fresh) => fresh > 0 && context.signals.wake('sweep'),
       (error: unknown) => context.log.error({ error: errorText(error) }, 'backends could not be enrolled for sweeps'),
     )
   return {
-    start() {
-      run()
-      timer = setInterval(run, everyMs)
+    async start() {
+      timer = setInterval(() => void run(), everyMs)
+      await run()
     },
     stop: () => clearInterval(timer),
   }
