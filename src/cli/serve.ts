@@ -134,6 +134,9 @@ const serveOnce = async (
   mkdirSync(data, { recursive: true, mode: 0o700 })
   chmodSync(data, 0o700)
   if (settings.databaseUrl.value === null) atEnd(await lockFolder(data))
+  let url = ''
+  // Not before its calls in flight have ended: this user's commands would turn to the default port meanwhile.
+  atEnd(() => url !== '' && withdrawUrl(join(data, 'serve.url'), url))
   const store = await openDatabase(settings, data)
   atEnd(() => store.close())
   const providers = createProviders(data, (await installationOf(store)).installation_id)
@@ -197,10 +200,9 @@ const serveOnce = async (
     )
   }
   const { port } = api.server.address() as AddressInfo
-  const url = `http://${settings.host.value.includes(':') ? `[${settings.host.value}]` : settings.host.value}:${port}`
+  url = `http://${settings.host.value.includes(':') ? `[${settings.host.value}]` : settings.host.value}:${port}`
   // So that this user's commands find it also when the port came by a flag.
   writeFileSync(join(data, 'serve.url'), `${url}\n`, { mode: 0o600 })
-  atEnd(() => withdrawUrl(join(data, 'serve.url'), url))
   // Node writes what it compiled only at a clean exit: a coordinator that is killed would compile everything again at each start.
   flushCompileCache()
   log.info(
