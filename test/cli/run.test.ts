@@ -1,5 +1,5 @@
 import { spawn, type ChildProcess } from 'node:child_process'
-import { mkdirSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
@@ -27,6 +27,14 @@ const until = async (what: string, condition: () => boolean, limitMs = 10_000): 
   for (const deadline = performance.now() + limitMs; !condition(); await sleep(10))
     if (performance.now() > deadline) throw new Error(`never: ${what}`)
 }
+
+const raiseFlag = (): void => writeFileSync(join(box.root, 'flag'), '')
+const untilFlag = (afterwards = 'true'): string[] => [
+  'sh',
+  '-c',
+  `while [ -d "$0" ] && [ ! -e "$0/flag" ]; do sleep 0.05; done; ${afterwards}`,
+  box.root,
+]
 
 describe('run', () => {
   it('exits with the status of the command, releases with no word on deletion, and drops the claim with the proof', async () => {
@@ -83,11 +91,16 @@ describe('run', () => {
   })
 
   it('beats while the command runs, at a third of the idle time (leases R26)', async () => {
-    const { status } = await box.run(['run', '--idle', '1s', '--', 'sleep', '1.2'])
-    expect(status).toBe(0)
-    const beats = coordinator.calls('POST', /heartbeat$/).length
-    expect(beats).toBeGreaterThanOrEqual(2)
-    expect(beats).toBeLessThanOrEqual(4)
+    const times: number[] = []
+    coordinator.override = ({ path }) => {
+      if (path.endsWith('/heartbeat') && times.push(performance.now()) === 5) raiseFlag()
+      return null
+    }
+    const startedAt = performance.now()
+    expect((await box.run(['run', '--idle', '1s', '--', ...untilFlag()])).status).toBe(0)
+    // A busy machine makes single beats late, and none early.
+    expect((performance.now() - startedAt) / times.length).toBeGreaterThan(300)
+    expect(Math.min(...times.map((at, i) => at - (times[i - 1] ?? startedAt)))).toBeLessThan(500)
   })
 
   it('tolerates beats that fail, and warns once of that, and once when the lease has ended', async () => {
@@ -95,10 +108,11 @@ describe('run', () => {
     coordinator.override = ({ path }) => {
       if (!path.endsWith('/heartbeat')) return null
       beats += 1
+      if (beats === 3) raiseFlag()
       if (beats === 2) return { status: 409, body: { error: 'claim_refused', message: 'its claim is locked' } }
       return beats < 3 ? 'drop' : { status: 409, body: { error: 'lease_ended', message: 'the lease has ended' } }
     }
-    const { status, err } = await box.run(['run', '-q', '--idle', '1s', '--', 'sleep', '2'])
+    const { status, err } = await box.run(['run', '-q', '--idle', '1s', '--', ...untilFlag('sleep 1')])
     expect(status).toBe(0)
     expect(beats).toBe(3)
     expect(err.match(/a heartbeat failed, and is tried again; without one, lease lh_\w+ may end at 2/g)).toHaveLength(1)

@@ -146,17 +146,24 @@ eachStore('a throttled account', (open, database) => {
     await expect(clear()).rejects.toBeInstanceOf(WaitsForBudget)
   })
 
-  it('loses no box of a fleet when it is throttled in the middle of a wipe: that waits, and is done again', async () => {
+  it.each([
+    ['before', 'onRead', 1],
+    ['in the middle of', 'onClear', 2],
+  ] as const)('has a box wait that meets it %s its wipe, and takes it back into its fleet afterwards', async (_when, hook, clears) => {
     const { store, provider, engine } = await begin(wipingProvider())
     await fleetOf(engine, 1)
     const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 3600 })
-    provider.onClear = async () => void (await engine.context.budgets.heard(account, 'read', throttled(30_000)))
+    provider[hook] = async () => {
+      if ((await instancesOf(store)).some((row) => row.wiping_since !== null))
+        await engine.context.budgets.heard(account, 'read', throttled(30_000))
+      return undefined
+    }
     await releaseLease(engine.context, ann, lease.id, {})
     await until(async () => (await instancesOf(store)).some((row) => row.id === lease.instanceID && row.waits_until !== null), 'it waits')
-    provider.onClear = undefined
+    provider[hook] = undefined
     await advance(store, 60_000)
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'returned')
-    expect(provider.count('clear')).toBe(2)
+    expect(provider.count('clear')).toBe(clears)
   })
 
   it('has the boxes of a fleet read no faster than its rate, and all of them in the end', async () => {

@@ -35,7 +35,9 @@ eachStore('the clock of a box that a release retains (leases R37)', (open) => {
     await until(async () => (await dueIn(engine, lease.id)) > 0, 'it is put off')
     expect(await dueIn(engine, lease.id)).toBe(30_000)
     let moved = 0
-    provider.rearm = async (_box, seconds) => void (moved = seconds)
+    const before = await engine.context.store.now()
+    // A worker of the first round may still be on its way.
+    provider.rearm = async (_box, seconds) => ((await engine.context.store.now()) === before ? first() : void (moved = seconds))
     await advance(engine.context.store, 30_000)
     await until(async () => (await dueIn(engine, lease.id)) === 3_600_000, 'it rests')
     expect(moved).toBe(retainSeconds)

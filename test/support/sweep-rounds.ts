@@ -1,5 +1,4 @@
 /** Sweeps as their schedule makes them, on a clock that stands still until it is moved: for suites about the gate and what it leaves on its rows. */
-import { enrolMissing } from '../../src/engine/sweep/enrol.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import type { Certificate } from '../../src/engine/sweep/certificate.ts'
 import type { Engine } from '../../src/engine/engine.ts'
@@ -10,6 +9,7 @@ import type { ListedResource } from '../../src/providers/contract.ts'
 import { insertBackend } from '../../src/store/backends.ts'
 import type { Store } from '../../src/store/store.ts'
 import { ann, leaseOn, leaseWhen, makeEngine } from './engine.ts'
+import { enrolAtRest } from './enrol.ts'
 import { sweepsAs } from './sweep-settings.ts'
 import { scriptedProvider, type Scripted } from './scripted-provider.ts'
 import { advance, setClock } from './stores.ts'
@@ -76,7 +76,7 @@ export const sweepRounds = async (
     cleanup: (backend = 'local') => cleanupOf(store, backend),
     open: () => openFindings(store),
     async round(afterMs = 2 * intervalMs, backend = 'local') {
-      await enrolMissing(engine.context)
+      await enrolAtRest(engine)
       const before = await until(async () => {
         const row = await cleanupOf(store, backend)
         return row.lock_owner === null ? row : undefined

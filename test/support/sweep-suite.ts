@@ -2,12 +2,12 @@
 import { afterEach } from 'vitest'
 import type { Engine } from '../../src/engine/engine.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
-import { enrolMissing } from '../../src/engine/sweep/enrol.ts'
 import type { SweepMode } from '../../src/model/sweep-settings.ts'
 import type { LeaseView } from '../../src/model/wire.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
 import type { Store } from '../../src/store/store.ts'
 import { ann, leaseOn, leaseWhen, makeEngine } from './engine.ts'
+import { enrolAtRest } from './enrol.ts'
 import { scriptedProvider } from './scripted-provider.ts'
 import { advance, setClock, type OpenStore } from './stores.ts'
 import { intervalMs, t0 } from './sweep-rounds.ts'
@@ -39,7 +39,7 @@ export const sweepSuite = (open: OpenStore) => {
 
   /** Moves the clock to the next time that a sweep is due, and waits until the row was processed. @returns the newest certificate */
   const nextSweep = async ({ store, engine }: Pick<World, 'store' | 'engine'>, afterMs = 2 * intervalMs) => {
-    await enrolMissing(engine.context)
+    await enrolAtRest(engine)
     // One that is under way from before would end without a lock of its own to count.
     const before = await until(async () => {
       const row = await cleanup(store)

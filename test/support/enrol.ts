@@ -1,0 +1,12 @@
+import type { Engine } from '../../src/engine/engine.ts'
+import { enrolMissing } from '../../src/engine/sweep/enrol.ts'
+import type { Store } from '../../src/store/store.ts'
+
+/** Enrols for sweeps with nothing due: a tick that came before the suite has moved its clock would make a sweep that it did not ask for. */
+export const enrolAtRest = async ({ context }: Engine): Promise<void> => {
+  await context.store.write(async (tx) => {
+    const within: Pick<Store, 'read' | 'write'> = { read: (body) => body(tx), write: (body) => body(tx) }
+    if ((await enrolMissing({ ...context, store: within as Store })) > 0)
+      await tx.db.updateTable('cleanups').set({ due_at: null }).where('lock_fence', '=', 0).execute()
+  })
+}
