@@ -124,7 +124,7 @@ const obstacle = (context: EngineContext, actor: Actor, row: PlanRow): string | 
   if (row.project === noProject) return null
   const mode = context.sweepSettings(row.provider).mode
   if (mode.value !== 'delete')
-    return `sweeps of "${row.provider}" are in mode ${mode.value} (${mode.origin}): nothing found is taken back, approved or not`
+    return `sweeps of "${row.provider}" are in mode ${mode.value} (${mode.origin}): nothing found is taken back, approved or not; that takes mode delete (LEASEHOLD_ORPHAN_CLEANUP_MODE)`
   return null
 }
 
