@@ -5,7 +5,6 @@ import type { FoundResource, Provider } from '../providers/contract.ts'
 import { attemptById, identityColumns, updateAttempt, type AttemptRow } from '../store/attempts.ts'
 import { stillHeld, unlocked } from '../store/due.ts'
 import { appendEvents } from '../store/events.ts'
-import { isKnownDead } from '../store/replicas.ts'
 import type { Tx } from '../store/store.ts'
 import { openRemovals } from './open-removals.ts'
 import type { Held } from './pipeline.ts'
@@ -67,21 +66,28 @@ export const applyContradiction = async (tx: Tx, held: Held, work: ProvisionWork
   })
 }
 
-export const applyNotFound = async (tx: Tx, held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
+/** What held before the provider was asked: its answer proves nothing of a later time (I5). */
+export interface Asked {
+  /** ms */
+  at: number
+  callerDead: boolean
+}
+
+export const applyNotFound = async (tx: Tx, held: Held, work: ProvisionWork, provider: Provider, asked: Asked): Promise<void> => {
   const fresh = await reload(tx, held, work)
   // The late answer of an earlier holder has settled it meanwhile: the next step goes by that.
   if (fresh?.attempt?.outcome !== 'open') return putOff(tx, held, work, 0)
   await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
   const sighted = { ...fresh.attempt, absent_since: fresh.attempt.absent_since ?? tx.now, absent_count: fresh.attempt.absent_count + 1 }
-  const callerDead = fresh.attempt.called_by !== null && (await isKnownDead(tx, fresh.attempt.called_by))
   const facts = { absentSince: sighted.absent_since, absentCount: sighted.absent_count, deadlineAt: sighted.deadline_at }
-  const absent = provedAbsent(facts, provider.visibilitySeconds, callerDead, tx.now)
+  const provesAt = (at: number): boolean => provedAbsent(facts, provider.visibilitySeconds, asked.callerDead, at)
+  const absent = provesAt(asked.at)
   await updateAttempt(tx, fresh.attempt.id, {
     absent_since: sighted.absent_since,
     absent_count: sighted.absent_count,
     ...(absent ? { outcome: 'absent' as const, ended_at: tx.now } : {}),
   })
-  await putOff(tx, held, fresh, absent ? 0 : nextLookMs(provider.visibilitySeconds))
+  await putOff(tx, held, fresh, provesAt(tx.now) ? 0 : nextLookMs(provider.visibilitySeconds))
   if (!absent) return
   const targets = [...(fresh.lease ? [leaseTarget(fresh.lease)] : []), instanceTarget(fresh.instance)]
   await appendEvents(tx, [event(tx, 'attempt.absent', { number: fresh.attempt.number }, { project: fresh.instance.project, targets })])

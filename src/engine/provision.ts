@@ -8,6 +8,7 @@ import { brokeredLabels, fleetLabels } from '../model/labels.ts'
 import { judgeLookUp, nextStep } from '../model/provision.ts'
 import type { CreateOutcome, CreateRequest, FindOutcome, Provider } from '../providers/contract.ts'
 import type { AttemptRow } from '../store/attempts.ts'
+import { isKnownDead } from '../store/replicas.ts'
 import type { OperationClass } from '../model/budget.ts'
 import { passWaits, WaitsForBudget } from './budget/waits.ts'
 import { leaseToken } from './lease-token.ts'
@@ -20,7 +21,7 @@ import { graceAfterCoordinatorSeconds } from './rearm.ts'
 import { createReach, type Reach, type Unreached } from './reach.ts'
 import { applyOutOfReach, closeUnmade, giveUp, openNextAttempt } from './provision-end.ts'
 import { applyCreated, applyRejected, applyThrottled, applyUncertain, beginCall } from './provision-call.ts'
-import { applyContradiction, applyFound, applyNotFound, applyUnclear, putOff } from './provision-lookup.ts'
+import { applyContradiction, applyFound, applyNotFound, applyUnclear, putOff, type Asked } from './provision-lookup.ts'
 import { lifetimeMs, loadProvision, type ProvisionWork } from './provision-load.ts'
 import { pollReadiness, takeBackBound } from './provision-bound.ts'
 
@@ -155,15 +156,17 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
   }
 
   /** Not found in another account is not found nowhere. */
-  const notFound = async (held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
+  const notFound = async (held: Held, work: ProvisionWork, provider: Provider, asked: Asked): Promise<void> => {
     const unreached = await reached(held, work, provider, 'now')
     await store.write((tx) =>
-      unreached === null ? applyNotFound(tx, held, work, provider) : applyOutOfReach(tx, held, work, unreached.why),
+      unreached === null ? applyNotFound(tx, held, work, provider, asked) : applyOutOfReach(tx, held, work, unreached.why),
     )
   }
 
   const find = async (held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
     if (!work.attempt) return
+    const caller = work.attempt.called_by
+    const asked = { callerDead: caller !== null && (await store.read((session) => isKnownDead(session, caller))), at: await store.now() }
     const found = await lookUp(provider, work, held)
     const unclear = found.kind === 'incomplete' ? found : null
     const verdict = judgeLookUp(found.found ?? [], work.attempt.token, work.instance.ref, context.installation.installation_id)
@@ -177,7 +180,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
           return store.write((tx) =>
             applyContradiction(tx, held, work, found.contradictions.map((one) => `${one.nativeId}: ${one.why}`).join('; ')),
           )
-        return notFound(held, work, provider)
+        return notFound(held, work, provider, asked)
       case 'contradiction':
         return store.write((tx) => applyContradiction(tx, held, work, verdict.why))
       case 'one': {

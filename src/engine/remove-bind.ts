@@ -23,7 +23,7 @@ import { namesOf, type RemovalWork } from './remove-load.ts'
 import { applyBound } from './remove-members.ts'
 import { needsPerson } from './remove-stop.ts'
 import type { RemovalTools } from './remove-tools.ts'
-import { applyUnseen, countsFrom } from './remove-young.ts'
+import { applyUnseen, tooYoungUntil } from './remove-young.ts'
 import { acknowledgedOf, identitiesOf, plannedOf, progressOf } from './removal-row.ts'
 
 /** Has what is taken back more than one member, as far as is known before anything is read? */
@@ -209,11 +209,11 @@ const decide = async (
   const reads = await readAll(tools, work, provider, known, held.signal)
   const stopped = stoppedByReads(tools, held, work, reads)
   if (stopped !== null) return stopped
+  // Also its companions may not be seen until then.
+  const young = (await tooYoungUntil(store, work, provider)) !== null
   const seen = await lookAt(tools, held, work, provider, reads)
   if (seen.kind === 'failed') return settleBy(() => tools.failed({ held, work, ...seen }))
   const { members } = seen
-  // Also its companions may not be seen until then.
-  const young = (await store.now()) < countsFrom(work, provider)
   if (members.length === 0 && young && isGroup(work, provider)) {
     const error = 'nothing of its group is shown, and it is too young for that to prove anything'
     return settleBy(() => tools.failed({ held, work, error, contradiction: null }))

@@ -11,15 +11,14 @@ import { answeredMembers } from '../store/audit.ts'
 import { stillHeld } from '../store/due.ts'
 import type { RemovalRow } from '../store/removals.ts'
 import { applyHeld, applyPoll } from './remove-apply.ts'
-import { readMember } from './remove-calls.ts'
 import { applyDropped } from './remove-giveup.ts'
 import type { Gone } from './remove-gone.ts'
-import { judge, memberRead, type Judged } from './remove-judge.ts'
+import { memberRead, type Judged } from './remove-judge.ts'
 import type { RemovalWork } from './remove-load.ts'
 import { applyLapsed, lapse } from './remove-lapsed.ts'
 import { applyCascades, applyProgress, currentMember } from './remove-members.ts'
 import { needsPerson } from './remove-stop.ts'
-import { applyUnseen, believed } from './remove-young.ts'
+import { applyUnseen, readJudged } from './remove-young.ts'
 import type { RemovalTools } from './remove-tools.ts'
 import { acknowledgedOf, boundMembers, identitiesOf, namesIn, progressOf } from './removal-row.ts'
 import type { Held } from './pipeline.ts'
@@ -36,13 +35,7 @@ export const readAll = async (
   signal: AbortSignal,
 ): Promise<Reads> => {
   const read = await Promise.all(
-    identities.map(async (identity) => {
-      const answer = await readMember(tools.context.keyring, work, provider, identity, signal)
-      return {
-        identity,
-        judged: await believed(tools, work, provider, identity, judge(work, identity, answer, tools.installation), signal),
-      }
-    }),
+    identities.map(async (identity) => ({ identity, judged: await readJudged(tools, work, provider, identity, signal) })),
   )
   return new Map(read.map((one) => [wholeKey(one.identity), one]))
 }

@@ -7,39 +7,44 @@ import { wholeKey } from '../model/member-key.ts'
 import type { Provider, ResourceIdentity } from '../providers/contract.ts'
 import { answeredMembers } from '../store/audit.ts'
 import { stillHeld, unlocked } from '../store/due.ts'
-import type { Tx } from '../store/store.ts'
+import type { Store, Tx } from '../store/store.ts'
 import type { Held } from './pipeline.ts'
-import type { Judged } from './remove-judge.ts'
+import { readMember } from './remove-calls.ts'
+import { judge, type Judged } from './remove-judge.ts'
 import type { RemovalWork } from './remove-load.ts'
 import type { RemovalTools } from './remove-tools.ts'
+import { youngUntil } from './young.ts'
 
 /** Looked at again so soon, in case that it shows before. */
 const againMs = 15_000
 
-/** ms: from when a not-found of it counts. */
-export const countsFrom = ({ attempt, removal }: RemovalWork, provider: Pick<Provider, 'visibilitySeconds'>): number =>
-  absenceCountsFrom(
-    { deadlineAt: attempt.deadline_at, knownAt: attempt.native_id === null ? null : removal.opened_at },
-    provider.visibilitySeconds,
-  )
+/** `youngUntil` of what a removal takes back. */
+export const tooYoungUntil = (
+  store: Store,
+  { attempt, removal }: RemovalWork,
+  provider: Pick<Provider, 'visibilitySeconds'>,
+): Promise<number | null> => {
+  const made = { deadlineAt: attempt.deadline_at, knownAt: attempt.native_id === null ? null : removal.opened_at }
+  return youngUntil(store, absenceCountsFrom(made, provider.visibilitySeconds), removal.opened_at)
+}
 
-/** The same judgement, but for a not-found that does not count yet, or that is another account's: it is asked for now, and not remembered (orphans U16). */
-export const believed = async (
-  tools: Pick<RemovalTools, 'context' | 'reach'>,
+/** A fresh read, judged. No absence is a not-found that does not count yet, or that is another account's: it is asked for now, and not remembered (orphans U16). */
+export const readJudged = async (
+  tools: Pick<RemovalTools, 'context' | 'reach' | 'installation'>,
   work: RemovalWork,
   provider: Provider,
   identity: ResourceIdentity,
-  judged: Judged,
   signal: AbortSignal,
 ): Promise<Judged> => {
+  const { store, keyring } = tools.context
+  const until = await tooYoungUntil(store, work, provider)
+  const judged = judge(work, identity, await readMember(keyring, work, provider, identity, signal), tools.installation)
   if (judged.kind !== 'absent') return judged
-  const { store } = tools.context
   const elsewhere = await tools.reach(work, provider, signal, 'now')
   if (elsewhere !== null) return { kind: 'failed', error: elsewhere.why, contradiction: false }
-  const from = countsFrom(work, provider)
-  if (from === 0 || (await store.now()) >= from) return judged
+  if (until === null) return judged
   const answered = await store.read((session) => answeredMembers(session, work.removal.id))
-  return answered.has(wholeKey(identity)) ? judged : { kind: 'unseen', until: from }
+  return answered.has(wholeKey(identity)) ? judged : { kind: 'unseen', until }
 }
 
 export const applyUnseen = async (tx: Tx, held: Held, { removal }: RemovalWork, until: number): Promise<void> => {

@@ -21,16 +21,14 @@ import { outOfReachMs, type Unreached } from './reach.ts'
 import { rearm } from './rearm.ts'
 import { applyHeld, applyPoll, applyPutOff } from './remove-apply.ts'
 import { bindGroup, isGroup, nothingLeftOf } from './remove-bind.ts'
-import { readMember } from './remove-calls.ts'
 import { applyDropped, applyLook, kindOf } from './remove-giveup.ts'
 import { allAbsent, readAll, stepGroup } from './remove-group.ts'
-import { judge } from './remove-judge.ts'
 import { currentMember } from './remove-members.ts'
 import { loadRemovals, type RemovalWork } from './remove-load.ts'
 import { needsPerson } from './remove-stop.ts'
 import { createTools, stoppedByMode } from './remove-tools.ts'
 import { seeLeft } from './removal-left.ts'
-import { applyUnseen, believed, countsFrom } from './remove-young.ts'
+import { applyUnseen, readJudged, tooYoungUntil } from './remove-young.ts'
 import { applyReached, applyUnreached } from './remove-unreached.ts'
 import { identitiesOf, plannedOf, stoppedOf } from './removal-row.ts'
 
@@ -60,6 +58,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     if (member) return member
     const recorded = identityOf(work.attempt)
     if (recorded) return recorded
+    const unseen = await tooYoungUntil(store, work, provider)
     try {
       const found = await withDeadline('looking the attempt up', provider.callDeadlineSeconds * 1000, signal, (inner) =>
         provider.find(work.removal.ref, work.config, { signal: inner }),
@@ -69,7 +68,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
       const elsewhere = await tools.reach(work, provider, signal, 'now')
       if (elsewhere !== null) return { error: elsewhere.why, final: false }
       const verdict = judgeLookUp(found.found, work.attempt.token, work.removal.ref, installation)
-      if (verdict.kind === 'none' && (await store.now()) < countsFrom(work, provider)) return { unseen: countsFrom(work, provider) }
+      if (verdict.kind === 'none' && unseen !== null) return { unseen }
       if (verdict.kind !== 'one')
         return { error: verdict.kind === 'none' ? 'no identity was recorded, and its look-up finds nothing' : verdict.why, final: true }
       await store.write((tx) => updateAttempt(tx, work.attempt.id, identityColumns(verdict.candidate.resource)))
@@ -128,8 +127,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
 
   /** One resource is all there is: its exact not-found is the proof, and needs nobody (leases R80). */
   const stepOne = async (held: Held, work: RemovalWork, provider: Provider, identity: ResourceIdentity): Promise<void> => {
-    const read = await readMember(context.keyring, work, provider, identity, held.signal)
-    const judged = await believed(tools, work, provider, identity, judge(work, identity, read, installation), held.signal)
+    const judged = await readJudged(tools, work, provider, identity, held.signal)
     if (judged.kind === 'unseen') return store.write((tx) => applyUnseen(tx, held, work, judged.until))
     if (judged.kind === 'failed')
       return tools.failed({

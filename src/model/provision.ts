@@ -88,6 +88,7 @@ export const judgeLookUp = <C extends Candidate>(
  * May the attempt be called absent? Only after two looks that found nothing, the settle time, and when no call can still be under way
  * (decisions, Defaults: absence needs six times `visibilitySeconds` and two complete inventories).
  * @param callerDead the process that called is known to be dead, on this very machine
+ * @param now ms: when the last look began
  */
 export const provedAbsent = (
   attempt: Pick<AttemptFacts, 'absentSince' | 'absentCount' | 'deadlineAt'>,

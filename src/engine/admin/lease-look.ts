@@ -7,6 +7,7 @@ import type { AuditRow } from '../../model/wire.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { tellAccount, type OfBackend } from '../account.ts'
 import type { EngineContext } from '../context.ts'
+import { youngUntil } from '../young.ts'
 
 export interface Look {
   cloudStatus: AuditRow['cloudStatus']
@@ -39,13 +40,10 @@ const byExistence = (found: FoundResource): Look =>
     : missing(found.providerState, null)
 
 /** Nothing found says nothing of what was made just now (I5). */
-const notFound = async ({ store }: EngineContext, { visibilitySeconds }: Provider, { deadlineAt }: Subject, why: string): Promise<Look> => {
-  const from = deadlineAt === null ? 0 : absenceCountsFrom({ deadlineAt, knownAt: null }, visibilitySeconds)
-  return from > 0 && (await store.now()) < from ? failed(tooYoung(from)) : missing(null, why)
-}
+const notFound = (until: number | null, why: string): Look => (until === null ? missing(null, why) : failed(tooYoung(until)))
 
 const readIdentity = async (
-  context: EngineContext,
+  until: number | null,
   provider: Provider,
   subject: Subject,
   identity: ResourceIdentity,
@@ -56,7 +54,7 @@ const readIdentity = async (
     case 'present':
       return byExistence(answer.found)
     case 'absent':
-      return notFound(context, provider, subject, answer.proof)
+      return notFound(until, answer.proof)
     case 'replaced':
       return missing(null, answer.why)
     case 'unknown':
@@ -64,13 +62,11 @@ const readIdentity = async (
   }
 }
 
-const findByRef = async (context: EngineContext, provider: Provider, subject: Subject, ref: Ref, signal: AbortSignal): Promise<Look> => {
+const findByRef = async (until: number | null, provider: Provider, subject: Subject, ref: Ref, signal: AbortSignal): Promise<Look> => {
   const answer = await provider.find(ref, subject.config, { signal })
   if (answer.kind === 'incomplete') return failed(errorText(answer.why))
   const looks = answer.found.map(byExistence)
-  return (
-    looks.find((look) => look.cloudStatus === 'found') ?? looks[0] ?? notFound(context, provider, subject, `nothing carries the ref ${ref}`)
-  )
+  return looks.find((look) => look.cloudStatus === 'found') ?? looks[0] ?? notFound(until, `nothing carries the ref ${ref}`)
 }
 
 /** What another account does not have is not missing (leases R50, orphans R100, case leases 19). Null: it is the right one. */
@@ -89,14 +85,16 @@ const wrongAccount = async (
 }
 
 const look = async (context: EngineContext, provider: Provider, subject: Subject, signal: AbortSignal): Promise<Look> => {
-  const { identity, ref } = subject
+  const { identity, ref, deadlineAt } = subject
   const wrong = await wrongAccount(context, provider, subject, signal)
   if (wrong !== null) return wrong
+  const from = deadlineAt === null ? 0 : absenceCountsFrom({ deadlineAt, knownAt: null }, provider.visibilitySeconds)
+  const until = await youngUntil(context.store, from)
   if (identity !== null) {
-    const known = await readIdentity(context, provider, subject, identity, signal)
+    const known = await readIdentity(until, provider, subject, identity, signal)
     if (known.cloudStatus !== 'missing' || !subject.mayExist) return known
   }
-  return ref === null ? missing(null, 'nothing was ever asked for') : findByRef(context, provider, subject, ref, signal)
+  return ref === null ? missing(null, 'nothing was ever asked for') : findByRef(until, provider, subject, ref, signal)
 }
 
 /** @param signal ends the look; what it then does not know is `error` */

@@ -15,6 +15,7 @@ import { scopeOf } from '../admin/backends.ts'
 import { providerOf } from '../context.ts'
 import type { Door } from './door.ts'
 import type { LeaseRecord } from './record.ts'
+import { youngUntil } from '../young.ts'
 
 /** One call, within the provider's deadline. */
 export const ask = <T>(provider: Provider, what: string, call: (context: CallContext) => Promise<T>): Promise<T> =>
@@ -53,12 +54,13 @@ const look = async (door: Door, record: LeaseRecord): Promise<Sight> => {
   if (unreached !== null) return unreached
   const identity = attempt.outcome === 'open' ? null : identityOf(attempt)
   if (identity === null) return lookUp(door, record, provider)
+  const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: instance.changed_at }, provider.visibilitySeconds)
+  const until = await youngUntil(door.context.store, from)
   const read = await ask(provider, `reading ${identity.nativeId}`, (call) => provider.read(identity, config, call))
   if (read.kind === 'present') return present(door, record, identity, read.found)
   if (read.kind === 'replaced') return { kind: 'not_ours', why: read.why }
   if (read.kind === 'unknown') return { kind: 'unreadable', why: redact(read.error) }
-  const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: instance.changed_at }, provider.visibilitySeconds)
-  return (await door.context.store.now()) < from ? { kind: 'absence_unproved', why: tooYoung(from) } : { kind: 'absent', proof: read.proof }
+  return until !== null ? { kind: 'absence_unproved', why: tooYoung(until) } : { kind: 'absent', proof: read.proof }
 }
 
 /** Writes nothing. The account is read first: not found in another one says nothing (case leases 19). */

@@ -8,6 +8,7 @@ import type { AttemptRow } from '../../store/attempts.ts'
 import { passWaits } from '../budget/waits.ts'
 import type { EngineContext } from '../context.ts'
 import type { ProvisionWork } from '../provision-load.ts'
+import { youngUntil } from '../young.ts'
 
 export type Look =
   | { kind: 'ours'; found: FoundResource }
@@ -26,16 +27,14 @@ export const lookAt = async (
   signal: AbortSignal,
 ): Promise<Look> => {
   await budgets.admit({ provider: provider.name, scope: resource.scope }, 'read')
+  const until = await youngUntil(store, absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, provider.visibilitySeconds))
   try {
     const seen = await withDeadline('reading a box of a fleet', provider.callDeadlineSeconds * 1000, signal, (inner) =>
       provider.read(resource, config, { signal: inner }),
     )
     switch (seen.kind) {
-      case 'absent': {
-        const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, provider.visibilitySeconds)
-        if ((await store.now()) < from) return { kind: 'unknown', error: tooYoung(from) }
-        return { kind: 'ended', why: 'it is not there any more' }
-      }
+      case 'absent':
+        return until === null ? { kind: 'ended', why: 'it is not there any more' } : { kind: 'unknown', error: tooYoung(until) }
       case 'unknown':
         return seen
       case 'replaced':

@@ -1,0 +1,51 @@
+/** A not-found says something of the time when it was asked for, however late it is heard. */
+import { expect, it } from 'vitest'
+import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
+import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
+import { instancesOf } from '../support/fleets.ts'
+import { startedEngines } from '../support/lease-suite.ts'
+import { scriptedProvider } from '../support/scripted-provider.ts'
+import { advance, eachStore } from '../support/stores.ts'
+import { until } from '../support/until.ts'
+
+eachStore('a not-found that was asked for before it counts, and is heard after (I5)', (open) => {
+  const started = startedEngines(open)
+  const lagging = () => started(scriptedProvider('scripted', { visibilitySeconds: 1, createDeadlineSeconds: 5 }))
+  /** Longer than the settle time and the deadline, shorter than a lock. */
+  const lateMs = 15_000
+
+  it.each([
+    ['is there', 1],
+    ['is not there', 0],
+  ])('does not prove a box gone, which is read again: it %s', async (_how, removals) => {
+    const { engine, provider } = await lagging()
+    const lease = await leaseOn(engine)
+    if (removals === 0) provider.boxes.clear()
+    provider.onRead = async () => {
+      provider.onRead = undefined
+      await advance(engine.context.store, lateMs)
+      return { kind: 'absent', proof: 'not shown yet', contradictions: [] }
+    }
+    await releaseLease(engine.context, ann, lease.id, {})
+    await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')
+    expect([provider.boxes.size, provider.count('remove')]).toEqual([0, removals])
+  })
+
+  it('closes no attempt: the next look does', async () => {
+    const { engine, provider } = await lagging()
+    const { store } = engine.context
+    provider.onCreate = () => ({ kind: 'uncertain', message: 'the answer was lost', resource: null })
+    provider.onFind = async () => {
+      if (provider.count('find') === 2) await advance(store, lateMs)
+      return undefined
+    }
+    const { lease } = await createLease(engine.context, ann, {})
+    for (let look = 1; look <= 2; look++) {
+      const next = (await store.now()) + 1_000
+      await until(async () => (await instancesOf(store))[0]?.due_at === next, 'it waits for its next look')
+      await advance(store, 1_000)
+    }
+    await leaseWhen(engine, lease.id, (view) => view.state === 'failed')
+    expect(provider.count('find')).toBe(3)
+  })
+})
