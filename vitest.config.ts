@@ -5,6 +5,7 @@ export default defineConfig({
   test: {
     include: ['test/**/*.test.ts'],
     globalSetup: ['test/support/services/global.ts'],
+    setupFiles: process.env.LEASEHOLD_TEST_LAG ? ['test/support/lag.ts'] : [],
     reporters: ['default', './test/support/reporter.ts'],
     pool: 'forks',
     // Three on two cores gain nothing: what waits for an Engine or a database then waits for a core.
