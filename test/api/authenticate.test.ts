@@ -17,7 +17,9 @@ eachStore('what the API remembers of tokens', (open) => {
     expect(await first).toEqual(actor)
     expect(authenticator.identify(`Bearer ${secret}`)).toEqual(actor)
     authenticator.forget()
-    expect(authenticator.identify(`Bearer ${secret}`)).toBeInstanceOf(Promise)
+    const again = authenticator.identify(`Bearer ${secret}`)
+    expect(again).toBeInstanceOf(Promise)
+    expect(await again).toEqual(actor)
   })
 
   test('a look-up that a revocation overtook is not remembered', async () => {

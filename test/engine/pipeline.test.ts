@@ -231,7 +231,7 @@ eachStore('a pipeline', (open, database) => {
     expect(texts.filter((text) => text === 'by itself')).toHaveLength(processed.length)
     expect(processed.length).toBeGreaterThan(0)
     expect(processed.length).toBeLessThan(5)
-    expect(committed.reduce((sum, one) => sum + one, 0)).toBe(5 - processed.length)
+    await expect.poll(() => committed.reduce((sum, one) => sum + one, 0)).toBe(5 - processed.length)
   })
 
   it('has no more rows in work than it may, and one slow row keeps a place, not the others (leases R45)', async () => {

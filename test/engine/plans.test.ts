@@ -245,6 +245,7 @@ eachStore('a plan', (open) => {
     await until(async () => (await rows()).filter((row) => row.held_by !== null && row.lock_owner === null).length === 5, 'all are held')
     expect(await refusal(dropPlan(w.engine.context, opal, id, 'the wrong cluster'))).toMatch(/^forbidden: this needs the role approver/)
     expect(await refusal(dropPlan(w.engine.context, bea, id, ' '))).toMatch(/^bad_request: reason/)
+    const droppedAt = await w.store.now()
     await dropPlan(w.engine.context, bea, id, 'the wrong cluster')
     expect((await rows()).map((row) => [row.state, row.closed_by, row.started_at])).toEqual(
       Array.from({ length: 5 }, () => ['closed', 'bea', null]),
@@ -256,7 +257,8 @@ eachStore('a plan', (open) => {
     const findings = await w.store.read(({ db }) =>
       db.selectFrom('findings').selectAll().where('state', '=', 'open').where('code', '=', 'orphan').execute(),
     )
-    expect(findings.map((row) => row.complete_sightings)).toEqual([1, 1, 1, 1, 1])
+    // By their times, not their sightings: a sweep of the schedule may have seen them in between.
+    expect(findings.filter((row) => (row.standing_since ?? 0) >= droppedAt)).toHaveLength(5)
     expect(standing(w)).toBe(5)
     expect(await refusal(dropPlan(w.engine.context, bea, id, 'again'))).toMatch(/^plan_not_waiting: .*taken back any more/)
   })

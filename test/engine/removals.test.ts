@@ -46,6 +46,14 @@ eachStore('the removal of a box', (_open, database) => {
         .where('lease_id', '=', lease.id as never)
         .executeTakeFirstOrThrow(),
     )
+  /** Moves the clock, and waits until its removal was looked at and given back: a lock alone makes it due later too. */
+  const lookedAt = async (engine: Engine, lease: LeaseView, ms: number): Promise<void> => {
+    await at(engine, ms)
+    await until(async () => {
+      const row = await removal(engine.context.store, lease)
+      return row.lock_owner === null && (row.due_at ?? 0) > ms
+    }, 'it was looked at')
+  }
   const findings = (store: Store) =>
     store.read(({ db }) => db.selectFrom('findings').select(['code', 'state', 'target_id', 'message']).orderBy('id').execute())
   const events = async (store: Store, code: string): Promise<string[]> =>
@@ -87,7 +95,7 @@ eachStore('the removal of a box', (_open, database) => {
   })
 
   it('that expiry ordered waits for a hold too: the lease stays as it is, and no beat revives it (leases R22)', async () => {
-    const { engine, provider, store } = await started()
+    const { engine, provider } = await started()
     const { context } = engine
     const held = await leaseOn(engine, { idleTimeoutSeconds: 10 })
     const twin = await leaseOn(engine, { idleTimeoutSeconds: 10 })
@@ -103,8 +111,7 @@ eachStore('the removal of a box', (_open, database) => {
     await expect(createHeartbeat(context)(ann, held.id, {})).rejects.toMatchObject({ code: 'lease_expired' })
     expect(provider.boxes.size).toBe(1)
     // Its end is an end to the millisecond, found by the look every minute.
-    await at(engine, t0 + 599_999)
-    await until(async () => ((await removal(store, held)).due_at ?? 0) > t0 + 599_999, 'it was looked at')
+    await lookedAt(engine, held, t0 + 599_999)
     expect(provider.boxes.size).toBe(1)
     await at(engine, t0 + 660_000)
     expect(await gone(engine, held)).toMatchObject({ state: 'expired' })
@@ -226,9 +233,7 @@ eachStore('the removal of a box', (_open, database) => {
     expect((await cleanup(engine, lease, 'verifying')).state).toBe('expired')
     // Slow, but on its way: no failure after 40 min (case orphan 11), and no second call.
     for (const minutes of [1, 4, 6, 40]) {
-      await at(engine, t0 + minutes * 60_000)
-      const now = t0 + minutes * 60_000
-      await until(async () => ((await removal(store, lease)).due_at ?? 0) > now, `it was looked at after ${minutes} min`)
+      await lookedAt(engine, lease, t0 + minutes * 60_000)
       expect((await getLease(engine.context, ann, lease.id)).cleanup).toMatchObject({ state: 'verifying', attempts: 0 })
     }
     expect(provider.count('remove')).toBe(1)
@@ -239,13 +244,12 @@ eachStore('the removal of a box', (_open, database) => {
   })
 
   it('one that still stands as before five minutes after it was accepted has failed, and is asked for once more', async () => {
-    const { engine, provider, store } = await started()
+    const { engine, provider } = await started()
     const lease = await leaseOn(engine)
     provider.onRemove = () => ({ kind: 'accepted', requestId: null })
     await releaseLease(engine.context, ann, lease.id, {})
     await cleanup(engine, lease, 'verifying')
-    await at(engine, t0 + 300_000)
-    await until(async () => ((await removal(store, lease)).due_at ?? 0) > t0 + 300_000, 'it was looked at')
+    await lookedAt(engine, lease, t0 + 300_000)
     expect((await getLease(engine.context, ann, lease.id)).cleanup.state).toBe('verifying')
     const later = t0 + 330_001
     await at(engine, later)

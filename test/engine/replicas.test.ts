@@ -175,8 +175,8 @@ eachStore('replicas', (open) => {
     const after = await until(async () => {
       const row = await w.cleanup()
       if (row.lock_fence > held.lock_fence) return row.lock_owner === null ? row : undefined
-      // The first may just have renewed it: then that lock ends too.
-      await advance(store, 31_000)
+      // To the end of the lock that was read, and no further: the first may just have renewed it, or the second have taken its own.
+      await setClock(store, row.lock_until as number)
       second.context.signals.wake('sweep')
       return undefined
     }, 'the second replica has swept')

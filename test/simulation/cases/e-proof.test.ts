@@ -46,7 +46,7 @@ eachStore('proof of an end', (open) => {
     one.fault('delete', 'ignore')
     await releaseLease(one.engine.context, ann, lease.id, {})
     for (let i = 0; i < 20; i++) {
-      await one.advance(60)
+      await one.advanceInSteps(1, 60)
       const { cleanup } = await one.leaseView(lease.id)
       expect(cleanup.state).not.toBe('gone')
     }
@@ -105,7 +105,7 @@ eachStore('proof of an end', (open) => {
     await releaseLease(one.engine.context, ann, lease.id, {})
     await until(() => one.count('remove') === 1, 'it is accepted')
     for (let i = 0; i < 7; i++) {
-      await one.advance(300)
+      await one.advanceInSteps(1, 300)
       expect((await one.leaseView(lease.id)).cleanup).toMatchObject({ state: 'verifying', stuck: false, attempts: 0, error: null })
     }
     await one.advanceUntil(async () => (await one.leaseView(lease.id)).cleanup.state === 'gone', 'it is proved gone', 300)
@@ -127,7 +127,7 @@ eachStore('proof of an end', (open) => {
     const cleanup = async () => (await one.leaseView(lease.id)).cleanup
     await until(async () => (await cleanup()).state === 'verifying', 'that is recorded')
     // Within the hour nobody is told, and nothing is asked for again.
-    for (let i = 0; i < 11; i++) await one.advance(300)
+    await one.advanceInSteps(11, 300)
     expect(await one.events('removal.failed')).toEqual([])
     expect(one.count('remove')).toBe(1)
     await one.advanceUntil(async () => (await cleanup()).state === 'failed', 'it is told', 60)
@@ -152,7 +152,7 @@ eachStore('proof of an end', (open) => {
     one.fault('get', 'error-before')
     await releaseLease(one.engine.context, ann, lease.id, {})
     one.cloud.end(lease.cloudID)
-    for (let i = 0; i < 4; i++) await one.advance(300)
+    await one.advanceInSteps(4, 300)
     await one.advanceUntil(async () => ((await one.leaseView(lease.id)).cleanup.attempts ?? 0) >= 1, 'it was tried')
     expect((await one.leaseView(lease.id)).cleanup.state).toBe('failed')
     one.cloud.clearFaults()

@@ -43,7 +43,7 @@ eachStore('dependencies', (open) => {
     const [finding] = await one.open()
     expect(finding).toMatchObject({ code: 'removal-needs-person' })
     expect(finding?.message).toBe(`blocked by each other: machine ${lease.cloudID}, disk ${disk.id}`)
-    for (let i = 0; i < 6; i++) await one.advance(3600)
+    await one.advanceInSteps(6, 3600)
     expect(one.count('remove')).toBe(0)
     expect(one.running()).toEqual([lease.cloudID, disk.id])
   })

@@ -143,7 +143,7 @@ eachStore('orphan cleanup by mode', (open) => {
   it('a success in between ends it: nothing is given up and nothing is left to do (case orphan 11)', async () => {
     const one = await cases.open(await open())
     const lease = await notTakenBack(one)
-    for (let i = 0; i < 5; i++) await one.advance(31)
+    await one.advanceInSteps(5, 31)
     one.cloud.clearFaults()
     await one.advanceUntil(async () => (await at(one, lease)) === 'gone', 'it is taken back', 31)
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
@@ -156,7 +156,7 @@ eachStore('orphan cleanup by mode', (open) => {
     one.fault('create', 'error-after', { count: 1 })
     const { lease } = await createLease(one.engine.context, ann, long)
     await one.advanceUntil(async () => (await at(one, lease.id)) === 'verifying', 'it is accepted', 1)
-    for (let minute = 0; minute < 38; minute++) await one.advance(60)
+    await one.advanceInSteps(38, 60)
     await one.sweep(1)
     expect(await one.events('removal.failed')).toEqual([])
     expect(one.count('remove')).toBe(1)

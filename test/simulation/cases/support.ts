@@ -8,6 +8,7 @@ import { listKeys } from '../../../src/store/keys.ts'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { sql } from 'kysely'
 import { dryRunSweep, listSweeps, requestSweep, type SweepInput } from '../../../src/engine/admin/index.ts'
 import type { Engine } from '../../../src/engine/engine.ts'
 import { createLease, getLease, type CreateInput } from '../../../src/engine/leases/index.ts'
@@ -48,6 +49,8 @@ export interface Case {
   count(op: Call['op'], id?: string): number
   /** Moves the clock of database and cloud, and lets the pipelines look. */
   advance(seconds: number): Promise<number>
+  /** The same several times, and the pipelines finish what is due before and after each. Not beside a call that hangs. */
+  advanceInSteps(steps: number, stepSeconds: number): Promise<void>
   /** Moves the clock step by step until it holds. */
   advanceUntil(holds: () => boolean | Promise<boolean>, what: string, stepSeconds?: number): Promise<void>
   /** Asked for by a person, so many seconds later. */
@@ -159,20 +162,13 @@ export const openCases = (): Cases => {
       for (const engine of engines)
         for (const name of ['provision', 'expire', 'remove', 'sweep', 'fleet'] as const) engine.context.signals.wake(name)
     }
-    /** Until the pipelines have done what was due, or hang in a call: a clock that runs ahead of them would prove nothing about times. */
-    const settled = async (): Promise<void> => {
-      const isBusy = async (): Promise<boolean> => {
-        const now = await store.now()
-        return store.read(async ({ db }) => {
-          for (const table of ['instances', 'removals', 'leases'] as const) {
-            const due = await db.selectFrom(table).select('lock_fence').where('due_at', '<=', now).limit(1).execute()
-            const locked = await db.selectFrom(table).select('lock_fence').where('lock_owner', 'is not', null).limit(1).execute()
-            if (due.length + locked.length > 0) return true
-          }
-          return false
-        })
-      }
-      await briefly(async () => !(await isBusy()), 1_500)
+    const isAtRest = async (): Promise<boolean> => {
+      const now = await store.now()
+      // In one statement: work that passes from one table to the next is seen in one of them.
+      const busy = ['instances', 'removals', 'leases'].map(
+        (table) => sql`select 1 from ${sql.table(table)} where due_at <= ${now} or lock_owner is not null`,
+      )
+      return (await store.read(({ db }) => sql.join(busy, sql` union all `).execute(db))).rows.length === 0
     }
     const configure = async (config: Record<string, unknown>): Promise<void> => {
       // As it is taken in by whoever adds a backend: the provider learns how slow it is.
@@ -202,12 +198,20 @@ export const openCases = (): Cases => {
         wakeAll()
         return clock.now
       },
+      async advanceInSteps(steps, stepSeconds) {
+        await until(isAtRest, 'the pipelines have done what was due')
+        for (let step = 1; step <= steps; step++) {
+          await one.advance(stepSeconds)
+          await until(isAtRest, `the pipelines have done what was due at step ${step}`)
+        }
+      },
       async advanceUntil(holds, what, stepSeconds = 30) {
         await until(
           async () => {
             if (await holds()) return true
             await one.advance(stepSeconds)
-            await settled()
+            // Until the pipelines have done what was due, or hang in a call: a clock that runs ahead of them would prove nothing about times.
+            await briefly(isAtRest, 1_500)
             return false
           },
           what,

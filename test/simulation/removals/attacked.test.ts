@@ -111,8 +111,7 @@ eachStore('a removal under attack', (open) => {
     one.fault('list', 'lag', { lengthMs: 60_000 })
     one.cloud.end(ids.machine)
     await release(one, lease)
-    for (let i = 0; i < 20; i++) await one.advance(60)
-    await until(async () => (await removalOf(one)).lock_owner === null, 'it is free')
+    await one.advanceInSteps(20, 60)
     // Nothing of it may be left already, and not be proved so yet.
     await one.advanceUntil(async () => one.running().length > 0 || (await removalOf(one)).state === 'gone', 'it is settled', 60)
     const { state } = await removalOf(one)

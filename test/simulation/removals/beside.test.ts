@@ -5,7 +5,7 @@ import { until } from '../../support/until.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { root } from '../../support/engine.ts'
 import { graceSeconds, openCases, type Case } from '../cases/support.ts'
-import { findings, groupOn, progress, release, removals, removalOf, removalWhen, vanish } from './support.ts'
+import { findings, groupOn, progress, release, releaseAsInterrupted, removals, removalOf, removalWhen, vanish } from './support.ts'
 
 eachStore('what a sweep found beside a recorded machine', (open) => {
   const cases = openCases()
@@ -17,8 +17,7 @@ eachStore('what a sweep found beside a recorded machine', (open) => {
     const lease = await one.lease()
     one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
     one.hooks.remove = async () => ({ kind: 'unknown', error: 'no answer' })
-    await release(one, lease)
-    await one.store.write((tx) => tx.db.updateTable('removals').set({ cause: 'create-interrupted' }).execute())
+    await releaseAsInterrupted(one, lease)
     await one.advanceUntil(async () => (await removals(one))[0]?.state === 'gave-up', 'it is given up', 60)
     one.hooks.remove = undefined
     if (kept) one.cloud.setTags(lease.cloudID, { ...one.cloud.get(lease.cloudID)?.tags, keep: 'true' })

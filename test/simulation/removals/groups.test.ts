@@ -91,7 +91,7 @@ eachStore('a removal of a group', (open) => {
     expect(stopped).toMatchObject({ state: 'removing', due_at: null, retry_at: null })
     expect(progress(stopped)).toEqual([ids.machine])
     expect(stopped.error).toBe(`nic ${ids.nic} of its group is gone, and nothing of ours explains it: the rest is not touched`)
-    for (let i = 0; i < 4; i++) await one.advance(86_400)
+    await one.advanceInSteps(4, 86_400)
     expect(one.running().toSorted()).toEqual([ids.disk, ids.ip].toSorted())
     expect(await findings(one)).toEqual(['unexplained-absence'])
     expect(one.count('remove')).toBe(1)
@@ -298,7 +298,7 @@ eachStore('a removal of a group', (open) => {
     await release(one, lease)
     const refused = await removalWhen(one, 'all are in the progress', (row) => progress(row).length === 4 && row.failures > 0)
     expect(refused.state).not.toBe('gone')
-    for (let i = 0; i < 3; i++) await one.advance(60)
+    await one.advanceInSteps(3, 60)
     expect((await removalOf(one)).state).not.toBe('gone')
     expect((await one.leaseView(lease.id)).cleanup.state).not.toBe('gone')
     lies = false

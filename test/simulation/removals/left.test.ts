@@ -4,7 +4,7 @@ import { auditLeases, closeRemoval, getRemoval, listRemovals } from '../../../sr
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
 import { openCases, type Case } from '../cases/support.ts'
-import { approver, groupOn, isStopped, order, release, removals, removalWhen, vanish, type Ids } from './support.ts'
+import { approver, groupOn, isStopped, order, release, releaseAsInterrupted, removals, removalWhen, vanish, type Ids } from './support.ts'
 
 eachStore('what a removal leaves', (open) => {
   const cases = openCases()
@@ -69,8 +69,7 @@ eachStore('what a removal leaves', (open) => {
     const { lease, ids } = await groupOn(one)
     one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
     one.hooks.remove = async () => ({ kind: 'denied', permission: 'all' })
-    await release(one, lease)
-    await one.store.write((tx) => tx.db.updateTable('removals').set({ cause: 'create-interrupted' }).execute())
+    await releaseAsInterrupted(one, lease)
     await one.advanceUntil(async () => (await removals(one))[0]?.state === 'gave-up', 'it is given up', 60)
     const commands = (kinds: readonly (typeof order)[number][]): string =>
       kinds.map((kind) => `leasehold simulate remove ${one.cloud.get(ids[kind])?.id ?? '?'}`).join(', then ')
@@ -96,8 +95,7 @@ eachStore('what a removal leaves', (open) => {
       const { lease, ids } = await groupOn(one)
       one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
       one.hooks.remove = async () => ({ kind: 'denied', permission: 'all' })
-      await release(one, lease)
-      await one.store.write((tx) => tx.db.updateTable('removals').set({ cause: 'create-interrupted' }).execute())
+      await releaseAsInterrupted(one, lease)
       if (wasTold) await one.advanceUntil(async () => (await removals(one))[0]?.state === 'gave-up', 'it is given up', 60)
       else await removalWhen(one, 'it failed', (row) => row.failures > 0 && row.lock_owner === null)
       vanish(one, ids.nic)

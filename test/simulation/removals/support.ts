@@ -37,6 +37,14 @@ export const groupsOn = async (one: Case, count: number): Promise<{ lease: Lease
 export const release = (one: Case, lease: LeaseView): Promise<LeaseView> =>
   releaseLease(one.engine.context, ann, lease.id, { delete: true })
 
+/** As what an interrupted create left, from its first try on: no coordinator runs before its removal says so. */
+export const releaseAsInterrupted = async (one: Case, lease: LeaseView): Promise<void> => {
+  await one.stop()
+  await release(one, lease)
+  await one.store.write((tx) => tx.db.updateTable('removals').set({ cause: 'create-interrupted' }).execute())
+  await one.restart()
+}
+
 export const removals = (one: Pick<Case, 'store'>): Promise<RemovalRow[]> =>
   one.store.read(({ db }) => db.selectFrom('removals').selectAll().orderBy('opened_at').orderBy('id').execute())
 
