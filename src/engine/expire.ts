@@ -23,6 +23,7 @@ import { event, leaseTarget, reportFinding, resolveAbout } from './record.ts'
 
 const rearmEveryMs = 3_600_000
 const rearmAgainMs = 30_000
+const rearmSoonestMs = 1_000
 const settlePollMs = 5_000
 const unboundPollMs = 60_000
 
@@ -46,10 +47,12 @@ const nextDue = (decision: DueDecision, lease: LeaseRow, now: number): number | 
       return decision.at
     case 'expire-provisioning':
       return now + settlePollMs
-    case 'retained':
+    case 'retained': {
       // Until its clock is moved it ends with its lease's ttl: a call that fails, or a crash before it, can't wait for an hour.
-      if (now < hardEnd(leaseFacts(lease))) return now + rearmAgainMs
+      const leftMs = hardEnd(leaseFacts(lease)) - now
+      if (leftMs > 0) return now + Math.min(rearmAgainMs, Math.max(rearmSoonestMs, Math.floor(leftMs / 2)))
       return decision.overdue || lease.retain_until === null ? now + rearmEveryMs : Math.min(now + rearmEveryMs, lease.retain_until)
+    }
     case 'expire':
     case 'nothing':
       return null

@@ -6,6 +6,7 @@ import { anotherMayHave, type Stop } from '../model/stop.ts'
 import type { Provider, ResourceIdentity } from '../providers/contract.ts'
 import { heldNow, type QueueTable } from '../store/due.ts'
 import { lookAgain } from '../store/fleets.ts'
+import { readInstallation } from '../store/installation.ts'
 import { instancesByIds } from '../store/instances.ts'
 import { readObstacles, stopsAmong } from '../store/obstacles.ts'
 import type { Session } from '../store/store.ts'
@@ -33,13 +34,18 @@ export interface BoxClock {
  */
 export type Moved = 'moved' | 'failed' | 'stopped' | 'none'
 
-/** By the lock of the instance, which grows with each holder; null: the lock is not ours any more. */
+/**
+ * `order` goes by the fence of the instance, which grows with each holder; null: the lock is not ours any more. It counts from the last adoption, because a
+ * restore rewinds the fences, and the boxes remember the greater ones.
+ */
 const look = async (session: Session, { held, table, instanceId }: BoxClock): Promise<{ stops: Stop[]; order: number | null }> => {
   // Holds are asked for by whoever wants to remove: none of them bars a clock.
   const stops = stopsAmong(await readObstacles(session, 0))
-  if (table === 'instances') return { stops, order: (await heldNow(session, table, [held])).size === 0 ? null : held.fence }
+  const base = (await readInstallation(session))?.adopted_at ?? 0
+  if (table === 'instances') return { stops, order: (await heldNow(session, table, [held])).size === 0 ? null : base + held.fence }
   const [instance] = await instancesByIds(session, [instanceId])
-  return { stops, order: instance?.lock_fence ?? null }
+  // What stays outranks whoever has the instance just now: that one may still be setting the clock of the lease.
+  return { stops, order: instance ? base + instance.lock_fence + 1 : null }
 }
 
 /** A call that nobody waited for any more has ended: it may have landed behind that of a later holder, so a fleet's box is looked at afresh. */

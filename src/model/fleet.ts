@@ -107,7 +107,7 @@ export const decideFleet = (fleet: FleetFacts, members: readonly MemberFacts[], 
   const quiet = fleet.paused || fleet.held
   // What is set aside is nobody's matter here until that ends: it fills no place, and is taken for neither surplus nor old.
   const usable = idle.filter((one) => !one.aside)
-  // One that was just given back has the clock of its last holder still: it is moved with the first look at it, and only then it may prove too old.
+  // The clock of one that was just given back may not be moved yet: that is tried again with the first look at it, and only then it may prove too old.
   const looked = (one: MemberFacts): boolean => one.served === 0 || (one.checkedAt ?? 0) > one.changedAt
   const old = quiet ? [] : usable.filter((one) => one.deadAt !== null && looked(one) && !livesLongEnough(one.deadAt, fleet.ttlSeconds, now))
   const fresh = usable.filter((one) => !old.includes(one))

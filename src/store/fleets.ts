@@ -1,7 +1,6 @@
 /** Boxes that are kept ready: one row for each fleet, and the instances that are of it. */
 import { sql, type Selectable } from 'kysely'
 import type { InstanceId, LeaseId } from '../model/ids.ts'
-import type { Locked } from './due.ts'
 import type { InstanceRow } from './instances.ts'
 import type { FleetsTable } from './schema-fleets.ts'
 import type { Session, Tx } from './store.ts'
@@ -85,17 +84,6 @@ export const takeReady = async (
   const [taken] = (await query.execute(tx.db)).rows
   if (!taken) return undefined
   return tx.db.selectFrom('instances').selectAll().where('id', '=', taken.id).executeTakeFirst()
-}
-
-/** The box may end by itself at `deadAt` (ms) already. Never lengthens what is recorded, and writes nothing for a worker that lost its lock. */
-export const shortenLife = async (tx: Tx, held: Locked, deadAt: number): Promise<void> => {
-  await tx.db
-    .updateTable('instances')
-    .set({ dead_at: deadAt })
-    .where('id', '=', held.id as InstanceId)
-    .where('lock_fence', '=', held.fence)
-    .where('dead_at', '>', deadAt)
-    .execute()
 }
 
 /** Now, whoever works on it: that one begins anew. Only what waits or what a lease has. */

@@ -1,45 +1,152 @@
-/** What is recorded of a box's life is never more than it has: a lease that is given one on that word would lose it. */
-import { expect, it } from 'vitest'
-import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
-import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
-import { fleetOf, instancesOf } from '../support/fleets.ts'
-import { startedEngines, t0 } from '../support/lease-suite.ts'
+/** A box that somebody has, keeps or holds does not end by its own clock, and none is given out for more life than it has. */
+import { afterEach, expect, it } from 'vitest'
+import { addHold, adoptInstallation } from '../../src/engine/admin/index.ts'
+import type { Engine } from '../../src/engine/engine.ts'
+import { releaseLease } from '../../src/engine/leases/index.ts'
+import type { LeaseView } from '../../src/model/wire.ts'
+import { copyDatabase } from '../support/copies.ts'
+import { ann, leaseOn, leaseWhen, makeEngine, root } from '../support/engine.ts'
+import { boxesAtRest, fleetOf } from '../support/fleets.ts'
+import { t0 } from '../support/lease-suite.ts'
 import { gate, wipingProvider } from '../support/scripted-provider.ts'
-import { eachStore } from '../support/stores.ts'
+import { eachStore, setClock, type TestDatabase } from '../support/stores.ts'
 import { until } from '../support/until.ts'
 
-eachStore('a box whose clock was shortened for its last holder', (open) => {
-  const started = startedEngines(open)
+const daySeconds = 86_400
+const unavailable = (): Promise<void> => Promise.reject(new Error('HTTP 503'))
 
-  it.each(['lost', 'overtaken by the release'])('is given to no lease that would outlive it, though the answer was %s', async (answer) => {
-    const provider = wipingProvider()
-    const [answered, others] = [gate(), gate()]
-    let shortened = false
-    provider.rearm = async (_resource, seconds) => {
-      if (shortened) throw new Error('HTTP 503')
-      if (seconds !== 601) return
-      shortened = true
-      if (answer === 'lost') throw new Error('read ECONNRESET')
-      await answered.promise
+/** Boxes with clocks as Docker's have them: moved in order, and started anew by a wipe. */
+const clockedBoxes = () => {
+  const provider = wipingProvider()
+  const clocks = new Map<string | null, { endsAt: number; order: number; lifetimeMs: number }>()
+  const boxes = {
+    provider,
+    now: t0,
+    /** The seconds of each move that has ended, either way. */
+    tried: [] as number[],
+    beforeMove: async (_seconds: number): Promise<void> => {},
+    secondsLeft: (lease: LeaseView): number => ((clocks.get(lease.cloudID)?.endsAt ?? 0) - boxes.now) / 1000,
+    pass: (engine: Engine, seconds: number): Promise<void> => setClock(engine.context.store, (boxes.now += seconds * 1000)),
+  }
+  const start = (id: string, lifetimeMs: number): undefined => void clocks.set(id, { endsAt: boxes.now + lifetimeMs, order: 0, lifetimeMs })
+  provider.onCreate = (request) => start(`${request.ref}-${request.attemptNumber}`, request.maximumLifetimeSeconds * 1000)
+  provider.onClear = ({ nativeId }) => start(nativeId, clocks.get(nativeId)?.lifetimeMs ?? 0)
+  provider.rearm = async ({ nativeId }, seconds, _config, { order }) => {
+    try {
+      await boxes.beforeMove(seconds)
+      const clock = clocks.get(nativeId)
+      if (!clock || clock.endsAt <= boxes.now) throw new Error('it does not run')
+      if (clock.order > order) throw new Error('it was set for a later holder')
+      Object.assign(clock, { order, endsAt: boxes.now + seconds * 1000 })
+    } finally {
+      boxes.tried.push(seconds)
     }
-    const { engine } = await started(provider)
-    const { context } = engine
-    await fleetOf(engine, 1, { ttlSeconds: 300 })
-    // No other box gets ready meanwhile.
-    provider.onCreate = () => others.promise.then(() => undefined)
-    const first = await leaseOn(engine, { fleet: 'ci', ttlSeconds: 600 })
-    await until(() => shortened, 'its clock is that of the lease')
-    await releaseLease(context, ann, first.id, {})
-    answered.open()
-    await leaseWhen(engine, first.id, (view) => view.cleanup.state === 'returned')
-    await until(async () => {
-      const box = (await instancesOf(context.store)).find((row) => row.id === first.instanceID)
-      return box?.lock_owner === null && (box.due_at ?? 0) > t0
-    }, 'it was looked at, and its clock could not be moved')
-    const longer = await createLease(context, ann, { fleet: 'ci', ttlSeconds: 602 })
-    const fitting = await createLease(context, ann, { fleet: 'ci', ttlSeconds: 600 })
-    others.open()
-    expect(longer.lease.instanceID).not.toBe(first.instanceID)
-    expect(fitting.lease.instanceID).toBe(first.instanceID)
+  }
+  return boxes
+}
+
+const leaseFor = async (engine: Engine, seconds: number): Promise<LeaseView> => {
+  await boxesAtRest(engine.context.store)
+  return leaseOn(engine, { fleet: 'ci', ttlSeconds: seconds, idleTimeoutSeconds: seconds })
+}
+
+const giveBack = async (engine: Engine, lease: LeaseView): Promise<void> => {
+  await releaseLease(engine.context, ann, lease.id, {})
+  await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'returned')
+}
+
+eachStore('the clock of a box of a fleet', (_open, database) => {
+  const undo: (() => Promise<void>)[] = []
+  afterEach(async () => {
+    for (const step of undo.splice(0).toReversed()) await step()
+  })
+  const started = async (boxes: ReturnType<typeof clockedBoxes>, db: TestDatabase): Promise<Engine> => {
+    const store = await db.open()
+    await setClock(store, boxes.now)
+    const engine = await makeEngine(store, boxes.provider)
+    undo.push(async () => {
+      await engine.stop()
+      await store.close()
+    })
+    await engine.start()
+    return engine
+  }
+  const stopNewest = async (): Promise<void> => undo.pop()?.()
+
+  it.each([true, false])(
+    'is moved after its wipe, or nobody is given it, whatever was recorded of it before (moved: %s)',
+    async (moves) => {
+      const boxes = clockedBoxes()
+      const engine = await started(boxes, await database())
+      await fleetOf(engine, 0, { ttlSeconds: 60 })
+      const first = await leaseFor(engine, 60)
+      await giveBack(engine, first)
+      const second = await leaseFor(engine, 7200)
+      expect(second.instanceID).toBe(first.instanceID)
+      await boxesAtRest(engine.context.store)
+      if (!moves) boxes.beforeMove = unavailable
+      await giveBack(engine, second)
+      const third = await leaseFor(engine, 3600)
+      expect(boxes.secondsLeft(third)).toBeGreaterThanOrEqual(3600)
+      expect(third.instanceID === first.instanceID).toBe(moves)
+    },
+  )
+
+  it('that is retained 20 s before its end is tried again in time when a call fails (leases R37)', async () => {
+    const boxes = clockedBoxes()
+    const engine = await started(boxes, await database())
+    await fleetOf(engine, 0)
+    const lease = await leaseFor(engine, 600)
+    await boxesAtRest(engine.context.store)
+    await boxes.pass(engine, 580)
+    boxes.beforeMove = unavailable
+    await releaseLease(engine.context, ann, lease.id, { delete: false })
+    await until(() => boxes.tried.includes(daySeconds), 'the call has failed')
+    boxes.beforeMove = async () => {}
+    await boxes.pass(engine, 10)
+    await expect.poll(() => boxes.secondsLeft(lease)).toBe(daySeconds)
+  })
+
+  it('that is held is not set back by the call for its lease, which comes late (I10)', async () => {
+    const boxes = clockedBoxes()
+    const engine = await started(boxes, await database())
+    await fleetOf(engine, 1)
+    const [called, slow] = [gate(), gate()]
+    boxes.beforeMove = async (seconds) => {
+      if (seconds === daySeconds) return
+      called.open()
+      await slow.promise
+    }
+    const lease = await leaseFor(engine, 45)
+    await called.promise
+    await addHold(engine.context, root, { targetType: 'lease', targetID: lease.id, reason: 'evidence' })
+    await releaseLease(engine.context, ann, lease.id, { delete: true })
+    await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'held')
+    slow.open()
+    await until(() => boxes.tried.includes(46), 'the late call has ended')
+    expect(boxes.secondsLeft(lease)).toBe(daySeconds)
+  })
+
+  it('is moved by a restored database once it is adopted, though the original had gone on with it (decisions 6)', async () => {
+    const boxes = clockedBoxes()
+    const db = await database()
+    const before = await started(boxes, db)
+    await fleetOf(before, 0)
+    const lease = await leaseFor(before, 600)
+    await stopNewest()
+    const backup = await copyDatabase(db.target)
+    undo.push(() => backup.drop())
+    const original = await started(boxes, db)
+    await giveBack(original, lease)
+    expect((await leaseFor(original, 7200)).instanceID).toBe(lease.instanceID)
+    await boxesAtRest(original.context.store)
+    await stopNewest()
+    boxes.now += 3_600_000
+    const restored = await started(boxes, backup)
+    await leaseWhen(restored, lease.id, (view) => view.cleanup.state === 'held')
+    // The twin: until then the clock is the original's.
+    expect(boxes.secondsLeft(lease)).toBe(3601)
+    await adoptInstallation(restored.context, root, { reason: 'the original is gone', original: 'stopped' })
+    await expect.poll(() => boxes.secondsLeft(lease)).toBe(daySeconds)
   })
 })

@@ -8,7 +8,7 @@ import type { LeaseView } from '../../src/model/wire.ts'
 import { openCases, type Case } from '../simulation/cases/support.ts'
 import { copyDatabase } from '../support/copies.ts'
 import { ann, root } from '../support/engine.ts'
-import { eventsOf, instancesOf } from '../support/fleets.ts'
+import { boxesAtRest, eventsOf, instancesOf } from '../support/fleets.ts'
 import { eachStore } from '../support/stores.ts'
 import { until } from '../support/until.ts'
 
@@ -28,18 +28,6 @@ const readyBox = async (one: Case): Promise<string> => {
   return row.id
 }
 const fleetIn = async (one: Case) => (await listFleets(one.engine.context, root))[0]
-/** Nothing of the fleet is due or under way. */
-const atRest = async (one: Case): Promise<void> => {
-  await until(
-    async () => {
-      const now = await one.store.now()
-      const rows = await instancesOf(one.store)
-      return rows.every((row) => row.lock_owner === null && (row.due_at === null || row.due_at > now))
-    },
-    'its boxes are at rest',
-    patience / 2,
-  )
-}
 
 eachStore('a fleet whose database may be a copy', (open, database) => {
   const cases = openCases()
@@ -64,7 +52,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     const original = await cases.open(await db.open(), { path })
     await makeDefault(original)
     // A box that is being looked at this very moment is passed over on PostgreSQL.
-    await atRest(original)
+    await boxesAtRest(original.store)
     const startCopy = async (): Promise<Case> => {
       const store = await copy.open()
       undo.push(() => store.close())
@@ -88,14 +76,14 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
       const { original, startCopy, box } = await twins()
       const { lease } = await createLease(original.engine.context, ann, { fleet: 'ci', ttlSeconds: 3600, idleTimeoutSeconds: 3600 })
       expect(lease.instanceID).toBe(box)
-      await atRest(original)
+      await boxesAtRest(original.store)
       const id = lease.cloudID as string
       const then = deadlineOf(original, lease)
       const copy = await startCopy()
       await copy.advance(60)
       await scaleFleet(copy.engine.context, root, 'ci', { paused: false })
       await until(async () => (await fleetIn(copy))?.ready === 1, 'the copy has a fresh box ready instead', patience / 2)
-      await atRest(copy)
+      await boxesAtRest(copy.store)
       expect(await fleetIn(copy)).toMatchObject({
         ready: 1,
         setAside: 1,
@@ -112,7 +100,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
       }
       expect(deadlineOf(original, lease)).toBe(then)
       for (const each of [copy, original]) await each.advance(120)
-      await atRest(copy)
+      await boxesAtRest(copy.store)
       expect([original.isRunning(id), (await original.leaseView(lease.id)).state]).toEqual([true, 'active'])
     },
   )
@@ -170,7 +158,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     expect(lease.instanceID).toBe(box)
     const id = lease.cloudID as string
     original.cloud.leave(id, 'of a holder that only the original knows')
-    await atRest(original)
+    await boxesAtRest(original.store)
     await original.stop()
     const copy = await startCopy()
     await adopt(copy)

@@ -10,6 +10,14 @@ import { until } from './until.ts'
 export const instancesOf = (store: Store): Promise<InstanceRow[]> =>
   store.read(({ db }) => db.selectFrom('instances').selectAll().orderBy('created_at').orderBy('id').execute())
 
+/** Until no instance is due or worked on. One that is being written this very moment is passed over by a lease on PostgreSQL. */
+export const boxesAtRest = async (store: Store): Promise<void> => {
+  await until(async () => {
+    const now = await store.now()
+    return (await instancesOf(store)).every((row) => row.lock_owner === null && (row.due_at === null || row.due_at > now))
+  }, 'the boxes are at rest')
+}
+
 export const fleetNamed = async (engine: Engine, name = 'ci'): Promise<FleetView | undefined> =>
   (await listFleets(engine.context, root)).find((one) => one.name === name)
 

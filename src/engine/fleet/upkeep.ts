@@ -7,7 +7,6 @@ import { idleLifeMs, upkeepMs } from '../../model/fleet.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityOf, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
-import { shortenLife } from '../../store/fleets.ts'
 import type { InstanceRow } from '../../store/instances.ts'
 import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../open-removals.ts'
@@ -76,11 +75,8 @@ const arm = async (
   // Its clock has it: it is taken back.
   if (leftMs <= 0) return settle(context, held, work, { dueIn: null })
   const seconds = Math.max(1, Math.ceil(leftMs / 1000)) + graceAfterCoordinatorSeconds
-  const deadAt = now + seconds * 1000
-  // Before the call, whose answer may be lost or come after a release: the next lease is given the box by what is recorded of its life.
-  await context.store.write((tx) => shortenLife(tx, held, deadAt))
   const moved = await rearm(context, clockOf(held, work, provider, identity), seconds)
-  return settle(context, held, work, moved === 'moved' ? { dueIn: null, dead_at: deadAt } : { dueIn: retryMs })
+  return settle(context, held, work, moved === 'moved' ? { dueIn: null, dead_at: now + seconds * 1000 } : { dueIn: retryMs })
 }
 
 export const tendFleetBox = async (context: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {

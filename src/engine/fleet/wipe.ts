@@ -5,6 +5,7 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { errorText, redact } from '../../lib/redact.ts'
+import { idleLifeMs, upkeepMs } from '../../model/fleet.ts'
 import { heldBy, heldRecheckMs, resourceKey } from '../../model/removal.ts'
 import type { FoundResource, LeftoverOutcome, Provider, ResourceIdentity, Wipe, WipeOutcome } from '../../providers/contract.ts'
 import { appendAudit, type NewAudit } from '../../store/audit.ts'
@@ -18,7 +19,7 @@ import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../open-removals.ts'
 import { stillStands, type Held } from '../pipeline.ts'
 import { clockOf, reload, type ProvisionWork } from '../provision-load.ts'
-import { rearm } from '../rearm.ts'
+import { rearm, type BoxClock } from '../rearm.ts'
 import { event, fleetTarget, instanceTarget, leaseTarget, systemActor } from '../record.ts'
 import { disown, ownAgain } from './disown.ts'
 import { lookAt } from './look.ts'
@@ -26,7 +27,11 @@ import { settle } from './settle.ts'
 
 const rereadMs = 30_000
 
-type Verdict = { kind: 'clean'; proof: string } | { kind: 'failed'; why: string }
+type Failed = { kind: 'failed'; why: string }
+type Verdict = { kind: 'clean'; proof: string } | Failed
+/** ms: until when it lives for certain, and when it is looked at next. */
+type Life = { deadAt: number | null; dueAt: number }
+type Returned = { kind: 'clean'; proof: string } & Life
 
 const recordOf = (tx: Tx, work: ProvisionWork, kind: NewAudit['kind'], intentId: string | null, body: NewAudit['body']): NewAudit => ({
   id: `au_${uuidv7Hex(tx.now)}`,
@@ -104,12 +109,23 @@ const prove = async (provider: Provider, wipe: Wipe, work: ProvisionWork, identi
   return { kind: 'clean', proof: `nothing is left in it: ${seen.looked}` }
 }
 
-const applyClean = async (tx: Tx, work: ProvisionWork, identity: ResourceIdentity, proof: string): Promise<void> => {
+/**
+ * What is recorded of a clock that can be moved counts no more: the answer to its last move may be lost, its holder may have set it, and the wipe may have
+ * started it anew. So the box has the life that it is given here, or none that anybody gets it for.
+ */
+const renewLife = async (context: EngineContext, clock: BoxClock, recorded: number | null): Promise<Life> => {
+  const now = await context.store.now()
+  const moved = await rearm(context, clock)
+  if (moved === 'moved') return { deadAt: now + idleLifeMs, dueAt: now + upkeepMs }
+  return { deadAt: moved === 'none' ? recorded : now, dueAt: now }
+}
+
+const applyClean = async (tx: Tx, work: ProvisionWork, identity: ResourceIdentity, { proof, deadAt, dueAt }: Returned): Promise<void> => {
   const { instance, lease, fleet } = work
   await tx.db
     .updateTable('instances')
-    // Seen alive and empty just now; its clock is still that of its last holder, and is moved before anybody gets it.
-    .set({ ...unlocked(tx.now), state: 'idle', lease_id: null, wiping_since: null, changed_at: tx.now, checked_at: tx.now })
+    // Seen alive and empty just now.
+    .set({ ...unlocked(dueAt), state: 'idle', lease_id: null, wiping_since: null, changed_at: tx.now, checked_at: tx.now, dead_at: deadAt })
     .where('id', '=', instance.id)
     .execute()
   if (lease) await tx.db.updateTable('leases').set({ returned_at: tx.now, updated_at: tx.now }).where('id', '=', lease.id).execute()
@@ -131,12 +147,18 @@ const applyFailed = async (tx: Tx, work: ProvisionWork & { bound: AttemptRow }, 
   await openRemovals(tx, [{ instance, lease, attempt: bound, cause: 'wipe-failed' }])
 }
 
-const apply = (context: EngineContext, held: Held, work: ProvisionWork, identity: ResourceIdentity, verdict: Verdict): Promise<void> =>
+const apply = (
+  context: EngineContext,
+  held: Held,
+  work: ProvisionWork,
+  identity: ResourceIdentity,
+  verdict: Returned | Failed,
+): Promise<void> =>
   context.store.write(async (tx) => {
     const fresh = await reload(tx, held, work)
     // Somebody else's by now, or its holder wanted it gone: what we learned decides nothing.
     if (!fresh || fresh.instance.wiping_since === null || fresh.instance.state !== 'busy') return
-    if (verdict.kind === 'clean') return applyClean(tx, fresh, identity, verdict.proof)
+    if (verdict.kind === 'clean') return applyClean(tx, fresh, identity, verdict)
     const bound = fresh.instance.attempt_id === null ? undefined : await attemptById(tx, fresh.instance.attempt_id)
     if (bound) await applyFailed(tx, { ...fresh, bound }, identity, verdict.why)
   })
@@ -163,10 +185,11 @@ export const wipeBox = async (
     return context.signals.wake('remove')
   }
   await ownAgain(context, work, identity)
+  const clock = clockOf(held, work, provider, identity)
   const intent = await context.store.write((tx) => writeIntent(tx, held, work, identity, look.found))
   if (intent.kind === 'held') {
     // What is held stays, and its own clock must not end it meanwhile.
-    await rearm(context, clockOf(held, work, provider, identity))
+    await rearm(context, clock)
     return settle(context, held, work, { dueIn: heldRecheckMs })
   }
   if (intent.kind === 'lost' || !stillStands(held)) return
@@ -177,7 +200,8 @@ export const wipeBox = async (
   const verdict: Verdict = answer.kind === 'wiped' ? await prove(provider, wipe, work, identity, held) : answer
   // A lost lock or our own end says nothing of the box: whoever has the row next begins again.
   if (!stillStands(held)) return
-  await apply(context, held, work, identity, verdict)
+  const result = verdict.kind === 'clean' ? { ...verdict, ...(await renewLife(context, clock, work.instance.dead_at)) } : verdict
+  await apply(context, held, work, identity, result)
   if (work.lease) context.signals.changed(work.lease.id)
   context.signals.wake('remove')
   context.signals.wake('provision')
