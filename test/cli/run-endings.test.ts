@@ -1,6 +1,7 @@
 /** What `run` and `stop` say when something else than the command decides: the lease's clocks, other hands, holds. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { CleanupView, EventView, LeaseView } from '../../src/model/wire.ts'
+import { patience } from '../support/until.ts'
 import { cleanup, startCoordinator, type FakeCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
 
@@ -76,7 +77,7 @@ describe('a lease that ends under its command', () => {
       const held = cleanup('held', { heldBy: 'freeze' })
       return method === 'GET' && lease?.state === 'active' ? { status: 200, body: { lease: { ...lease, cleanup: held } } } : null
     }
-    const { err } = await box.run(['run', '-q', '--idle', '1s', '--', 'sleep', '1.2'])
+    const { err } = await box.run(['run', '-q', '--idle', '1s', '--', 'sleep', String(1.5 * patience)])
     expect(err).toMatch(/ended after its idle time; its box is held back by freeze, so the command goes on until that is lifted\n/)
     expect(err.match(/ended after/g)).toHaveLength(1)
   })

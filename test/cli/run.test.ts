@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vit
 import type { Claim } from '../../src/model/claim.ts'
 import type { LeaseView } from '../../src/model/wire.ts'
 import { openClaims } from '../../src/store/claims.ts'
+import { patience } from '../support/until.ts'
 import { cleanup, leaseView, startCoordinator, type FakeCoordinator } from './coordinator.ts'
 import { openDoor, sandbox, type Sandbox } from './run-cli.ts'
 
@@ -23,18 +24,14 @@ afterEach(async () => {
 const claims = (): Claim[] => openClaims(box.data).list().claims
 const creates = (): unknown[] => coordinator.calls('POST', /^\/v1\/leases$/).map(({ body }) => body)
 const releases = (): unknown[] => coordinator.calls('POST', /\/release$/).map(({ body }) => body)
-const until = async (what: string, condition: () => boolean, limitMs = 10_000): Promise<void> => {
+const until = async (what: string, condition: () => boolean, limitMs = 10_000 * patience): Promise<void> => {
   for (const deadline = performance.now() + limitMs; !condition(); await sleep(10))
     if (performance.now() > deadline) throw new Error(`never: ${what}`)
 }
 
 const raiseFlag = (): void => writeFileSync(join(box.root, 'flag'), '')
-const untilFlag = (afterwards = 'true'): string[] => [
-  'sh',
-  '-c',
-  `while [ -d "$0" ] && [ ! -e "$0/flag" ]; do sleep 0.05; done; ${afterwards}`,
-  box.root,
-]
+const awaitFlag = 'while [ -d "$0" ] && [ ! -e "$0/flag" ]; do sleep 0.05; done'
+const untilFlag = (afterwards = 'true'): string[] => ['sh', '-c', `${awaitFlag}; ${afterwards}`, box.root]
 
 describe('run', () => {
   it('exits with the status of the command, releases with no word on deletion, and drops the claim with the proof', async () => {
@@ -106,9 +103,10 @@ describe('run', () => {
   it('tolerates beats that fail, and warns once of that, and once when the lease has ended', async () => {
     let beats = 0
     coordinator.override = ({ path }) => {
+      // It asks what became of the lease once it has heard of its end.
+      if (beats >= 3) raiseFlag()
       if (!path.endsWith('/heartbeat')) return null
       beats += 1
-      if (beats === 3) raiseFlag()
       if (beats === 2) return { status: 409, body: { error: 'claim_refused', message: 'its claim is locked' } }
       return beats < 3 ? 'drop' : { status: 409, body: { error: 'lease_ended', message: 'the lease has ended' } }
     }
@@ -269,7 +267,7 @@ describe('signals to run', () => {
     run.child.kill('SIGTERM')
     expect(await run.exit).toBe(143)
     expect(releases()).toEqual([{}])
-  }, 20_000)
+  })
 
   it('a second Ctrl-C does not wait for the command any more, and still releases', async () => {
     const run = start(['sh', '-c', `trap 'echo caught' INT; echo pid $$; while :; do sleep 0.05; done`])
@@ -279,13 +277,13 @@ describe('signals to run', () => {
     run.child.kill('SIGINT')
     await until('the first is passed on', () => run.out().includes('caught'))
     // The same wish twice within 200 ms counts as one, so it is repeated until it counts.
-    const again = setInterval(() => run.child.kill('SIGINT'), 100)
+    const again = setInterval(() => releases().length === 0 && run.child.kill('SIGINT'), 100)
     onTestFinished(() => clearInterval(again))
     await until('it is released', () => releases().length > 0)
     clearInterval(again)
     expect(await run.exit).toBe(130)
     expect(releases()).toEqual([{}])
-  }, 20_000)
+  })
 
   it('a first Ctrl-C does not end the wait for the proof, and says that a second one does', async () => {
     coordinator.removal = Array.from({ length: 500 }, () => 'removing' as const)
@@ -297,7 +295,7 @@ describe('signals to run', () => {
     expect(await run.exit).toBe(0)
     expect(run.err()).not.toContain('warning')
     expect(claims()).toEqual([])
-  }, 20_000)
+  })
 
   it('a second Ctrl-C ends the wait for the proof, and says what is left', async () => {
     coordinator.removal = Array.from({ length: 500 }, () => 'removing' as const)
@@ -311,16 +309,17 @@ describe('signals to run', () => {
     expect(performance.now() - before).toBeLessThan(10_000)
     expect(run.err()).toContain('its removal is not proved: the wait was interrupted')
     expect(claims()).toHaveLength(1)
-  }, 20_000)
+  })
 
   it('a Ctrl-C that is passed on says, after a moment, that a second one does not wait', async () => {
-    const run = start(['sh', '-c', `trap 'echo caught' INT; echo ready; n=0; while [ $n -lt 40 ]; do sleep 0.05; n=$((n + 1)); done`])
+    const run = start(['sh', '-c', `trap 'echo caught' INT; echo ready; ${awaitFlag}`, box.root])
     await until('the command runs', () => run.out().includes('ready'))
     run.child.kill('SIGINT')
     await until('it says so', () => /the command has got SIGINT, and is waited for; a second Ctrl-C does not wait/.test(run.err()))
+    raiseFlag()
     expect(await run.exit).toBe(0)
     expect(claims()).toEqual([])
-  }, 20_000)
+  })
 
   it('Ctrl-C during the create cancels it by its key, and exits 130 (leases R10)', async () => {
     coordinator.override = ({ method, path }) => (method === 'POST' && path === '/v1/leases' ? 'hang' : null)
@@ -333,7 +332,7 @@ describe('signals to run', () => {
       { path: `/v1/leases/${leaseID}/cancel-create`, body: { createAttemptID } },
     ])
     expect(claims()).toEqual([])
-  }, 20_000)
+  })
 
   it('Ctrl-C while it is provisioning cancels it too', async () => {
     coordinator.override = ({ method, path }, fake) => {
@@ -348,5 +347,5 @@ describe('signals to run', () => {
     expect(coordinator.calls('POST', /cancel-create$/)).toHaveLength(1)
     expect(run.out()).toBe('')
     expect(claims()).toEqual([])
-  }, 20_000)
+  })
 })

@@ -1,6 +1,6 @@
 /** What `run` does beside a command in a real box, where the door into its namespace is a process of its own. */
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { catchInterrupts } from '../../src/cli/support/interrupts.ts'
 import { superviseCommand, type Ended } from '../../src/cli/support/supervise.ts'
@@ -31,9 +31,12 @@ describe.skipIf(!possible)('a command in a namespace', () => {
   const state = (pid: number): string | undefined => processStat(pid)?.state
 
   it('ends with its status although its door was left stopped, as by Ctrl-Z and fg', async () => {
-    const { doorPid, ended } = await start('sleep 0.7; exit 7')
+    const { doorPid, ended } = await start(`while [ ! -e "${boxes.dataFolder}/go" ]; do sleep 0.05; done; exit 7`)
     process.kill(doorPid, 'SIGSTOP')
-    await until('the door stands', () => state(doorPid) === 'T')
+    // Without yielding: the supervisor would move it on before it is seen.
+    for (const end = performance.now() + 10_000; state(doorPid) !== 'T' && performance.now() < end;);
+    expect(state(doorPid)).toBe('T')
+    writeFileSync(`${boxes.dataFolder}/go`, '')
     expect(await ended).toEqual({ status: 7, unasked: true })
   })
 

@@ -35,12 +35,11 @@ eachStore('a fleet', (open, database) => {
     const { engine, provider } = await started()
     await fleetOf(engine, 1)
     const [ready] = await instancesOf(engine.context.store)
-    const created = provider.count('create')
     const { lease, leaseToken } = await createLease(engine.context, ann, { fleet: 'ci' })
     expect(lease).toMatchObject({ state: 'active', instanceID: ready?.id, fleet: 'ci', cloudID: `${ready?.ref}-1` })
     expect(leaseToken).not.toBe('')
-    expect(provider.count('create')).toBe(created)
     await fleetWhen(engine, 'another one is ready', (fleet) => fleet.ready === 1 && fleet.taken === 1)
+    expect(provider.count('create')).toBe(2)
   })
 
   it('with none ready makes one for the lease, as any other lease has it', async () => {

@@ -253,7 +253,7 @@ eachStore('a pipeline', (open, database) => {
     )
     await until(async () => (await errors(store)).filter((text) => text === 'done').length === 39, 'all others are done')
     expect(most).toBeLessThanOrEqual(5)
-    expect(running).toBe(1)
+    await expect.poll(() => running).toBe(1)
     slow.open()
     await until(async () => (await errors(store))[0] === 'done', 'the slow one too')
   })

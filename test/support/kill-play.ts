@@ -151,7 +151,10 @@ export const playKills = async ({ database, postgres, seed, rounds, ground }: Pl
   const active = settled.filter((view) => view.state === 'active')
   const { body } = await request(coordinator, token, 'GET', '/v1/status')
   const installation = (body as { status: { installation: string } }).status.installation
-  expect((await ground.boxes(data, installation)).toSorted()).toEqual(active.map((view) => view.cloudID ?? '').toSorted())
+  // What an interrupted create left goes by a removal of its own, for which no lease waits.
+  await expect
+    .poll(async () => (await ground.boxes(data, installation)).toSorted())
+    .toEqual(active.map((view) => view.cloudID ?? '').toSorted())
   await ground.check?.(active, installation)
   expect(leases.length).toBeGreaterThan(rounds / 2)
 

@@ -1,6 +1,6 @@
 /** The coordinator and its commands as a user runs them: real processes, real boxes, on both databases. */
 import { execFileSync } from 'node:child_process'
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
+import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, inject, it } from 'vitest'
@@ -20,7 +20,7 @@ import {
 } from '../support/coordinator.ts'
 import { serviceOr } from '../support/services/skip.ts'
 import { postgresDatabase, sqliteDatabase, type TestDatabase } from '../support/databases.ts'
-import { until } from '../support/until.ts'
+import { patience, until } from '../support/until.ts'
 
 const hourMs = 3_600_000
 
@@ -84,12 +84,12 @@ const suite = (make: () => Promise<TestDatabase>, postgres: boolean) => () => {
     const first = await startCoordinator(options)
     const fifo = join(options.data, 'go')
     execFileSync('mkfifo', [fifo])
-    const run = cli('run', '--ttl', '10m', '--', 'sh', '-c', `echo started; read word < ${fifo}; echo "$word"; exit 3`)
+    const run = cli('run', '--ttl', '10m', '--', 'sh', '-c', `echo started; : > ${fifo}.awaited; read word < ${fifo}; echo "$word"; exit 3`)
     const [lease] = await until(async () => {
       const rows = JSON.parse((await cli('lease', 'list', '--json')).stdout) as LeaseView[]
       return rows[0]?.state === 'active' ? rows : undefined
     }, 'the lease is active')
-    await until(() => processesWith('LEASEHOLD_LEASE_ID', lease?.id ?? '').length > 1, 'the command runs')
+    await until(() => existsSync(`${fifo}.awaited`), 'the command runs')
     await first.kill()
     const second = await startCoordinator(options)
     const handle = openSync(fifo, 'w')
@@ -135,7 +135,9 @@ const suite = (make: () => Promise<TestDatabase>, postgres: boolean) => () => {
   it("a lease's token works inside its box, and the box ends by its own clock when no coordinator is left", async () => {
     const { data, options, cli } = await world()
     const first = await startCoordinator(options)
-    const made = JSON.parse((await cli('lease', 'create', '--ttl', '4s', '--json')).stdout) as LeaseView & { leaseToken: string }
+    const made = JSON.parse((await cli('lease', 'create', '--ttl', `${4 * patience}s`, '--json')).stdout) as LeaseView & {
+      leaseToken: string
+    }
     expect((await request(first, made.leaseToken, 'POST', `/v1/leases/${made.id}/heartbeat`, {})).status).toBe(200)
     expect((await request(first, made.leaseToken, 'GET', '/v1/leases')).status).toBe(403)
     const processes = processesWith('LEASEHOLD_REF', made.ref)

@@ -10,7 +10,7 @@ import { byHand, pathsOf, sweepUp, type Hand, type Parts } from '../providers/do
 import { freePort, killCoordinators, leasehold, startCoordinator } from '../support/coordinator.ts'
 import type { DockerEngine } from '../support/services/docker.ts'
 import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
-import { until } from '../support/until.ts'
+import { patience, until } from '../support/until.ts'
 
 // An Engine takes its time where others work beside it.
 vi.setConfig({ hookTimeout: 180_000 })
@@ -100,7 +100,7 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
     )
     const [container = ''] = (await hand.parts(`leasehold.ref=${lease.ref}`)).containers
     await until(
-      async () => JSON.stringify(await hand.call('GET', `/containers/${container}/top`)).includes('while'),
+      async () => JSON.stringify(await hand.call('GET', `/containers/${container}/top`)).includes('echo onwards'),
       'the command runs',
       30_000,
     )
@@ -108,7 +108,7 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
     const second = await startCoordinator(options)
     await hand.sh(container, 'touch /work/go')
     expect(await run).toMatchObject({ status: 3, stdout: 'onwards\n' })
-    const short = await json<LeaseView>('lease', 'create', '--provider', 'docker', '--ttl', '4s')
+    const short = await json<LeaseView>('lease', 'create', '--provider', 'docker', '--ttl', `${4 * patience}s`)
     const [box = ''] = (await hand.parts(`leasehold.ref=${short.ref}`)).containers
     await second.kill()
     await until(async () => !(await hand.exists(box)), 'the box ends itself', 30_000)
@@ -218,7 +218,9 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
       )
       await json('sweep')
       for (const id of [box, ...strangers]) expect(await hand.exists(id), id).toBe(true)
-      expect(await json('receipt', unheld.ref)).toMatchObject({ whole: true, removals: [{ cause: 'orphan.owner-gone', state: 'gone' }] })
+      await expect
+        .poll(() => json('receipt', unheld.ref))
+        .toMatchObject({ whole: true, removals: [{ cause: 'orphan.owner-gone', state: 'gone' }] })
       const findings = await json<FindingView[]>('orphans')
       expect(findings.filter((one) => one.code === 'contradiction').map((one) => one.target.id)).toContain(
         `docker/engine/container:${copy.slice(0, 12)}`,

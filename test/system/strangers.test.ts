@@ -66,7 +66,9 @@ describe.skipIf(process.platform !== 'linux')('a sweep of this machine in delete
       const first = await startCoordinator(options)
       const held = await cli<LeaseView>('warmup', '--ttl', '24h', '--idle-timeout', '24h')
       const unheld = await cli<LeaseView>('warmup', '--ttl', '24h', '--idle-timeout', '24h')
-      const box = processesWith('LEASEHOLD_REF', held.ref)
+      const carriers = processesWith('LEASEHOLD_REF', held.ref)
+      // Without their children: its clock starts another `sleep` every minute.
+      const box = carriers.filter((pid) => !carriers.includes(processStat(pid)?.parent ?? pid))
       expect(box.length).toBeGreaterThan(0)
       expect(processesWith('LEASEHOLD_REF', unheld.ref).length).toBeGreaterThan(0)
       const installation = (await cli<{ installationID: string }>('installation')).installationID
@@ -110,7 +112,9 @@ describe.skipIf(process.platform !== 'linux')('a sweep of this machine in delete
       for (const pid of [plain, unknown, others, copy]) expect(processStat(pid)?.alive, String(pid)).toBe(true)
       expect(processesWith('LEASEHOLD_REF', held.ref)).toEqual(expect.arrayContaining(box))
       expect((await cli<LeaseView>('lease', 'get', held.id)).state).toBe('active')
-      expect(await cli('receipt', unheld.ref)).toMatchObject({ whole: true, removals: [{ cause: 'orphan.owner-gone', state: 'gone' }] })
+      await expect
+        .poll(() => cli('receipt', unheld.ref))
+        .toMatchObject({ whole: true, removals: [{ cause: 'orphan.owner-gone', state: 'gone' }] })
       const findings = await cli<FindingView[]>('orphans')
       expect(findings.filter((one) => one.code === 'contradiction').map((one) => one.target.id)).toContain(`process/local/pid:${copy}`)
     },
