@@ -1,5 +1,6 @@
 /** What only a real connection shows. */
 import { once } from 'node:events'
+import type { IncomingMessage } from 'node:http'
 import { connect, type AddressInfo } from 'node:net'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { Log } from '../../src/engine/context.ts'
@@ -59,9 +60,11 @@ describe('connections', () => {
 
   test('a client that goes away in the middle of its body is its own trouble: no failure of ours, and none of the database', async () => {
     const head = `POST /v1/leases HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${bench().admin}\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{`
+    const arrived = once(bench().api.server, 'request') as Promise<[IncomingMessage]>
     const { end } = await send(head)
-    // The token is looked up before the body is read.
-    await until(() => fetch(`http://127.0.0.1:${port}/v1/health`).then((response) => response.ok), 'the server answers')
+    const [request] = await arrived
+    // The token is looked up first.
+    await until(() => request.readableDidRead, 'its body is being read')
     end()
     await until(() => lines.some(({ fields }) => (fields as { code?: string }).code === 'bad_request'), 'the request is refused')
     expect(lines.filter(({ level }) => level === 'error')).toEqual([])

@@ -7,7 +7,7 @@ import type { AttemptId, Ref, ScopeId } from '../../src/model/ids.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
 import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
 import { everything } from '../support/scripted-provider.ts'
-import { advance, eachStore } from '../support/stores.ts'
+import { advance, eachStore, isAtRest } from '../support/stores.ts'
 import { engines, intervalMs, long, sweepRounds, type Rounds } from '../support/sweep-rounds.ts'
 import { until } from '../support/until.ts'
 
@@ -114,6 +114,7 @@ eachStore('whose a resource is', (open) => {
     expect(w.provider.boxes.has(locked.resource.nativeId)).toBe(true)
     expect(await w.cleanup()).toMatchObject({ failures: before.failures + 1, clean_at: before.clean_at })
     // The twin: once the lock is off, it goes, and the sweeps are clean again (orphans R80).
+    await until(() => isAtRest(w.store), 'no try is under way, whose failure would count from the later time')
     w.provider.onRemove = undefined
     await advance(w.store, hour)
     w.engine.context.signals.wake('remove')

@@ -1,4 +1,5 @@
 /** The same suite on both databases: a fresh SQLite file, and a fresh database on the run's PostgreSQL, for every test. */
+import { sql } from 'kysely'
 import { afterEach, describe, inject } from 'vitest'
 import type { Store } from '../../src/store/store.ts'
 import { postgresDatabase, sqliteDatabase, type TestDatabase } from './databases.ts'
@@ -58,4 +59,14 @@ export const advance = async (store: Store, ms: number): Promise<number> => {
   const now = (await store.now()) + ms
   await setClock(store, now)
   return now
+}
+
+/** No lease, instance or removal is due or worked on: the clock can be moved without overtaking a worker. */
+export const isAtRest = async (store: Store): Promise<boolean> => {
+  const now = await store.now()
+  // In one statement: work that passes from one table to the next is seen in one of them.
+  const busy = ['instances', 'removals', 'leases'].map(
+    (table) => sql`select 1 from ${sql.table(table)} where due_at <= ${now} or lock_owner is not null`,
+  )
+  return (await store.read(({ db }) => sql.join(busy, sql` union all `).execute(db))).rows.length === 0
 }

@@ -8,7 +8,6 @@ import { listKeys } from '../../../src/store/keys.ts'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { sql } from 'kysely'
 import { dryRunSweep, listSweeps, requestSweep, type SweepInput } from '../../../src/engine/admin/index.ts'
 import type { Engine } from '../../../src/engine/engine.ts'
 import { createLease, getLease, type CreateInput } from '../../../src/engine/leases/index.ts'
@@ -25,7 +24,7 @@ import type { AttemptRow } from '../../../src/store/attempts.ts'
 import type { FindingRow } from '../../../src/store/findings.ts'
 import type { Store } from '../../../src/store/store.ts'
 import { ann, makeEngine, root } from '../../support/engine.ts'
-import { setClock } from '../../support/stores.ts'
+import { isAtRest, setClock } from '../../support/stores.ts'
 import { sweepsAs } from '../../support/sweep-settings.ts'
 import { briefly, until } from '../../support/until.ts'
 import { instrument, type Call, type Hooks } from './instrumented.ts'
@@ -162,14 +161,7 @@ export const openCases = (): Cases => {
       for (const engine of engines)
         for (const name of ['provision', 'expire', 'remove', 'sweep', 'fleet'] as const) engine.context.signals.wake(name)
     }
-    const isAtRest = async (): Promise<boolean> => {
-      const now = await store.now()
-      // In one statement: work that passes from one table to the next is seen in one of them.
-      const busy = ['instances', 'removals', 'leases'].map(
-        (table) => sql`select 1 from ${sql.table(table)} where due_at <= ${now} or lock_owner is not null`,
-      )
-      return (await store.read(({ db }) => sql.join(busy, sql` union all `).execute(db))).rows.length === 0
-    }
+    const rests = (): Promise<boolean> => isAtRest(store)
     const configure = async (config: Record<string, unknown>): Promise<void> => {
       // As it is taken in by whoever adds a backend: the provider learns how slow it is.
       const parsed = provider.parseConfig({ path, group: 'machine', ...config })
@@ -199,10 +191,10 @@ export const openCases = (): Cases => {
         return clock.now
       },
       async advanceInSteps(steps, stepSeconds) {
-        await until(isAtRest, 'the pipelines have done what was due')
+        await until(rests, 'the pipelines have done what was due')
         for (let step = 1; step <= steps; step++) {
           await one.advance(stepSeconds)
-          await until(isAtRest, `the pipelines have done what was due at step ${step}`)
+          await until(rests, `the pipelines have done what was due at step ${step}`)
         }
       },
       async advanceUntil(holds, what, stepSeconds = 30) {
@@ -211,7 +203,7 @@ export const openCases = (): Cases => {
             if (await holds()) return true
             await one.advance(stepSeconds)
             // Until the pipelines have done what was due, or hang in a call: a clock that runs ahead of them would prove nothing about times.
-            await briefly(isAtRest, 1_500)
+            await briefly(rests, 1_500)
             return false
           },
           what,
