@@ -61,6 +61,7 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
   it('an intent that can not be written stops the call', async () => {
     const provider = scriptedProvider()
     let full = false
+    const refusedAt = new Set<number>()
     const { engine, store } = await started(provider, (inner) => ({
       dialect: inner.dialect,
       description: inner.description,
@@ -71,18 +72,19 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
         inner.write(async (tx) => {
           const value = await body(tx)
           const intents = await tx.db.selectFrom('audit').select('id').where('kind', '=', 'intent').execute()
-          if (full && intents.length > 0) throw new Error('disk full')
-          return value
+          if (!full || intents.length === 0) return value
+          refusedAt.add(tx.now)
+          throw new Error('disk full')
         }),
     }))
     const lease = await leaseOn(engine)
     full = true
     await releaseLease(engine.context, ann, lease.id, {})
-    await until(() => provider.count('read') > 0, 'it was read')
+    await until(() => refusedAt.has(t0), 'its intent is refused')
     // The row comes back when its lock ends, and it is tried again in vain.
     await setClock(store, t0 + 30_000)
     engine.context.signals.wake('remove')
-    await until(() => provider.count('read') > 1, 'it was tried again')
+    await until(() => refusedAt.has(t0 + 30_000), 'it is refused again')
     expect(provider.count('remove')).toBe(0)
     full = false
     await setClock(store, t0 + 60_000)
