@@ -15,8 +15,9 @@ import { readReceipt } from '../../src/engine/receipt/index.ts'
 import type { Actor } from '../../src/engine/actor.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
 import type { Store } from '../../src/store/store.ts'
-import { ann, root } from '../support/engine.ts'
+import { ann, makeEngine, root } from '../support/engine.ts'
 import { eachStore } from '../support/stores.ts'
+import { sweepsAs } from '../support/sweep-settings.ts'
 import { sweepWorld, type SweepWorld } from '../support/sweep-world.ts'
 import { until } from '../support/until.ts'
 
@@ -245,6 +246,8 @@ eachStore('a plan', (open) => {
     await until(async () => (await rows()).filter((row) => row.held_by !== null && row.lock_owner === null).length === 5, 'all are held')
     expect(await refusal(dropPlan(w.engine.context, opal, id, 'the wrong cluster'))).toMatch(/^forbidden: this needs the role approver/)
     expect(await refusal(dropPlan(w.engine.context, bea, id, ' '))).toMatch(/^bad_request: reason/)
+    // No sweep comes between the drop and the count.
+    await w.engine.stop()
     const droppedAt = await w.store.now()
     await dropPlan(w.engine.context, bea, id, 'the wrong cluster')
     expect((await rows()).map((row) => [row.state, row.closed_by, row.started_at])).toEqual(
@@ -253,12 +256,15 @@ eachStore('a plan', (open) => {
     expect((await rows())[0]?.closed_reason).toBe(`plan ${id} was dropped: the wrong cluster`)
     expect((await audit(w)).map((row) => (JSON.parse(row.body) as { action: string }).action)).toContain('drop-plan')
     await removeFreeze(w.engine.context, root, frozen.scope)
-    await w.sweep(30)
-    const findings = await w.store.read(({ db }) =>
-      db.selectFrom('findings').selectAll().where('state', '=', 'open').where('code', '=', 'orphan').execute(),
-    )
-    // By their times, not their sightings: a sweep of the schedule may have seen them in between.
-    expect(findings.filter((row) => (row.standing_since ?? 0) >= droppedAt)).toHaveLength(5)
+    const findings = () =>
+      w.store.read(({ db }) => db.selectFrom('findings').selectAll().where('state', '=', 'open').where('code', '=', 'orphan').execute())
+    expect((await findings()).map((row) => row.complete_sightings)).toEqual([0, 0, 0, 0, 0])
+    await w.advance(30)
+    const engine = await makeEngine(w.store, w.provider, { sweeps: sweepsAs(w.settings) })
+    worlds.push({ ...w, engine })
+    await engine.start()
+    await requestSweep(engine.context, root, {}, 20_000, forever)
+    expect((await findings()).map((row) => row.standing_since)).toEqual(Array.from({ length: 5 }, () => droppedAt + 30_000))
     expect(standing(w)).toBe(5)
     expect(await refusal(dropPlan(w.engine.context, bea, id, 'again'))).toMatch(/^plan_not_waiting: .*taken back any more/)
   })

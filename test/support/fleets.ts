@@ -5,6 +5,7 @@ import type { FleetView } from '../../src/model/wire.ts'
 import type { InstanceRow } from '../../src/store/instances.ts'
 import type { Store } from '../../src/store/store.ts'
 import { root } from './engine.ts'
+import { isAtRest } from './stores.ts'
 import { until } from './until.ts'
 
 export const instancesOf = (store: Store): Promise<InstanceRow[]> =>
@@ -12,10 +13,7 @@ export const instancesOf = (store: Store): Promise<InstanceRow[]> =>
 
 /** Until no instance is due or worked on. One that is being written this very moment is passed over by a lease on PostgreSQL. */
 export const boxesAtRest = async (store: Store): Promise<void> => {
-  await until(async () => {
-    const now = await store.now()
-    return (await instancesOf(store)).every((row) => row.lock_owner === null && (row.due_at === null || row.due_at > now))
-  }, 'the boxes are at rest')
+  await until(() => isAtRest(store, ['instances']), 'the boxes are at rest')
 }
 
 export const fleetNamed = async (engine: Engine, name = 'ci'): Promise<FleetView | undefined> =>

@@ -61,12 +61,10 @@ export const advance = async (store: Store, ms: number): Promise<number> => {
   return now
 }
 
-/** No lease, instance or removal is due or worked on: the clock can be moved without overtaking a worker. */
-export const isAtRest = async (store: Store): Promise<boolean> => {
+/** No row of these queues is due or worked on: the clock can be moved without overtaking a worker. */
+export const isAtRest = async (store: Store, tables = ['instances', 'removals', 'leases']): Promise<boolean> => {
   const now = await store.now()
   // In one statement: work that passes from one table to the next is seen in one of them.
-  const busy = ['instances', 'removals', 'leases'].map(
-    (table) => sql`select 1 from ${sql.table(table)} where due_at <= ${now} or lock_owner is not null`,
-  )
+  const busy = tables.map((table) => sql`select 1 from ${sql.table(table)} where due_at <= ${now} or lock_owner is not null`)
   return (await store.read(({ db }) => sql.join(busy, sql` union all `).execute(db))).rows.length === 0
 }
