@@ -3,7 +3,7 @@
  * coordinator of its own; nothing is left behind, also after Ctrl-C. What it says about an outcome it has looked up: nothing is played.
  */
 import { setTimeout as pause } from 'node:timers/promises'
-import type { EventView, ExplanationView, FindingView, InstanceView, LeaseView, SweepView } from '../src/model/wire.ts'
+import type { EventView, ExplanationView, FindingView, InstanceView, LeaseView, SweepView } from '../src/model/wire/index.ts'
 import { command, gap, good, heading, mute, output, say, typed } from './demo/screen.ts'
 import { DemoError, makeStage, type Ran, type Stage } from './demo/stage.ts'
 

@@ -5,10 +5,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventCodes, eventText, findingCodes, type EventCode, type EventPayload } from '../src/model/codes.ts'
-import { environmentOf, resolveConfig, settingNames, shownValue, type SettingName } from '../src/model/config.ts'
+import { environmentOf, resolveConfig, settingNames, shownValue, type SettingName } from '../src/model/settings/config.ts'
 import { errorCodes } from '../src/model/errors.ts'
-import { rateVariables } from '../src/model/rate-settings.ts'
-import { sweepVariables } from '../src/model/sweep-settings.ts'
+import { rateVariables } from '../src/model/settings/rate.ts'
+import { sweepVariables } from '../src/model/settings/sweep.ts'
 import { samples } from './event-samples.ts'
 
 /** What each setting is, in a sentence. */
@@ -189,7 +189,7 @@ const defaultOf = (name: SettingName): string => {
 }
 
 const configurationPage = (): string =>
-  `${head('src/model/config.ts')}# Configuration
+  `${head('src/model/settings/config.ts')}# Configuration
 
 Each setting comes from the first of: its flag, its environment variable, the file \`leasehold.yml\`, its default. \`leasehold config\` shows every value and
 where it came from. An empty environment variable counts as not set.

@@ -2,7 +2,7 @@
 import type { Actor } from '../engine/actor.ts'
 import { hashOfToken, tokenPrefix } from '../engine/admin/index.ts'
 import type { EngineContext } from '../engine/context.ts'
-import { leaseOfToken } from '../engine/lease-token.ts'
+import { leaseOfToken } from '../engine/leases/token.ts'
 import { LeaseholdError } from '../model/errors.ts'
 import { tokenByHash } from '../store/tokens.ts'
 

@@ -1,7 +1,7 @@
 /** `leasehold admin lease-audit|leases|release|delete`: for administrators, over every owner and project. */
 import type { Command } from 'commander'
-import type { AuditRow, LeaseView } from '../model/wire.ts'
-import { leaseStates } from '../model/wire.ts'
+import type { AuditRow, LeaseView } from '../model/wire/index.ts'
+import { leaseStates } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'

@@ -5,11 +5,11 @@ import { act, type Cli } from './support/cli.ts'
 import type { Client } from './support/http.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
-import { shortPlanId } from '../model/limits.ts'
-import type { PlanView } from '../model/wire.ts'
+import { shortPlanId } from '../model/sweep/limits.ts'
+import type { PlanView } from '../model/wire/index.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { describePlan } from './support/plan-text.ts'
-import { noProject } from '../model/plans.ts'
+import { noProject } from '../model/sweep/plans.ts'
 
 /** @throws CliError exit 2 without a reason: what it deletes is asked about afterwards */
 export const approvalReason = (value: unknown): string => {

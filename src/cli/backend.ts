@@ -1,6 +1,6 @@
 /** `leasehold backend add|list|remove`: a project's configuration of a provider. */
 import type { Command } from 'commander'
-import type { BackendView } from '../model/wire.ts'
+import type { BackendView } from '../model/wire/index.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'

@@ -1,7 +1,7 @@
 /** `leasehold claims adopt`: shows the evidence on a direct box that has no claim here, asks, and writes the claim. */
 import type { Command } from 'commander'
-import type { AdoptionEvidence } from '../model/direct-adopt.ts'
-import { decideDirect } from '../model/direct-table.ts'
+import type { AdoptionEvidence } from '../model/direct/adopt.ts'
+import { decideDirect } from '../model/direct/table.ts'
 import { isLeaseId } from '../model/ids.ts'
 import { act, type Cli } from './support/cli.ts'
 import { CliError, usageError } from './support/errors.ts'

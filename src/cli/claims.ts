@@ -1,6 +1,6 @@
 /** `leasehold claims`: the local claim files. `list` and `show` take no locks and ask nobody (leases R115). */
 import type { Command } from 'commander'
-import { sharedSlug, type Claim } from '../model/claim.ts'
+import { sharedSlug, type Claim } from '../model/direct/claim-file.ts'
 import { isLeaseId } from '../model/ids.ts'
 import { openClaims, type ClaimStore } from '../store/claims.ts'
 import { defineAdopt } from './claims-adopt.ts'

@@ -1,7 +1,7 @@
 /** `leasehold cleanup`: takes back direct boxes whose time is up (leases R93-R100). */
 import type { Command } from 'commander'
-import type { Settings } from '../model/config.ts'
-import type { CleanupReport, CleanupRow } from '../model/direct-cleanup.ts'
+import type { Settings } from '../model/settings/config.ts'
+import type { CleanupReport, CleanupRow } from '../model/direct/cleanup.ts'
 import { act, type Cli } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'
 import { examples, positiveDuration, withConnection } from './support/options.ts'

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { Node } from 'yaml'
-import type { ConfigSources, FileEntry } from '../model/config.ts'
+import type { ConfigSources, FileEntry } from '../model/settings/config.ts'
 import { CliError, exitCodes, messageOf } from './support/errors.ts'
 import type { Io } from './support/io.ts'
 

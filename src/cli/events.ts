@@ -1,7 +1,7 @@
 /** `leasehold events`: the feed, oldest first; `--follow` stays and prints what comes. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
-import type { EventView } from '../model/wire.ts'
+import type { EventView } from '../model/wire/index.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, messageOf } from './support/errors.ts'
 import { ApiError, NoAnswer, type Client } from './support/http.ts'

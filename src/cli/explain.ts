@@ -1,7 +1,7 @@
 /** `leasehold explain ID`: the verdict, the facts that it rests on, what holds it back, and what would change it. */
 import type { Command } from 'commander'
 import { renderExplanation, type ExplanationNode } from '../model/explain.ts'
-import type { ExplanationNodeView, ExplanationView } from '../model/wire.ts'
+import type { ExplanationNodeView, ExplanationView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'

@@ -1,6 +1,6 @@
 /** `leasehold findings`: what was seen and needs time or a person. */
 import type { Command } from 'commander'
-import type { FindingView } from '../model/wire.ts'
+import type { FindingView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'

@@ -1,6 +1,6 @@
 /** `leasehold hold add|list|remove`: a person's "not this", with a reason and an end. */
 import type { Command } from 'commander'
-import type { HoldView } from '../model/wire.ts'
+import type { HoldView } from '../model/wire/index.ts'
 import { isLeaseId } from '../model/ids.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'

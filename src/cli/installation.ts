@@ -1,6 +1,6 @@
 /** `leasehold installation`: which database this is, and a person's word on which one is the true one. */
 import type { Command } from 'commander'
-import type { InstallationView } from '../model/wire-installation.ts'
+import type { InstallationView } from '../model/wire/installation.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'

@@ -1,6 +1,6 @@
 /** `leasehold instances [ID]`: what provisions, and each try to create it. */
 import type { Command } from 'commander'
-import type { InstanceView } from '../model/wire.ts'
+import type { InstanceView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'

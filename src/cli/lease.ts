@@ -1,6 +1,6 @@
 /** `leasehold lease create|list|get|heartbeat|release`: the API's own lease operations, one for one. */
 import type { Command } from 'commander'
-import type { LeaseView } from '../model/wire.ts'
+import type { LeaseView } from '../model/wire/index.ts'
 import { keepClaims } from './support/claim-keeper.ts'
 import { act, type Cli } from './support/cli.ts'
 import { defineCreate, defineHeartbeat, defineList, showLease } from './support/lease-actions.ts'

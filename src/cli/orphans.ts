@@ -1,7 +1,7 @@
 /** `leasehold orphans`: what sweeps found, and how far each is from being taken back. */
 import type { Command } from 'commander'
 import type { FindingCode } from '../model/codes.ts'
-import type { FindingView } from '../model/wire.ts'
+import type { FindingView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'

@@ -1,7 +1,7 @@
 /** `leasehold plans [ID]`: what waits for a person's word; one of them whole. */
 import type { Command } from 'commander'
-import { shortPlanId } from '../model/limits.ts'
-import type { PlanView } from '../model/wire.ts'
+import { shortPlanId } from '../model/sweep/limits.ts'
+import type { PlanView } from '../model/wire/index.ts'
 import { approvalReason } from './approve.ts'
 import { act, type Cli } from './support/cli.ts'
 import { segment } from './support/http.ts'

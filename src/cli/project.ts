@@ -1,6 +1,6 @@
 /** `leasehold project create|list|delete`. */
 import type { Command } from 'commander'
-import type { ProjectView } from '../model/wire.ts'
+import type { ProjectView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'

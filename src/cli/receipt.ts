@@ -1,6 +1,6 @@
 /** `leasehold receipt ID`: the evidence that a deletion stood on, and where each record of it stands in the audit's chain. */
 import type { Command } from 'commander'
-import type { ReceiptView } from '../model/wire-audit.ts'
+import type { ReceiptView } from '../model/wire/audit.ts'
 import { act, type Cli } from './support/cli.ts'
 import { CliError } from './support/errors.ts'
 import { segment } from './support/http.ts'

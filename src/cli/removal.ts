@@ -1,6 +1,6 @@
 /** `leasehold removal show|acknowledge-absence|close`: what a person says of a removal that stands still. */
 import type { Command } from 'commander'
-import type { RemovalView } from '../model/wire-removals.ts'
+import type { RemovalView } from '../model/wire/removals.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'

@@ -1,6 +1,6 @@
 /** `leasehold removals`: what is being taken back and is not proved gone yet; what is stuck comes first. */
 import type { Command } from 'commander'
-import type { RemovalView } from '../model/wire-removals.ts'
+import type { RemovalView } from '../model/wire/removals.ts'
 import { act, type Cli } from './support/cli.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
 import { emptyText } from './support/report-options.ts'

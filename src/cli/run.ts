@@ -2,7 +2,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
-import type { AccessAnswer, LeaseView } from '../model/wire.ts'
+import type { AccessAnswer, LeaseView } from '../model/wire/index.ts'
 import { beat, keepBeating } from './support/beat.ts'
 import { keepClaims, type ClaimKeeper } from './support/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'

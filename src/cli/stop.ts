@@ -1,7 +1,7 @@
 /** `leasehold stop ID`, also `release`: ends a lease, removes its box, also a kept one, and waits for the proof (leases R30, R39). */
 import type { Command } from 'commander'
-import type { LeaseView } from '../model/wire.ts'
-import { isReady } from '../model/claim.ts'
+import type { LeaseView } from '../model/wire/index.ts'
+import { isReady } from '../model/direct/claim-file.ts'
 import { keepClaims, type ClaimKeeper } from './support/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes } from './support/errors.ts'

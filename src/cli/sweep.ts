@@ -1,6 +1,6 @@
 /** `leasehold sweep`: lists what is there now and judges it; in delete mode takes back what its quarantine has let go. */
 import type { Command } from 'commander'
-import type { PlanView, SweepView } from '../model/wire.ts'
+import type { PlanView, SweepView } from '../model/wire/index.ts'
 import { approvalReason, approve, approvedText } from './approve.ts'
 import { act, type Cli } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'

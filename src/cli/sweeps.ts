@@ -1,7 +1,7 @@
 /** `leasehold sweeps [ID]`: the certificates of sweeps; one of them whole. */
 import type { Command } from 'commander'
 import { briefDuration } from '../lib/duration.ts'
-import type { SweepView } from '../model/wire.ts'
+import type { SweepView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'

@@ -1,6 +1,6 @@
 /** `leasehold token create|list|revoke`. A token's secret is shown once, when it is made. */
 import type { Command } from 'commander'
-import { roles, type TokenView } from '../model/wire.ts'
+import { roles, type TokenView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'

@@ -1,7 +1,7 @@
 /** Who asks, and what they may: roles by project (decisions, Roles). */
 import { LeaseholdError } from '../model/errors.ts'
 import type { LeaseId } from '../model/ids.ts'
-import type { Role } from '../model/wire.ts'
+import type { Role } from '../model/wire/index.ts'
 
 export interface Actor {
   /** The token's name: the owner of the leases that it creates. */

@@ -1,5 +1,5 @@
 /** What this installation knows of itself, read for a judgement of what a listing shows. */
-import type { Own } from '../model/own.ts'
+import type { Own } from '../model/sweep/own.ts'
 import { readInstallation } from '../store/installation.ts'
 import type { Session } from '../store/store.ts'
 import { readJudge } from './keyring.ts'

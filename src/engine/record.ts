@@ -1,8 +1,8 @@
 /** Builders of events and findings: written in the transaction of the state that they report. */
 import { uuidv7Hex } from '../lib/ids.ts'
 import { eventCodes, eventText, type EventCode, type EventPayload, type FindingCode } from '../model/codes.ts'
-import { resourceKey } from '../model/removal.ts'
-import { systemActor } from '../model/removal-evidence.ts'
+import { resourceKey } from '../model/removal/index.ts'
+import { systemActor } from '../model/removal/evidence.ts'
 import { appendEvents, type NewEvent } from '../store/events.ts'
 import { markReported, resolveFindings, sight, type SweepColumns, type Whose } from '../store/findings.ts'
 import type { FleetRow } from '../store/fleets.ts'

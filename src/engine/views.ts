@@ -1,7 +1,7 @@
 /** From rows to what the wire says. */
-import { cleanupState, failsOn } from '../model/removal.ts'
+import { cleanupState, failsOn } from '../model/removal/index.ts'
 import { isLive } from '../model/lease.ts'
-import type { AttemptView, CleanupView, InstanceView, LeaseView } from '../model/wire.ts'
+import type { AttemptView, CleanupView, InstanceView, LeaseView } from '../model/wire/index.ts'
 import { attemptsOf, type AttemptRow } from '../store/attempts.ts'
 import { rowsIn } from '../store/bulk.ts'
 import { waitsUntil } from '../store/due.ts'
@@ -11,7 +11,7 @@ import { instancesByIds, type InstanceRow } from '../store/instances.ts'
 import type { LeaseRow } from '../store/leases.ts'
 import { removalsOfLeases, type RemovalRow } from '../store/removals.ts'
 import type { Session } from '../store/store.ts'
-import { failingOf, isUnreached, leftTexts, stoppedOf } from './removal-row.ts'
+import { failingOf, isUnreached, leftTexts, stoppedOf } from './remove/row.ts'
 
 export const iso = (ms: number): string => new Date(ms).toISOString()
 export const isoOrNull = (ms: number | null): string | null => (ms === null ? null : iso(ms))

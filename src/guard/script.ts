@@ -1,13 +1,13 @@
 /**
  * The guard of a direct box: it ends the box by the decision table when nobody is left to do so (leases R103, R104). It is shell text that a provider is handed
- * at creation and runs in the box's first process, in place of the dead-man clock. Its files are described in `model/guard-files.ts`.
+ * at creation and runs in the box's first process, in place of the dead-man clock. Its files are described in `model/direct/guard-files.ts`.
  *
  * It never reads the wall clock. It counts on from the time of whoever last wrote the labels, so a host whose clock is wrong ends nothing early.
  *
  * Not in here: how a box waits and how it ends, which each provider knows; and removing what a stopped box leaves, which takes a claim and is `cleanup`'s job.
  */
-import { directTable } from '../model/direct-table.ts'
-import { guardFiles } from '../model/guard-files.ts'
+import { directTable } from '../model/direct/table.ts'
+import { guardFiles } from '../model/direct/guard-files.ts'
 import { anyCase, renderTable } from './table.ts'
 
 /** A sleep stands still while the machine is suspended, and labels that are edited by hand wake nobody. */

@@ -1,5 +1,5 @@
 /** The decision table (leases R95, R104) rendered as POSIX sh. It uses nothing but the shell's builtins, because an image may have little else. */
-import { type DirectRule, type DirectTable, directReasons } from '../model/direct-table.ts'
+import { type DirectRule, type DirectTable, directReasons } from '../model/direct/table.ts'
 
 /** A `case` pattern that matches any of these words, in any case. */
 export const anyCase = (words: readonly string[]): string =>

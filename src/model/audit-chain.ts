@@ -5,7 +5,7 @@
  *
  * Not proved: that a record was written at all. What is committed and not sealed yet (seconds) can still be taken away unseen.
  */
-import type { AuditKind, AuditProblemView } from './wire-audit.ts'
+import type { AuditKind, AuditProblemView } from './wire/audit.ts'
 
 export interface ChainPoint {
   seq: number

@@ -1,13 +1,13 @@
 /** Why something is judged as it is: the evidence as a tree, what holds it back and until when, and what would change the verdict. */
 import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
-import type { Fact } from './evidence.ts'
-import type { PlanDecision } from './limits.ts'
-import { eligibleAt, inventoriesMissing, isEligible, type Quarantine } from './quarantine.ts'
-import type { SweepMode } from './sweep-settings.ts'
-import { reasonOf } from './verdict-reasons.ts'
-import type { VerdictKind } from './verdict-reasons.ts'
-import type { Verdict } from './verdict-case.ts'
+import type { Fact } from './sweep/evidence.ts'
+import type { PlanDecision } from './sweep/limits.ts'
+import { eligibleAt, inventoriesMissing, isEligible, type Quarantine } from './sweep/quarantine.ts'
+import type { SweepMode } from './settings/sweep.ts'
+import { reasonOf } from './sweep/verdict-reasons.ts'
+import type { VerdictKind } from './sweep/verdict-reasons.ts'
+import type { Verdict } from './sweep/verdict-case.ts'
 
 export interface ExplanationNode {
   fact: string

@@ -1,5 +1,5 @@
 /** Who is served when more is due than fits: every project in its turn, so that the load of one starves no other. */
-import { compare } from './group.ts'
+import { compare } from './sweep/group.ts'
 
 /** So many projects are served in one fetch: each costs the database a look. */
 export const projectsAFetch = 16

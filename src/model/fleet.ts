@@ -6,7 +6,7 @@
  * - Churn: boxes that ended young without ever having served. Three in half an hour, and no more are made until a person says so (case M2).
  */
 import { capSeconds, retainSeconds } from './clocks.ts'
-import type { InstanceState } from './wire.ts'
+import type { InstanceState } from './wire/index.ts'
 
 /** How often an idle box is looked at, and its dead-man clock moved; and how long such a look counts. */
 export const upkeepMs = 300_000

@@ -1,7 +1,7 @@
 /** What may happen to a lease, as pure decisions (leases R3, R19-R36). Hosts and pipelines only carry them out. */
 import { capSeconds, expiresAt, hardEnd, isExpired } from './clocks.ts'
 import type { ErrorCode } from './errors.ts'
-import type { LeaseState } from './wire.ts'
+import type { LeaseState } from './wire/index.ts'
 
 /** What a decision needs to know of a lease. Times in ms. */
 export interface LeaseFacts {

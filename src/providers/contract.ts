@@ -6,11 +6,11 @@
  * Every call takes a `CallContext`: its signal ends at the deadline, or when the worker lost its lock.
  */
 import type { RateReport } from '../model/budget.ts'
-import type { MovingLabels } from '../model/direct-labels.ts'
-import type { GuardState } from '../model/guard-files.ts'
+import type { MovingLabels } from '../model/direct/labels.ts'
+import type { GuardState } from '../model/direct/guard-files.ts'
 import type { InstallationId, LeaseId, Ref, ScopeId } from '../model/ids.ts'
-import type { Topology } from '../model/topology.ts'
-import type { Access, DoctorCheck } from '../model/wire.ts'
+import type { Topology } from '../model/removal/topology.ts'
+import type { Access, DoctorCheck } from '../model/wire/index.ts'
 
 export interface CallContext {
   signal: AbortSignal

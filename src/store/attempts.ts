@@ -4,7 +4,7 @@ import { hex, uuidv7Hex } from '../lib/ids.ts'
 import { rowsIn } from './bulk.ts'
 import type { Selectable, Updateable } from 'kysely'
 import type { AttemptId, ScopeId } from '../model/ids.ts'
-import type { AttemptsTable } from './schema.ts'
+import type { AttemptsTable } from './schema/index.ts'
 import type { Session, Store, Tx } from './store.ts'
 
 export type AttemptRow = Selectable<AttemptsTable>

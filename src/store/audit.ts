@@ -1,9 +1,9 @@
 /** Intents and outcomes of destructive calls, proofs of absence, and what operators did. Append-only, kept for ever (I7). */
 import type { Selectable } from 'kysely'
 import { timeHex } from '../lib/ids.ts'
-import { wholeKey, type Itself } from '../model/member-key.ts'
+import { wholeKey, type Itself } from '../model/removal/member-key.ts'
 import { insertEach, rowsIn } from './bulk.ts'
-import type { AuditTable } from './schema.ts'
+import type { AuditTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
 export type AuditRecord = Selectable<AuditTable>

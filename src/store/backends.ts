@@ -1,6 +1,6 @@
 import type { Selectable } from 'kysely'
 import type { ScopeId } from '../model/ids.ts'
-import type { BackendsTable } from './schema.ts'
+import type { BackendsTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
 export type BackendRow = Selectable<BackendsTable>

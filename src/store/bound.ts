@@ -1,6 +1,6 @@
 /** What active instances of one backend are bound to, read along an index by the million: in place of a look-up for each page of a listing. */
 import { CompiledQuery } from 'kysely'
-import type { BoundWords } from '../model/bound-table.ts'
+import type { BoundWords } from '../model/sweep/bound-table.ts'
 import type { Session } from './store.ts'
 
 /** Written into the statement: PostgreSQL, which plans it once for all values, then knows that it is after a few. */

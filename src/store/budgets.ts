@@ -3,7 +3,7 @@ import type { Selectable } from 'kysely'
 import type { Bucket, BucketName, Budget } from '../model/budget.ts'
 import type { ScopeId } from '../model/ids.ts'
 import { forUpdate } from './bulk.ts'
-import type { BudgetsTable } from './schema-sweeps.ts'
+import type { BudgetsTable } from './schema/sweeps.ts'
 import type { Session, Tx } from './store.ts'
 
 export type BudgetRow = Selectable<BudgetsTable>

@@ -5,7 +5,7 @@
 import { CompiledQuery, sql } from 'kysely'
 import type { Selectable } from 'kysely'
 import { storable } from './values.ts'
-import type { Schema } from './schema.ts'
+import type { Schema } from './schema/index.ts'
 import type { DialectName, Session, Tx } from './store.ts'
 
 type Cell = string | number | null

@@ -17,7 +17,7 @@ import {
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { hex } from '../lib/ids.ts'
-import { checkClaim, sameClaim, type Claim, type ClaimRead } from '../model/claim.ts'
+import { checkClaim, sameClaim, type Claim, type ClaimRead } from '../model/direct/claim-file.ts'
 import { isLeaseId } from '../model/ids.ts'
 import { withClaimLock } from './claim-lock.ts'
 import { hasLiveRun, lockRun } from './run-locks.ts'

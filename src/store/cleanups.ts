@@ -1,6 +1,6 @@
 /** One row per backend schedules its sweeps (orphans R28). */
 import { sql, type Selectable } from 'kysely'
-import type { CleanupsTable } from './schema-sweeps.ts'
+import type { CleanupsTable } from './schema/sweeps.ts'
 import type { Tx } from './store.ts'
 
 export type CleanupRow = Selectable<CleanupsTable>

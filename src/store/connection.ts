@@ -10,7 +10,7 @@ import {
   type Dialect,
   type QueryResult,
 } from 'kysely'
-import type { Schema } from './schema.ts'
+import type { Schema } from './schema/index.ts'
 import { StateCompiler, UnqueuedAdapter } from './sqlite/dialect.ts'
 
 export type Execute = (query: CompiledQuery) => Promise<QueryResult<never>>

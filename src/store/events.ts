@@ -4,7 +4,7 @@
  */
 import { sql, type Selectable } from 'kysely'
 import { insertEach, rowsIn } from './bulk.ts'
-import type { EventsTable, EventTargetsTable } from './schema.ts'
+import type { EventsTable, EventTargetsTable } from './schema/index.ts'
 import type { Store, Tx } from './store.ts'
 
 export type EventRow = Selectable<EventsTable>

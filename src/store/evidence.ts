@@ -3,12 +3,12 @@
  * its instance is being committed.
  */
 import { CompiledQuery } from 'kysely'
-import type { AttemptEvidence, RefEvidence, RemovalEvidence } from '../model/evidence.ts'
+import type { AttemptEvidence, RefEvidence, RemovalEvidence } from '../model/sweep/evidence.ts'
 import { keepOfLease } from '../model/keep.ts'
-import { isFound, isOpenRemoval } from '../model/removal.ts'
-import { systemActor } from '../model/removal-evidence.ts'
-import { membersIn, progressIn, whyUnreadable } from '../model/removal-record.ts'
-import type { InstanceState, LeaseState, RemovalState } from '../model/wire.ts'
+import { isFound, isOpenRemoval } from '../model/removal/index.ts'
+import { systemActor } from '../model/removal/evidence.ts'
+import { membersIn, progressIn, whyUnreadable } from '../model/removal/record.ts'
+import type { InstanceState, LeaseState, RemovalState } from '../model/wire/index.ts'
 import type { Session } from './store.ts'
 
 interface Joined {

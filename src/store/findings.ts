@@ -2,7 +2,7 @@
 import { sql, type Selectable } from 'kysely'
 import { forUpdate, rowsIn } from './bulk.ts'
 import type { FindingCode } from '../model/codes.ts'
-import type { FindingsTable } from './schema-sweeps.ts'
+import type { FindingsTable } from './schema/sweeps.ts'
 import type { AttemptId, ScopeId } from '../model/ids.ts'
 import type { Session, Tx } from './store.ts'
 import { storable } from './values.ts'

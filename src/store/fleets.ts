@@ -2,7 +2,7 @@
 import { sql, type Selectable } from 'kysely'
 import type { InstanceId, LeaseId } from '../model/ids.ts'
 import type { InstanceRow } from './instances.ts'
-import type { FleetsTable } from './schema-fleets.ts'
+import type { FleetsTable } from './schema/fleets.ts'
 import type { Session, Tx } from './store.ts'
 
 export type FleetRow = Selectable<FleetsTable>

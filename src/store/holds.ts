@@ -1,6 +1,6 @@
 /** A person's "not this", with a reason and an end; and the stop switch per scope. Every removal asks both. */
 import type { Selectable } from 'kysely'
-import type { FreezesTable, HoldsTable } from './schema.ts'
+import type { FreezesTable, HoldsTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
 export type HoldRow = Selectable<HoldsTable>

@@ -1,7 +1,7 @@
 /** Who this database belongs to: the installation's id, the secret from which lease tokens are derived, and what it knows of its own past. */
 import type { Selectable, Updateable } from 'kysely'
 import { forUpdate } from './bulk.ts'
-import type { InstallationTable } from './schema.ts'
+import type { InstallationTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
 export type InstallationRow = Selectable<InstallationTable>

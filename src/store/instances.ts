@@ -3,8 +3,8 @@ import { sql, type Selectable } from 'kysely'
 import { rowsIn } from './bulk.ts'
 import { instanceCondition, type ReportConditions } from './report-conditions.ts'
 import type { InstanceId, Ref } from '../model/ids.ts'
-import type { InstanceState } from '../model/wire.ts'
-import type { InstancesTable } from './schema.ts'
+import type { InstanceState } from '../model/wire/index.ts'
+import type { InstancesTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
 export type InstanceRow = Selectable<InstancesTable>

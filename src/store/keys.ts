@@ -1,6 +1,6 @@
 /** Keys of the keyed tag. One is current; retired ones still verify what they made, for ever. */
 import type { Selectable } from 'kysely'
-import type { KeysTable } from './schema.ts'
+import type { KeysTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
 export type KeyRow = Selectable<KeysTable>

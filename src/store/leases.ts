@@ -3,9 +3,9 @@ import { sql, type Selectable } from 'kysely'
 import { rowsIn } from './bulk.ts'
 import { leaseCondition, type ReportConditions } from './report-conditions.ts'
 import type { LeaseId } from '../model/ids.ts'
-import type { LeaseState } from '../model/wire.ts'
-import { systemActor } from '../model/removal-evidence.ts'
-import type { CreateRequestsTable, LeasesTable } from './schema.ts'
+import type { LeaseState } from '../model/wire/index.ts'
+import { systemActor } from '../model/removal/evidence.ts'
+import type { CreateRequestsTable, LeasesTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
 export type LeaseRow = Selectable<LeasesTable>

@@ -2,7 +2,7 @@
 import { sql, type Selectable } from 'kysely'
 import { among } from './bulk.ts'
 import type { Ref } from '../model/ids.ts'
-import type { LedgerTable } from './schema.ts'
+import type { LedgerTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
 export type LedgerRow = Selectable<LedgerTable>

@@ -1,6 +1,6 @@
 /** Brings a database forward, one transaction a migration, under a lock that the caller holds. */
 import { sql, type Kysely } from 'kysely'
-import type { Schema } from './schema.ts'
+import type { Schema } from './schema/index.ts'
 import type { DialectName } from './store.ts'
 import { migrations as all, type Migration } from './migrations/index.ts'
 

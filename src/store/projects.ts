@@ -1,5 +1,5 @@
 import type { Selectable } from 'kysely'
-import type { ProjectsTable } from './schema.ts'
+import type { ProjectsTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
 export type ProjectRow = Selectable<ProjectsTable>

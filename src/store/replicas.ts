@@ -1,6 +1,6 @@
 /** The processes that work on this database, and when each last said that it lives. */
 import type { Selectable } from 'kysely'
-import type { ReplicasTable } from './schema-replicas.ts'
+import type { ReplicasTable } from './schema/replicas.ts'
 import type { Session, Tx } from './store.ts'
 
 export type ReplicaRow = Selectable<ReplicasTable>

@@ -1,6 +1,6 @@
 import type { Selectable } from 'kysely'
 import { forUpdate } from './bulk.ts'
-import type { ScopesTable } from './schema.ts'
+import type { ScopesTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
 export type ScopeRow = Selectable<ScopesTable>

@@ -1,6 +1,6 @@
 /** What stops removals because this database may not be the one that decides. Read with holds and freezes, by `readObstacles`. */
 import type { Selectable } from 'kysely'
-import type { StopsTable } from './schema.ts'
+import type { StopsTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
 export type StopRow = Selectable<StopsTable>

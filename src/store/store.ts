@@ -6,7 +6,7 @@
  */
 import type { Kysely } from 'kysely'
 import type { NewEvent } from './events.ts'
-import type { Schema } from './schema.ts'
+import type { Schema } from './schema/index.ts'
 
 export type Db = Kysely<Schema>
 export type DialectName = 'sqlite' | 'postgresql'

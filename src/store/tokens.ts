@@ -1,6 +1,6 @@
 /** Bearer tokens: only their SHA-256 is stored. */
 import type { Selectable } from 'kysely'
-import type { TokensTable } from './schema.ts'
+import type { TokensTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
 
 export type TokenRow = Selectable<TokensTable>

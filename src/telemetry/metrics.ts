@@ -3,7 +3,7 @@
  * database when somebody asks, and is the same on each of them. Passed in where it is needed; the core never imports it.
  */
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client'
-import type { StatusView } from '../model/wire.ts'
+import type { StatusView } from '../model/wire/index.ts'
 
 export interface Metrics {
   /** One call to a provider has ended. @param outcome its answer's kind, or `error` */

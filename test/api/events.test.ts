@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest'
-import type { EventView } from '../../src/model/wire.ts'
+import type { EventView } from '../../src/model/wire/index.ts'
 import { eachStore } from '../support/stores.ts'
 import { makeBench, type Bench } from './support.ts'
 

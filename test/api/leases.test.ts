@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest'
 import { hex } from '../../src/lib/ids.ts'
-import type { LeaseView } from '../../src/model/wire.ts'
+import type { LeaseView } from '../../src/model/wire/index.ts'
 import { gate } from '../support/scripted-provider.ts'
 import { eachStore } from '../support/stores.ts'
 import { until } from '../support/until.ts'

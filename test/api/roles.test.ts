@@ -1,6 +1,6 @@
 /** Who may what: every route, asked by every role of one project and of all (decisions, Roles). */
 import { beforeAll, describe, expect, test } from 'vitest'
-import { roles } from '../../src/model/wire.ts'
+import { roles } from '../../src/model/wire/index.ts'
 import { benchForAll } from './support.ts'
 
 const bench = benchForAll()

@@ -1,7 +1,7 @@
 /** Sweeps, findings of sweeps and explanations over HTTP: every answer is held to the published document by `call`. */
 import { afterEach, expect, test } from 'vitest'
 import { releaseLease } from '../../src/engine/leases/index.ts'
-import type { ExplanationView, FindingView, PlanView, SweepView } from '../../src/model/wire.ts'
+import type { ExplanationView, FindingView, PlanView, SweepView } from '../../src/model/wire/index.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
 import { until } from '../support/until.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'

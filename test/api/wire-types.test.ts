@@ -1,4 +1,4 @@
-/** The schemas and the types of `model/wire.ts` say the same. The type checker holds the first test; the second holds that the checker was given the right things. */
+/** The schemas and the types of `model/wire/index.ts` say the same. The type checker holds the first test; the second holds that the checker was given the right things. */
 import { Compile } from 'typebox/compile'
 import type { Static, TSchema } from 'typebox'
 import { describe, expect, expectTypeOf, test } from 'vitest'
@@ -33,10 +33,10 @@ import type {
   ReceiptRemoval,
   ReceiptResource,
 } from '../../src/api/schemas/audit.ts'
-import type * as wire from '../../src/model/wire.ts'
-import type * as wireRemovals from '../../src/model/wire-removals.ts'
+import type * as wire from '../../src/model/wire/index.ts'
+import type * as wireRemovals from '../../src/model/wire/removals.ts'
 import type * as wirePrune from '../../src/prune/wire.ts'
-import type * as wireAudit from '../../src/model/wire-audit.ts'
+import type * as wireAudit from '../../src/model/wire/audit.ts'
 import { leaseViews } from '../../src/engine/views.ts'
 import { benchForAll } from './support.ts'
 

@@ -1,6 +1,6 @@
 /** The drain where the provider is what takes long: beside what its latency alone would allow with as many rows in work as a project gets. */
 import { shareAlone } from '../../src/model/fair.ts'
-import { removePipeline } from '../../src/engine/remove.ts'
+import { removePipeline } from '../../src/engine/remove/index.ts'
 import { fill, openCrowd, slowProvider } from './crowd.ts'
 import type { BenchDatabase, Row } from './shared.ts'
 

@@ -1,6 +1,6 @@
 /** A follower of the feed, as `leasehold events --follow` is one: page after page, from whichever replica answers. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { EventView } from '../../src/model/wire.ts'
+import type { EventView } from '../../src/model/wire/index.ts'
 import type { Caller } from './client.ts'
 import type { History } from './history.ts'
 

@@ -1,7 +1,7 @@
 /** What holders do meanwhile: they create with request keys, beat, look, release, cancel, and walk away. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../../src/lib/ids.ts'
-import type { LeaseView } from '../../src/model/wire.ts'
+import type { LeaseView } from '../../src/model/wire/index.ts'
 import type { Chance } from '../simulation/engine/random.ts'
 import { processesWith } from '../support/boxes.ts'
 import type { Answer } from '../support/coordinator.ts'

@@ -1,7 +1,7 @@
 /** The commands of the audit against the real engine through its API. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { releaseLease } from '../../src/engine/leases/index.ts'
-import type { AuditRecordView, AuditVerificationView, ReceiptView } from '../../src/model/wire-audit.ts'
+import type { AuditRecordView, AuditVerificationView, ReceiptView } from '../../src/model/wire/audit.ts'
 import type { Store } from '../../src/store/store.ts'
 import { makeBench, root, type Bench } from '../api/support.ts'
 import { sqliteDatabase } from '../support/databases.ts'

@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { createProviders } from '../../src/cli/serve-providers.ts'
+import { createProviders } from '../../src/cli/serve/providers.ts'
 import { providerNames } from '../../src/cli/support/provider-names.ts'
 import type { InstallationId } from '../../src/model/ids.ts'
 import { leaseView, startCoordinator, type FakeCoordinator } from './coordinator.ts'

@@ -1,7 +1,7 @@
 /** A coordinator that speaks the HTTP contract from memory, on 127.0.0.1: real requests, no store and no boxes. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import type { Access, CleanupView, EventView, LeaseView } from '../../src/model/wire.ts'
+import type { Access, CleanupView, EventView, LeaseView } from '../../src/model/wire/index.ts'
 
 export interface Seen {
   method: string

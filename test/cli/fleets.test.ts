@@ -1,6 +1,6 @@
 /** The commands of fleets against the real engine through its API. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { ExplanationView, FleetView, InstanceView, LeaseView } from '../../src/model/wire.ts'
+import type { ExplanationView, FleetView, InstanceView, LeaseView } from '../../src/model/wire/index.ts'
 import type { Store } from '../../src/store/store.ts'
 import { makeBench, type Bench } from '../api/support.ts'
 import { sqliteDatabase } from '../support/databases.ts'

@@ -29,14 +29,16 @@ const packagesOf = (modules: string[]): string[] => {
 
 describe('what the command line loads', () => {
   it('is commander and nothing else but for serve and the direct door: no server, no database driver', () => {
-    const commands = files('src/cli').filter((file) => !/\/serve(-direct.*)?\.ts$/.test(file))
+    const commands = ['src/cli', 'src/cli/prune', 'src/cli/serve']
+      .flatMap(files)
+      .filter((file) => !/\/serve\/(index|direct.*)\.ts$/.test(file))
     expect(
       packagesOf([...commands, ...files('src/cli/support'), './src/providers/process/enter.ts', './src/providers/docker/enter.ts']),
     ).toEqual(['commander'])
   }, 20_000)
 
   it('is the query builder for a direct lease, and no server', () => {
-    expect(packagesOf(['./src/cli/serve-direct.ts'])).toEqual(['kysely'])
+    expect(packagesOf(['./src/cli/serve/direct.ts'])).toEqual(['kysely'])
   }, 20_000)
 
   it('would show more if there were more', () => {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { EventView } from '../../src/model/wire.ts'
+import type { EventView } from '../../src/model/wire/index.ts'
 import { leaseView, startCoordinator, type FakeCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
 

@@ -2,8 +2,8 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { addressText } from '../../src/lib/docker/address.ts'
-import { resolveConfig } from '../../src/model/config.ts'
-import { readPruneSettings } from '../../src/cli/support/prune-config.ts'
+import { resolveConfig } from '../../src/model/settings/config.ts'
+import { readPruneSettings } from '../../src/cli/prune/config.ts'
 import { sandbox, type Result, type Sandbox } from './run-cli.ts'
 
 let box: Sandbox

@@ -1,6 +1,6 @@
 /** `prune volumes` and `prune acknowledge`, over a real API. */
 import { expect, it, onTestFinished } from 'vitest'
-import { sealAll } from '../../src/engine/seal.ts'
+import { sealAll } from '../../src/engine/background/seal.ts'
 import { makeBench } from '../api/support.ts'
 import { playedNode, volumeWorld } from '../support/prune-volumes.ts'
 import { eachStore } from '../support/stores.ts'

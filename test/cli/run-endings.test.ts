@@ -1,6 +1,6 @@
 /** What `run` and `stop` say when something else than the command decides: the lease's clocks, other hands, holds. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { CleanupView, EventView, LeaseView } from '../../src/model/wire.ts'
+import type { CleanupView, EventView, LeaseView } from '../../src/model/wire/index.ts'
 import { patience } from '../support/until.ts'
 import { cleanup, startCoordinator, type FakeCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'

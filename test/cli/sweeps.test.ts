@@ -1,8 +1,8 @@
 /** The commands of sweeps against the real engine through its API. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { releaseLease } from '../../src/engine/leases/index.ts'
-import type { RemovalView } from '../../src/model/wire-removals.ts'
-import type { ExplanationView, FindingView, SweepView } from '../../src/model/wire.ts'
+import type { RemovalView } from '../../src/model/wire/removals.ts'
+import type { ExplanationView, FindingView, SweepView } from '../../src/model/wire/index.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
 import type { Store } from '../../src/store/store.ts'
 import { makeBench, root, type Bench } from '../api/support.ts'

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { openRemovals } from '../../src/engine/open-removals.ts'
+import { openRemovals } from '../../src/engine/remove/open.ts'
 import { hex } from '../../src/lib/ids.ts'
 import { wakeRow } from '../../src/store/due.ts'
 import { leaseOn, leaseWhen } from '../support/engine.ts'

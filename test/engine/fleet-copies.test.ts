@@ -4,7 +4,7 @@ import { adoptInstallation, createFleet, listFleets, listHolds, scaleFleet } fro
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { createHeartbeat, createLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { addStop } from '../../src/store/stops.ts'
-import type { LeaseView } from '../../src/model/wire.ts'
+import type { LeaseView } from '../../src/model/wire/index.ts'
 import { openCases, type Case } from '../simulation/cases/support.ts'
 import { copyDatabase } from '../support/copies.ts'
 import { ann, root } from '../support/engine.ts'

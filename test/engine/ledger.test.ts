@@ -6,7 +6,7 @@ import { ann } from '../support/engine.ts'
 import { scriptedProvider } from '../support/scripted-provider.ts'
 import { eachStore } from '../support/stores.ts'
 import { sweepsAs } from '../support/sweep-settings.ts'
-import type { SweepMode } from '../../src/model/sweep-settings.ts'
+import type { SweepMode } from '../../src/model/settings/sweep.ts'
 import type { CreateRequest } from '../../src/providers/contract.ts'
 
 eachStore('the ledger', (open) => {

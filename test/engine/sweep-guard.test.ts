@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { letCountsPass } from '../../src/engine/admin/index.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
-import type { LeaseView } from '../../src/model/wire.ts'
+import type { LeaseView } from '../../src/model/wire/index.ts'
 import { readEvents } from '../../src/store/events.ts'
 import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
 import { everything } from '../support/scripted-provider.ts'

@@ -1,6 +1,6 @@
 /** What the guard does in a real box of any provider. Nothing but the box itself runs meanwhile: the operator is gone. */
 import { expect, it } from 'vitest'
-import { decideDirect } from '../../src/model/direct-table.ts'
+import { decideDirect } from '../../src/model/direct/table.ts'
 import type { Provider, ResourceIdentity } from '../../src/providers/contract.ts'
 import { listAll } from '../conformance/listing.ts'
 import { context, createRequest, rearming } from '../conformance/request.ts'

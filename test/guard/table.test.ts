@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { renderTable } from '../../src/guard/table.ts'
-import { decideDirect, directTable } from '../../src/model/direct-table.ts'
+import { decideDirect, directTable } from '../../src/model/direct/table.ts'
 import { tableCases, tableNowSeconds } from '../support/direct-table.ts'
 import { runIn, shells } from './shells.ts'
 

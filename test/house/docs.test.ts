@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { flagOf, readPage, stalePages } from '../../scripts/docs.ts'
 import { runCli } from '../../src/cli/main.ts'
 import type { Io } from '../../src/cli/support/io.ts'
-import { resolveConfig, settingNames } from '../../src/model/config.ts'
+import { resolveConfig, settingNames } from '../../src/model/settings/config.ts'
 
 const root = join(import.meta.dirname, '..', '..')
 const read = (file: string): string => readFileSync(join(root, file), 'utf8')

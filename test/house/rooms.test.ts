@@ -66,11 +66,15 @@ const samples: Sample[] = [
   ...rooms.map((from) => ({ file: `src/${from}/a.ts`, specifier: 'typebox/value' })),
   ...rooms.map((from) => ({ file: `src/${from}/a.ts`, specifier: 'node:fs' })),
   ...['fastify', '@fastify/swagger', 'kysely', 'pg', 'pino', 'commander'].map((specifier) => ({ file: 'src/cli/a.ts', specifier })),
-  ...['../api/x.ts', '../providers/process/index.ts', 'kysely', 'fastify', 'typebox', '../main.ts'].map((specifier) => ({
-    file: 'src/cli/serve.ts',
+  ...['../../api/x.ts', '../../providers/process/index.ts', 'kysely', 'fastify', 'typebox', '../../main.ts'].map((specifier) => ({
+    file: 'src/cli/serve/a.ts',
     specifier,
   })),
-  { file: 'src/cli/serve/a.ts', specifier: '../../api/x.ts' },
+  { file: 'src/cli/serve-a.ts', specifier: '../api/x.ts' },
+  ...['../prune/x.ts', '../../main.ts', 'node:fs', 'typebox', 'typebox/value'].map((specifier) => ({
+    file: 'src/model/deep/a.ts',
+    specifier,
+  })),
   { file: 'src/engine/a.ts', specifier: '../providers/contract.ts' },
   { file: 'src/engine/deep/a.ts', specifier: '../../providers/contract.ts' },
   { file: 'src/engine/a.ts', specifier: '../providers/process/contract.ts' },

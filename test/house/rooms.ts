@@ -32,7 +32,7 @@ const roomOf = (file: string): Room | null => {
 /** `src/providers/docker/x.ts`: docker; the contract and its neighbours: null. */
 const providerOf = (file: string): string | null => /^src\/providers\/([^/]+)\//.exec(file)?.[1] ?? null
 
-const isServe = (file: string): boolean => /^src\/cli\/serve[^/]*\.ts$/.test(file)
+const isServe = (file: string): boolean => file.startsWith('src/cli/serve/')
 
 const whyNotFile = (from: string, to: string): string | null => {
   if (to === 'src/main.ts') return 'nothing imports the composition root'

@@ -1,7 +1,7 @@
 /** Worlds for the property tests of the model. */
 import fc from 'fast-check'
 import type { LeaseFacts } from '../../src/model/lease.ts'
-import { leaseStates } from '../../src/model/wire.ts'
+import { leaseStates } from '../../src/model/wire/index.ts'
 import { capSeconds, expiresAt } from '../../src/model/clocks.ts'
 
 export const t0 = Date.UTC(2026, 5, 1, 12)

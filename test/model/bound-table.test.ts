@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { createBoundTable, type BoundTable } from '../../src/model/bound-table.ts'
+import { createBoundTable, type BoundTable } from '../../src/model/sweep/bound-table.ts'
 import { formatMac } from '../../src/model/mac.ts'
-import { showsBound, type RefEvidence, type SeenResource, type SweepPolicy } from '../../src/model/evidence.ts'
-import { isPlainlyTracked } from '../../src/model/plainly-tracked.ts'
+import { showsBound, type RefEvidence, type SeenResource, type SweepPolicy } from '../../src/model/sweep/evidence.ts'
+import { isPlainlyTracked } from '../../src/model/sweep/plainly-tracked.ts'
 import { own } from './sweep/build.ts'
 
 const policy: SweepPolicy = {

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { resolveConfig, settingNames, shownValue, type ConfigSources, type Settings } from '../../src/model/config.ts'
+import { resolveConfig, settingNames, shownValue, type ConfigSources, type Settings } from '../../src/model/settings/config.ts'
 
 const sources = (changes: Partial<ConfigSources> = {}): ConfigSources => ({
   flags: {},

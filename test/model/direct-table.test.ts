@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { type DirectFacts, directLabels, isDirect, movingLabels } from '../../src/model/direct-labels.ts'
-import { decideDirect, directTable } from '../../src/model/direct-table.ts'
+import { type DirectFacts, directLabels, isDirect, movingLabels } from '../../src/model/direct/labels.ts'
+import { decideDirect, directTable } from '../../src/model/direct/table.ts'
 import { checkUserLabels } from '../../src/model/labels.ts'
 import { tableCases, tableNowSeconds } from '../support/direct-table.ts'
 

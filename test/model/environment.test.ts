@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { refusedVariables, unknownVariables } from '../../src/model/environment.ts'
-import { environmentOf, settingNames } from '../../src/model/config.ts'
-import { sweepSettings, sweepVariables } from '../../src/model/sweep-settings.ts'
+import { refusedVariables, unknownVariables } from '../../src/model/settings/environment.ts'
+import { environmentOf, settingNames } from '../../src/model/settings/config.ts'
+import { sweepSettings, sweepVariables } from '../../src/model/settings/sweep.ts'
 
 const unknown = (environment: Record<string, string>) => unknownVariables(environment, ['process', 'my-cloud'])
 

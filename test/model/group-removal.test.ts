@@ -7,10 +7,10 @@ import {
   type BoundMember,
   type GroupFacts,
   type MemberRead,
-} from '../../src/model/group-removal.ts'
-import { goneBefore } from '../../src/model/gone-before.ts'
-import { memberNames } from '../../src/model/member-key.ts'
-import { mergeProgress } from '../../src/model/progress.ts'
+} from '../../src/model/removal/group.ts'
+import { goneBefore } from '../../src/model/removal/gone-before.ts'
+import { memberNames } from '../../src/model/removal/member-key.ts'
+import { mergeProgress } from '../../src/model/removal/progress.ts'
 import { longRemoval } from '../simulation/soak/scale.ts'
 
 const ids = ['m', 'n', 'i', 'd'] as const

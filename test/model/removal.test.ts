@@ -19,7 +19,7 @@ import {
   type FreshRead,
   type HoldFacts,
   type Identity,
-} from '../../src/model/removal.ts'
+} from '../../src/model/removal/index.ts'
 import { forkStop } from '../../src/model/stop.ts'
 
 describe('when a failed removal is tried again (leases R40, R47)', () => {

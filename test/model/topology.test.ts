@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { oneMember, shapeOf, type ShapeMember, type Topology } from '../../src/model/topology.ts'
+import { oneMember, shapeOf, type ShapeMember, type Topology } from '../../src/model/removal/topology.ts'
 
 const whole: Topology = {
   order: ['machine', 'nic', 'ip', 'disk'],

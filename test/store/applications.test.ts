@@ -14,7 +14,7 @@ import {
   whileHeld,
   type ApplicationStatus,
   type Holding,
-} from '../../src/store/applications.ts'
+} from '../../src/store/prune/applications.ts'
 import type { Store } from '../../src/store/store.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
 

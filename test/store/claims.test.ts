@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { once } from 'node:events'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { claimUse, type Claim } from '../../src/model/claim.ts'
+import { claimUse, type Claim } from '../../src/model/direct/claim-file.ts'
 import { withClaimLock } from '../../src/store/claim-lock.ts'
 import { ClaimChanged, openClaims, type ClaimStore } from '../../src/store/claims.ts'
 

@@ -1,6 +1,6 @@
 /** Whole rows with plain values, for suites of the store: only what a test is about is given. */
 import { insertEach } from '../../src/store/bulk.ts'
-import type { Schema } from '../../src/store/schema.ts'
+import type { Schema } from '../../src/store/schema/index.ts'
 import type { Tx } from '../../src/store/store.ts'
 import type { Selectable } from 'kysely'
 

@@ -1,9 +1,9 @@
 /** Audit records without an engine: written, sealed, tampered with, verified. */
 import { verifyAudit, type VerifyInput } from '../../src/engine/admin/audit-verify.ts'
-import { sealAll } from '../../src/engine/seal.ts'
+import { sealAll } from '../../src/engine/background/seal.ts'
 import { sha256 } from '../../src/lib/sha256.ts'
 import { sealsFor, type ChainPoint } from '../../src/model/audit-chain.ts'
-import type { AuditKind, AuditVerificationView } from '../../src/model/wire-audit.ts'
+import type { AuditKind, AuditVerificationView } from '../../src/model/wire/audit.ts'
 import { appendAudit, type NewAudit } from '../../src/store/audit.ts'
 import { chainRow, sealedAfter } from '../../src/store/audit-chain.ts'
 import type { Store } from '../../src/store/store.ts'

@@ -1,6 +1,6 @@
 /** Direct boxes, asked for straight from a provider. Their clock is years from this machine's: a guard must go by the time that it is told. */
 import { guardScript } from '../../src/guard/script.ts'
-import { type MovingFacts, directLabels, movingLabels } from '../../src/model/direct-labels.ts'
+import { type MovingFacts, directLabels, movingLabels } from '../../src/model/direct/labels.ts'
 import type { CreateRequest, FoundResource, Provider, RelabelOutcome, ResourceIdentity } from '../../src/providers/contract.ts'
 import { context, createRequest, created } from '../conformance/request.ts'
 

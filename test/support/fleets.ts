@@ -1,7 +1,7 @@
 /** Fleets on started engines, for suites that play with them. */
 import { createFleet, listFleets, type FleetInput } from '../../src/engine/admin/index.ts'
 import type { Engine } from '../../src/engine/engine.ts'
-import type { FleetView } from '../../src/model/wire.ts'
+import type { FleetView } from '../../src/model/wire/index.ts'
 import type { InstanceRow } from '../../src/store/instances.ts'
 import type { Store } from '../../src/store/store.ts'
 import { root } from './engine.ts'

@@ -1,6 +1,6 @@
 /** Controllers on a Swarm, each with a database, a monotonic clock and a nonce of its own unless it is told to share them. */
 import { createSwarm, type EngineCalls } from '../../src/providers/swarm/index.ts'
-import { installationOf } from '../../src/engine/installation.ts'
+import { installationOf } from '../../src/engine/installation/index.ts'
 import { identityOf, ownKeys } from '../../src/prune/controller/identity.ts'
 import { createController, type ControllerSession } from '../../src/prune/controller/session.ts'
 import type { ControllerWord } from '../../src/prune/controller/reclaim.ts'

@@ -1,5 +1,5 @@
 /** Settings of sweeps that a suite changes as it goes. */
-import type { SweepMode, SweepSettings } from '../../src/model/sweep-settings.ts'
+import type { SweepMode, SweepSettings } from '../../src/model/settings/sweep.ts'
 
 export const sweepsAs =
   (given: { mode: SweepMode; graceMs?: number; intervalMs?: number; reportEveryMs?: number }): (() => SweepSettings) =>

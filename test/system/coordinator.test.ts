@@ -4,7 +4,7 @@ import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, wri
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, inject, it } from 'vitest'
-import type { LeaseView } from '../../src/model/wire.ts'
+import type { LeaseView } from '../../src/model/wire/index.ts'
 import { openStore } from '../../src/store/open.ts'
 import { listPids } from '../../src/lib/host.ts'
 import { boxFolders, processesWith } from '../support/boxes.ts'

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { hex } from '../../src/lib/ids.ts'
-import { isReady } from '../../src/model/claim.ts'
+import { isReady } from '../../src/model/direct/claim-file.ts'
 import { openClaims } from '../../src/store/claims.ts'
 import { runHere } from '../support/run-here.ts'
 

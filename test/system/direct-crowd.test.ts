@@ -1,7 +1,7 @@
 /** Ten processes on the same direct leases, from an empty data folder on. `LEASEHOLD_CROWD_SECONDS` says for how long. */
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import type { CleanupReport } from '../../src/model/direct-cleanup.ts'
+import type { CleanupReport } from '../../src/model/direct/cleanup.ts'
 import { openOperator } from '../support/operator.ts'
 import { patience } from '../support/until.ts'
 import type { Deed } from './direct-crowd-worker.ts'

@@ -1,7 +1,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { DoctorCheck } from '../../src/model/wire.ts'
+import type { DoctorCheck } from '../../src/model/wire/index.ts'
 import { type Operator, openOperator } from '../support/operator.ts'
 
 const check = (name: string, level: DoctorCheck['level'], text: string): unknown =>

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import type { StatusView } from '../../src/model/wire.ts'
+import type { StatusView } from '../../src/model/wire/index.ts'
 import { createMetrics } from '../../src/telemetry/metrics.ts'
 
 const now = '2026-06-01T12:00:00.000Z'

@@ -16,7 +16,7 @@ import {
 import { inHaste } from '../../lib/turns.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
-import type { LeaseAnswer, LeaseView } from '../../model/wire.ts'
+import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
 import { answer, countUnknown, defaultLimit, may, nothing, oneOf, ref, text, unknownCount, withoutNulls } from '../schemas/kinds.ts'
 import {

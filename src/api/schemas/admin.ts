@@ -1,5 +1,5 @@
 /** What operators and administrators ask for. */
-import { roles } from '../../model/wire.ts'
+import { roles } from '../../model/wire/index.ts'
 import { largestFleet, longestFleetTtlSeconds } from '../../model/fleet.ts'
 import {
   anythingOrNull,

@@ -1,7 +1,7 @@
 /** The audit, its chain, and receipts. */
 import { Type } from 'typebox'
-import { auditKinds, type AuditProblemView, type ReceiptCallView, type ReceiptFoundView } from '../../model/wire-audit.ts'
-import { removalStates } from '../../model/wire.ts'
+import { auditKinds, type AuditProblemView, type ReceiptCallView, type ReceiptFoundView } from '../../model/wire/audit.ts'
+import { removalStates } from '../../model/wire/index.ts'
 import {
   anything,
   closed,

@@ -1,6 +1,6 @@
-/** Leases on the wire: `LeaseView` of `model/wire.ts`, and what is asked of them. */
+/** Leases on the wire: `LeaseView` of `model/wire/index.ts`, and what is asked of them. */
 import { Type } from 'typebox'
-import { leaseStates, type Access as AccessView } from '../../model/wire.ts'
+import { leaseStates, type Access as AccessView } from '../../model/wire/index.ts'
 import {
   closed,
   component,

@@ -1,6 +1,6 @@
 /** Plans of removals: what waits for a person, and its approval. */
 import { Type } from 'typebox'
-import { planStates } from '../../model/plans.ts'
+import { planStates } from '../../model/sweep/plans.ts'
 import { closed, component, limit, may, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
 
 export const planBody = closed({

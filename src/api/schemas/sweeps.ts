@@ -1,7 +1,7 @@
 /** Sweeps and explanations: what is asked for, and what is answered. */
 import { Type } from 'typebox'
 import { findingCodes, type FindingCode } from '../../model/codes.ts'
-import type { ExplanationNodeView, SweepCellView, SweepOrphanView, SweepPlanView } from '../../model/wire.ts'
+import type { ExplanationNodeView, SweepCellView, SweepOrphanView, SweepPlanView } from '../../model/wire/index.ts'
 import { closed, component, flagOrNull, limit, may, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
 
 const project = (description: string) => may(text({ minLength: 1, description }))

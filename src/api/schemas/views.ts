@@ -1,6 +1,6 @@
-/** What is read besides leases: the other views of `model/wire.ts`. */
+/** What is read besides leases: the other views of `model/wire/index.ts`. */
 import { Type } from 'typebox'
-import { leaseStates, roles, type ErrorAnswer as ErrorView, type QuarantineView } from '../../model/wire.ts'
+import { leaseStates, roles, type ErrorAnswer as ErrorView, type QuarantineView } from '../../model/wire/index.ts'
 import { errorCodes } from '../../model/errors.ts'
 import { Stop } from './installation.ts'
 import { anything, component, flag, may, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, unknowns, whole, texts } from './kinds.ts'

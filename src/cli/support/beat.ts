@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { directAddress } from '../../model/claim.ts'
+import { directAddress } from '../../model/direct/claim-file.ts'
 import { hardEnd } from '../../model/clocks.ts'
-import type { LeaseView } from '../../model/wire.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
 import { ApiError, type Client } from './http.ts'
 import { leasePath } from './leases.ts'
 

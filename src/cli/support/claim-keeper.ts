@@ -1,7 +1,7 @@
-/** When the CLI writes, moves and drops claims. The files themselves are `store/claims.ts`, the decisions `model/claim.ts`. */
+/** When the CLI writes, moves and drops claims. The files themselves are `store/claims.ts`, the decisions `model/direct/claim-file.ts`. */
 import { repositoryRoot } from '../../lib/git-root.ts'
-import { claimRefusal, claimTime, claimUse, isDirectClaim, type Claim } from '../../model/claim.ts'
-import type { LeaseView } from '../../model/wire.ts'
+import { claimRefusal, claimTime, claimUse, isDirectClaim, type Claim } from '../../model/direct/claim-file.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
 import { ClaimChanged, openClaims, type ClaimStore } from '../../store/claims.ts'
 import type { Cli } from './cli.ts'
 import { CliError, messageOf, usageError } from './errors.ts'

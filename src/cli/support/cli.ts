@@ -1,6 +1,6 @@
 /** What a command gets to work with, and the shape of a command's file. */
 import type { Command } from 'commander'
-import type { Settings } from '../../model/config.ts'
+import type { Settings } from '../../model/settings/config.ts'
 import type { DirectSession } from './direct.ts'
 import { usageError } from './errors.ts'
 import type { Io } from './io.ts'
@@ -83,7 +83,7 @@ export const createCli = (io: Io): Cli => {
       if (flags['direct']) throw usageError('this command needs a coordinator: leave out --direct')
       return connect(settings)
     },
-    direct: async (settings) => (await import('../serve-direct.ts')).openDirect(cli, settings),
+    direct: async (settings) => (await import('../serve/direct.ts')).openDirect(cli, settings),
     show: (flags, value, forPeople) => io.out(flags.json ? `${JSON.stringify(value, null, 2)}\n` : forPeople(value)),
     list: (flags, rows, columns, empty) => {
       if (flags.json) io.out(`${JSON.stringify(rows, null, 2)}\n`)

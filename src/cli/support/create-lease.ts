@@ -4,9 +4,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../../lib/ids.ts'
-import type { Claim } from '../../model/claim.ts'
+import type { Claim } from '../../model/direct/claim-file.ts'
 import { slugify } from '../../model/slug.ts'
-import type { LeaseAnswer, LeaseView } from '../../model/wire.ts'
+import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import type { ClaimKeeper } from './claim-keeper.ts'
 import type { Cli } from './cli.ts'
 import type { Direct } from './direct.ts'

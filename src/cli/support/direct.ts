@@ -1,13 +1,13 @@
-/** What a command can ask of the direct door besides the API's requests. Types only: `serve-direct.ts` loads the engine. */
+/** What a command can ask of the direct door besides the API's requests. Types only: `serve/direct.ts` loads the engine. */
 import type { CleanupInput } from '../../engine/direct/cleanup.ts'
 import type { DirectCreated } from '../../engine/direct/create.ts'
 import type { DirectTouch } from '../../engine/direct/touch.ts'
 import type { CreateInput } from '../../engine/leases/create.ts'
-import type { Claim } from '../../model/claim.ts'
-import type { Settings } from '../../model/config.ts'
-import type { AdoptionEvidence } from '../../model/direct-adopt.ts'
-import type { CleanupReport } from '../../model/direct-cleanup.ts'
-import type { DoctorCheck, LeaseView } from '../../model/wire.ts'
+import type { Claim } from '../../model/direct/claim-file.ts'
+import type { Settings } from '../../model/settings/config.ts'
+import type { AdoptionEvidence } from '../../model/direct/adopt.ts'
+import type { CleanupReport } from '../../model/direct/cleanup.ts'
+import type { DoctorCheck, LeaseView } from '../../model/wire/index.ts'
 import type { Client } from './http.ts'
 
 /** Each throws `ApiError` for a refusal. */

@@ -1,5 +1,5 @@
 /** The coordinator's HTTP API by global fetch: every call has a deadline, and what goes wrong becomes one clear line. */
-import type { ErrorAnswer } from '../../model/wire.ts'
+import type { ErrorAnswer } from '../../model/wire/index.ts'
 import { CliError, exitCodes } from './errors.ts'
 import { printable } from './text.ts'
 

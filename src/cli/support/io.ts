@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { homedir } from 'node:os'
 import { isatty } from 'node:tty'
-import type { Access } from '../../model/wire.ts'
+import type { Access } from '../../model/wire/index.ts'
 import { CliError } from './errors.ts'
 
 /** The way into a box: what the `enter.ts` of its provider offers, loaded when a command is run. */

@@ -1,5 +1,5 @@
 /** Why a lease ended under the command of `run`, for one line to its user. */
-import type { EventView, LeaseView } from '../../model/wire.ts'
+import type { EventView, LeaseView } from '../../model/wire/index.ts'
 import type { Client } from './http.ts'
 import { getLease } from './leases.ts'
 

@@ -1,6 +1,6 @@
 import { formatDuration } from '../../lib/duration.ts'
 import { waitText } from '../../model/budget.ts'
-import type { LeaseView } from '../../model/wire.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
 import type { Cli, Flags } from './cli.ts'
 import type { Column } from './table.ts'
 import { labelsText, relative, stateStyle } from './text.ts'

@@ -1,7 +1,7 @@
 /** Reading one lease, and waiting for the proof of its removal. Reads only: none of this moves a clock. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { directAddress, isDirectClaim } from '../../model/claim.ts'
-import type { InstanceView, LeaseView } from '../../model/wire.ts'
+import { directAddress, isDirectClaim } from '../../model/direct/claim-file.ts'
+import type { InstanceView, LeaseView } from '../../model/wire/index.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import type { ClaimStore } from '../../store/claims.ts'
 import { ApiError, NoAnswer, segment, type Client } from './http.ts'

@@ -1,7 +1,7 @@
 /** The findings that only a person makes better, under a sweep: whatever its outcome says, they stand. */
 import { counted } from '../../lib/counted.ts'
 import { needsPerson } from '../../model/codes.ts'
-import type { FindingView, SweepView } from '../../model/wire.ts'
+import type { FindingView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from './cli.ts'
 import type { Client } from './http.ts'
 import { relative } from './text.ts'

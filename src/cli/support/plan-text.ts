@@ -1,10 +1,10 @@
 /** Plans for people: what would go, each with its proof. */
 import { counted } from '../../lib/counted.ts'
-import { shortPlanId } from '../../model/limits.ts'
-import type { PlanView } from '../../model/wire.ts'
+import { shortPlanId } from '../../model/sweep/limits.ts'
+import type { PlanView } from '../../model/wire/index.ts'
 import type { Cli } from './cli.ts'
 import { printable, relative } from './text.ts'
-import { noProject } from '../../model/plans.ts'
+import { noProject } from '../../model/sweep/plans.ts'
 
 const became = (plan: PlanView, target: string): string => {
   if (plan.state === 'waiting') return ''

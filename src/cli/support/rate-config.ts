@@ -1,7 +1,7 @@
 /** The rates of accounts as `serve` takes them and `config` shows them. */
-import type { Setting } from '../../model/config.ts'
-import { rateSetting } from '../../model/rate-settings.ts'
-import type { Environment } from '../../model/sweep-settings.ts'
+import type { Setting } from '../../model/settings/config.ts'
+import { rateSetting } from '../../model/settings/rate.ts'
+import type { Environment } from '../../model/settings/sweep.ts'
 import { usageError } from './errors.ts'
 import type { SweepRow } from './sweep-config.ts'
 

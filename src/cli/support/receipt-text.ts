@@ -1,6 +1,6 @@
 /** A receipt as lines for people. Times are the coordinator's, as they were recorded. */
 import { counted } from '../../lib/counted.ts'
-import type { ReceiptCallView, ReceiptFoundView, ReceiptRecordView, ReceiptRemovalView, ReceiptView } from '../../model/wire-audit.ts'
+import type { ReceiptCallView, ReceiptFoundView, ReceiptRecordView, ReceiptRemovalView, ReceiptView } from '../../model/wire/audit.ts'
 
 const indented = (lines: readonly string[], by = '  '): string[] => lines.map((line) => `${by}${line}`)
 

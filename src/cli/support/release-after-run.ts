@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { LeaseView } from '../../model/wire.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
 import type { ClaimKeeper } from './claim-keeper.ts'
 import type { Cli } from './cli.ts'
 import { messageOf } from './errors.ts'

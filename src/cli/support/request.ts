@@ -1,6 +1,6 @@
 /** The options that describe a new lease, shared by `run`, `warmup` and `lease create`. */
 import type { Command } from 'commander'
-import type { Settings } from '../../model/config.ts'
+import type { Settings } from '../../model/settings/config.ts'
 import type { Flags } from './cli.ts'
 import type { LeaseRequest } from './create-lease.ts'
 import { usageError } from './errors.ts'

@@ -1,5 +1,5 @@
-import type { Setting, Settings } from '../../model/config.ts'
-import type { SweepSettings } from '../../model/sweep-settings.ts'
+import type { Setting, Settings } from '../../model/settings/config.ts'
+import type { SweepSettings } from '../../model/settings/sweep.ts'
 import type { PruneSettings } from '../../prune/loop/options.ts'
 
 /** What `leasehold serve` hands to the coordinator. */

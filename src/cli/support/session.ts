@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { hostname, networkInterfaces } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { resolveConfig, type SettingName, type Settings } from '../../model/config.ts'
+import { resolveConfig, type SettingName, type Settings } from '../../model/settings/config.ts'
 import { readConfigFile } from '../config-file.ts'
 import type { Direct } from './direct.ts'
 import { CliError, exitCodes, messageOf, usageError } from './errors.ts'

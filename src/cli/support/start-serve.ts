@@ -1,11 +1,11 @@
 /** The start of a coordinator, with leases or for applications alone: every setting is checked before anything is opened or locked. */
 import { Option, type Command } from 'commander'
-import { refusedVariables, unknownVariables, unknownVariableText } from '../../model/environment.ts'
+import { refusedVariables, unknownVariables, unknownVariableText } from '../../model/settings/environment.ts'
 import type { Cli, Flags } from './cli.ts'
 import { usageError } from './errors.ts'
 import { withAppSet, withConnection } from './options.ts'
 import { providerNames } from './provider-names.ts'
-import { readPruneSettings } from './prune-config.ts'
+import { readPruneSettings } from '../prune/config.ts'
 import { readRateSettings } from './rate-config.ts'
 import type { ServeOptions } from './serve-options.ts'
 import { readSweepSettings } from './sweep-config.ts'

@@ -1,5 +1,5 @@
 /** The settings of sweeps as `serve` takes them and `config` shows them. */
-import { sweepSettings, type Environment, type SweepSettings } from '../../model/sweep-settings.ts'
+import { sweepSettings, type Environment, type SweepSettings } from '../../model/settings/sweep.ts'
 import { usageError } from './errors.ts'
 
 /** @throws CliError exit 2 with the variable, its value and what would be right (orphans R74); a grace of 0 in delete mode without `allowZeroGrace` */

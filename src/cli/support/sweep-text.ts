@@ -1,8 +1,8 @@
 /** Sweeps for people: the coverage matrix, the verdicts with their reasons, and what becomes of the orphans. */
 import { counted } from '../../lib/counted.ts'
 import { formatDuration } from '../../lib/duration.ts'
-import { verdictReasons } from '../../model/verdict-reasons.ts'
-import type { SweepCellView, SweepOrphanView, SweepView } from '../../model/wire.ts'
+import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
+import type { SweepCellView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from './cli.ts'
 import { paint, printable, relative, type Style } from './text.ts'
 

@@ -1,6 +1,6 @@
 /** Whose settings of sweeps `config` shows: those that `serve` would take from this shell, which need not be those of the coordinator that runs. */
-import type { SweepSettings } from '../../model/sweep-settings.ts'
-import type { StatusView, SweepModeView } from '../../model/wire.ts'
+import type { SweepSettings } from '../../model/settings/sweep.ts'
+import type { StatusView, SweepModeView } from '../../model/wire/index.ts'
 import { messageOf } from './errors.ts'
 import { createClient } from './http.ts'
 

@@ -1,9 +1,9 @@
 /** What may need a person, read for `status` and `doctor` alike: how sweeps run, which removals fail or were given up, which findings stand, which accounts wait. */
 import { sql } from 'kysely'
 import { findingCodes, needsPerson, type FindingCode } from '../../model/codes.ts'
-import { longFailingMs, stuckAfter } from '../../model/removal.ts'
-import { circuitOpenUntil } from '../../model/sweep.ts'
-import type { CircuitView, SweepModeView, TroubleView } from '../../model/wire.ts'
+import { longFailingMs, stuckAfter } from '../../model/removal/index.ts'
+import { circuitOpenUntil } from '../../model/sweep/index.ts'
+import type { CircuitView, SweepModeView, TroubleView } from '../../model/wire/index.ts'
 import { listBackends } from '../../store/backends.ts'
 import { listCircuits } from '../../store/circuits.ts'
 import { readInstallation } from '../../store/installation.ts'

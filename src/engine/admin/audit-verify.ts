@@ -15,7 +15,7 @@ import {
   type SealedText,
 } from '../../model/audit-chain.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import type { AuditDanglingView, AuditProblemView, AuditVerificationView } from '../../model/wire-audit.ts'
+import type { AuditDanglingView, AuditProblemView, AuditVerificationView } from '../../model/wire/audit.ts'
 import {
   answeredIntents,
   chainEnd,

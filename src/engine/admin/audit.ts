@@ -1,7 +1,7 @@
 /** The audit as administrators read it. */
 import { LeaseholdError } from '../../model/errors.ts'
 import type { RemovalId } from '../../model/ids.ts'
-import type { AuditRecordView } from '../../model/wire-audit.ts'
+import type { AuditRecordView } from '../../model/wire/audit.ts'
 import { listAudit, type AuditRecord } from '../../store/audit.ts'
 import type { Session } from '../../store/store.ts'
 import { requireAdmin, seesProject, type Actor } from '../actor.ts'

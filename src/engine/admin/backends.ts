@@ -2,7 +2,7 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import type { BackendView } from '../../model/wire.ts'
+import type { BackendView } from '../../model/wire/index.ts'
 import type { Provider, ScopeOutcome } from '../../providers/contract.ts'
 import { findBackend, insertBackend, listBackends as list, markBackendDeleted, type BackendRow } from '../../store/backends.ts'
 import { forUpdate } from '../../store/bulk.ts'

@@ -1,7 +1,7 @@
 /** How many calls accounts get now, and what waits for them, for `status`. */
 import { sql } from 'kysely'
 import { refilled } from '../../model/budget.ts'
-import type { BudgetView } from '../../model/wire.ts'
+import type { BudgetView } from '../../model/wire/index.ts'
 import { bucketOf, listBudgets } from '../../store/budgets.ts'
 import type { QueueTable } from '../../store/due.ts'
 import type { Session } from '../../store/store.ts'

@@ -1,7 +1,7 @@
 /** Does the database answer, and does it keep what it confirmed? */
 import { sql } from 'kysely'
 import { errorText } from '../../lib/redact.ts'
-import type { DoctorCheck } from '../../model/wire.ts'
+import type { DoctorCheck } from '../../model/wire/index.ts'
 import type { Session, Store } from '../../store/store.ts'
 
 const name = 'database'

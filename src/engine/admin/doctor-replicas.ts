@@ -1,6 +1,6 @@
 /** Whether the replicas that run decide by the same settings. */
-import { disagreements, type ReplicaSettings } from '../../model/replica-settings.ts'
-import type { DoctorCheck } from '../../model/wire.ts'
+import { disagreements, type ReplicaSettings } from '../../model/settings/replica.ts'
+import type { DoctorCheck } from '../../model/wire/index.ts'
 import { runningReplicas } from '../../store/replicas.ts'
 import type { Session } from '../../store/store.ts'
 import { lockMs } from '../pipeline.ts'

@@ -1,5 +1,5 @@
 /** The feed of what happened, as a reader sees it: its own project's events, or all for a token over every project. */
-import type { EventView } from '../../model/wire.ts'
+import type { EventView } from '../../model/wire/index.ts'
 import { newestEvent, readEvents, type EventRow, type EventTargetRow } from '../../store/events.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'

@@ -1,6 +1,6 @@
 /** Reading findings: what was seen and needs time or a person. */
-import { eligibleAt } from '../../model/quarantine.ts'
-import type { FindingView } from '../../model/wire.ts'
+import { eligibleAt } from '../../model/sweep/quarantine.ts'
+import type { FindingView } from '../../model/wire/index.ts'
 import { shownBy, type ReportFilter, type Shown } from '../../model/report-filter.ts'
 import { listFindings as list, type FindingFilter, type FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'

@@ -1,7 +1,7 @@
 /** Holds: a person's "not this", on a lease, an instance, a resource, a project or a scope. Every removal asks them first. */
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import type { HoldView } from '../../model/wire.ts'
+import type { HoldView } from '../../model/wire/index.ts'
 import { wakeCleanupsOfHold } from '../../store/cleanups.ts'
 import { appendEvents } from '../../store/events.ts'
 import { holdById, insertHold, listHolds as list, removeHold as remove, type HoldRow } from '../../store/holds.ts'

@@ -1,6 +1,6 @@
 /**
  * What operators and administrators do and read, one file per aggregate. Each function is one request: it checks the role, does its work in one
- * transaction with the event that tells of it, and answers a view of `model/wire.ts`. Leases as their holders see them are in `../leases`.
+ * transaction with the event that tells of it, and answers a view of `model/wire/index.ts`. Leases as their holders see them are in `../leases`.
  */
 export { readAudit } from './audit.ts'
 export { verifyAudit, type VerifyInput } from './audit-verify.ts'

@@ -1,6 +1,6 @@
 /** Reading instances: one project's, or all for a token over every project. */
 import { LeaseholdError } from '../../model/errors.ts'
-import type { InstanceState, InstanceView } from '../../model/wire.ts'
+import type { InstanceState, InstanceView } from '../../model/wire/index.ts'
 import { shownBy, type ReportFilter } from '../../model/report-filter.ts'
 import { boundKinds, findInstance, listInstances as list } from '../../store/instances.ts'
 import { leasesByIds, type LeaseRow } from '../../store/leases.ts'

@@ -1,5 +1,5 @@
 /** What an administrator does to leases of others: by the same path as their holders (leases R29). */
-import type { LeaseView } from '../../model/wire.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
 import { requireAdmin, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { getLease, releaseLease } from '../leases/index.ts'

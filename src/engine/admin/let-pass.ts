@@ -1,5 +1,5 @@
 /** A person lets implausible counts pass: of one backend, for its next sweep, and exactly the counts that were shown (decisions, guard on counts). */
-import { countsText, type Expectation, type LetPass } from '../../model/inventory.ts'
+import { countsText, type Expectation, type LetPass } from '../../model/sweep/inventory.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { appendEvents } from '../../store/events.ts'
 import { findBackend, listBackends } from '../../store/backends.ts'

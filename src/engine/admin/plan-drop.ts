@@ -1,8 +1,8 @@
 /** A person takes a plan back: what waits, what was approved and did not begin, and what began without a call yet (I8). */
 import { LeaseholdError } from '../../model/errors.ts'
-import { objectIn } from '../../model/removal-record.ts'
-import type { RemovalEvidence } from '../../model/removal-evidence.ts'
-import type { PlanView } from '../../model/wire.ts'
+import { objectIn } from '../../model/removal/record.ts'
+import type { RemovalEvidence } from '../../model/removal/evidence.ts'
+import type { PlanView } from '../../model/wire/index.ts'
 import { appendEvents } from '../../store/events.ts'
 import { restartQuarantineOf } from '../../store/findings.ts'
 import { lockPlan, type PlanRow } from '../../store/plans.ts'
@@ -17,7 +17,7 @@ import { eachBounded } from './bounded.ts'
 import { auditOperator } from './operator-audit.ts'
 import { getPlan, planNotFound, resolvePlan } from './plans.ts'
 import { isUntouched, withdrawRemoval } from './removal-words.ts'
-import { noProject, projectOf } from '../../model/plans.ts'
+import { noProject, projectOf } from '../../model/sweep/plans.ts'
 
 const atOnce = 4
 

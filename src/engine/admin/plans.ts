@@ -2,9 +2,9 @@
 import { counted } from '../../lib/counted.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { mostApprovable, planId, type PlanEntry } from '../../model/limits.ts'
-import { heldBy } from '../../model/removal.ts'
-import type { PlanView } from '../../model/wire.ts'
+import { mostApprovable, planId, type PlanEntry } from '../../model/sweep/limits.ts'
+import { heldBy } from '../../model/removal/index.ts'
+import type { PlanView } from '../../model/wire/index.ts'
 import { appendEvents } from '../../store/events.ts'
 import { listPlans as list, lockPlan, planById, plansByPrefix, type PlanRow } from '../../store/plans.ts'
 import type { Session } from '../../store/store.ts'
@@ -19,7 +19,7 @@ import { iso, isoOrNull } from '../views.ts'
 import { eachBounded } from './bounded.ts'
 import { auditOperator } from './operator-audit.ts'
 import { askFor, backendsFor, workFor, type SweepInput } from './sweeps.ts'
-import { noProject, projectOf } from '../../model/plans.ts'
+import { noProject, projectOf } from '../../model/sweep/plans.ts'
 
 const atOnce = 4
 /** Of the id after `pl_`: fewer could name one that was not looked at. */

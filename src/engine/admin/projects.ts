@@ -1,6 +1,6 @@
 /** Projects: who owns. A deleted one drains: its row and its backends stay until nothing of ours is left there (orphans U7). */
 import { LeaseholdError } from '../../model/errors.ts'
-import type { ProjectView } from '../../model/wire.ts'
+import type { ProjectView } from '../../model/wire/index.ts'
 import { listBackends } from '../../store/backends.ts'
 import { forUpdate } from '../../store/bulk.ts'
 import { listFleets } from '../../store/fleets.ts'

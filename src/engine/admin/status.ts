@@ -1,7 +1,7 @@
 /** The coordinator about itself. For a token of one project the counts are that project's. */
 import { sql } from 'kysely'
 import { errorText } from '../../lib/redact.ts'
-import type { StatusView } from '../../model/wire.ts'
+import type { StatusView } from '../../model/wire/index.ts'
 import type { QueueTable } from '../../store/due.ts'
 import { countRemovals } from '../../store/removal-tally.ts'
 import { shownReplicas } from '../../store/replicas.ts'

@@ -1,6 +1,6 @@
 /** Sweeps as the wire shows them. */
-import { eligibleAt } from '../../model/quarantine.ts'
-import type { HeldBackView, SweepOrphanView, SweepView } from '../../model/wire.ts'
+import { eligibleAt } from '../../model/sweep/quarantine.ts'
+import type { HeldBackView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
 import type { SweepRow } from '../../store/sweeps.ts'
 import { explainStanding, type Standing } from '../explain/judged.ts'
 import type { HeldBack } from '../../model/explain.ts'

@@ -1,6 +1,6 @@
 /** Sweeps on demand and their certificates: asked for, tried dry, read (orphans R28, R76-R79). */
 import { LeaseholdError } from '../../model/errors.ts'
-import type { SweepOrphanView, SweepView } from '../../model/wire.ts'
+import type { SweepOrphanView, SweepView } from '../../model/wire/index.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
 import { enrol } from '../../store/cleanups.ts'
 import { wakeRow } from '../../store/due.ts'

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { secret as newSecret, uuidv7Hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import type { Role, TokenView } from '../../model/wire.ts'
+import type { Role, TokenView } from '../../model/wire/index.ts'
 import { forUpdate } from '../../store/bulk.ts'
 import { appendEvents } from '../../store/events.ts'
 import { insertToken, listTokens as list, revokeToken as revoke, tokenById, type TokenRow } from '../../store/tokens.ts'

@@ -1,9 +1,9 @@
 /** Where direct boxes can be, and which are there. Naming a provider is enough: it gets a backend with its default configuration. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
-import { isDirect } from '../../model/direct-labels.ts'
+import { isDirect } from '../../model/direct/labels.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { resourceKey } from '../../model/removal.ts'
+import { resourceKey } from '../../model/removal/index.ts'
 import type { ListedResource, Provider } from '../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
 import { addBackend, providerNamed } from '../admin/backends.ts'

@@ -3,8 +3,8 @@
  * unchanged claim and a fresh read, and removed before the lock is let go.
  */
 import { errorText } from '../../lib/redact.ts'
-import { isDirectClaim, sameClaim, type Claim, type ClaimRead } from '../../model/claim.ts'
-import { adoptAdvice, authorityOf } from '../../model/direct-claim.ts'
+import { isDirectClaim, sameClaim, type Claim, type ClaimRead } from '../../model/direct/claim-file.ts'
+import { adoptAdvice, authorityOf } from '../../model/direct/claim.ts'
 import {
   changesSomething,
   decideCleanup,
@@ -13,14 +13,14 @@ import {
   type CleanupReport,
   type CleanupRow,
   type CleanupVerdict,
-} from '../../model/direct-cleanup.ts'
-import { clockProblems, surelyReached } from '../../model/direct-time.ts'
+} from '../../model/direct/cleanup.ts'
+import { clockProblems, surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import { retryGivenUp } from '../../store/removals.ts'
-import { progressOf } from '../removal-row.ts'
+import { progressOf } from '../remove/row.ts'
 import { listDirect, type ListedBox, type Listing } from './backends.ts'
 import { lookAtBox } from './box.ts'
 import { timeOf, type Door } from './door.ts'

@@ -4,9 +4,9 @@
  */
 import { hex } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
-import { claimRefusal, claimUse, isReady, type Claim } from '../../model/claim.ts'
+import { claimRefusal, claimUse, isReady, type Claim } from '../../model/direct/claim-file.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import type { LeaseView } from '../../model/wire.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'

@@ -1,7 +1,7 @@
 /** `doctor` without a coordinator: credentials, permissions, and what claims and boxes say of each other. It changes no box, claim or lease. */
 import { redact } from '../../lib/redact.ts'
-import { directChecks } from '../../model/direct-doctor.ts'
-import type { DoctorCheck } from '../../model/wire.ts'
+import { directChecks } from '../../model/direct/doctor.ts'
+import type { DoctorCheck } from '../../model/wire/index.ts'
 import { providerNamed, scopeOf } from '../admin/backends.ts'
 import { defaultProject } from '../admin/bootstrap.ts'
 import { checkFreezes, checkInstallation, checkProvider, checkRemovals } from '../admin/doctor.ts'

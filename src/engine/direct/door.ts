@@ -2,9 +2,9 @@
  * The direct door: the engine inside one command, without a coordinator. No pipeline runs in the background. A command takes the lock of one claim and runs the
  * usual steps of provisioning and removal for that lease alone, so any number of commands can share the database.
  */
-import { directAddress } from '../../model/claim.ts'
-import { directLabels } from '../../model/direct-labels.ts'
-import type { DirectTime } from '../../model/direct-time.ts'
+import { directAddress } from '../../model/direct/claim-file.ts'
+import { directLabels } from '../../model/direct/labels.ts'
+import type { DirectTime } from '../../model/direct/time.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { ClaimStore, LockedClaim } from '../../store/claims.ts'
@@ -16,11 +16,11 @@ import type { EngineContext } from '../context.ts'
 import type { Engine } from '../engine.ts'
 import { leaseFacts } from '../facts.ts'
 import type { PipelineSpec } from '../pipeline.ts'
-import { provisionPipeline, type Furnish } from '../provision.ts'
-import { removePipeline } from '../remove.ts'
-import { buryDead, register, type Self } from '../replica.ts'
-import { sealAll } from '../seal.ts'
-import { createWhereabouts } from '../whereabouts.ts'
+import { provisionPipeline, type Furnish } from '../provision/index.ts'
+import { removePipeline } from '../remove/index.ts'
+import { buryDead, register, type Self } from '../background/replica.ts'
+import { sealAll } from '../background/seal.ts'
+import { createWhereabouts } from '../installation/whereabouts.ts'
 
 export interface DoorOptions {
   claims: ClaimStore

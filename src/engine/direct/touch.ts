@@ -1,9 +1,9 @@
 /** Says that a direct lease is in use: its labels move, and its claim gets a new revision (leases R98, R110). */
-import { claimRefusal, claimTime, claimUse, isReady } from '../../model/claim.ts'
-import { decideTouch, type Touch } from '../../model/direct-touch.ts'
+import { claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/claim-file.ts'
+import { decideTouch, type Touch } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLive } from '../../model/lease.ts'
-import type { LeaseView } from '../../model/wire.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
 import { leaseFacts } from '../facts.ts'
 import { boxEnded, guardWarning, lookAtBox, moveLabels, notMoved } from './box.ts'
 import { timeOf, underClaim, type Door } from './door.ts'

@@ -1,7 +1,7 @@
 /** A finding explained: by the verdict of the sweep that judged it, else by what it says itself; beside it what our rows say of its owner. */
 import type { ExplanationNode, HeldBack } from '../../model/explain.ts'
-import { isOpenRemoval } from '../../model/removal.ts'
-import type { SweepMode } from '../../model/sweep-settings.ts'
+import { isOpenRemoval } from '../../model/removal/index.ts'
+import type { SweepMode } from '../../model/settings/sweep.ts'
 import { counted } from '../../lib/counted.ts'
 import { findingCodes, type FindingCode } from '../../model/codes.ts'
 import type { FindingRow } from '../../store/findings.ts'

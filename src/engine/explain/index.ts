@@ -5,8 +5,8 @@
  */
 import type { ExplanationNode } from '../../model/explain.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { verdictReasons } from '../../model/verdict-reasons.ts'
-import type { ExplanationNodeView, ExplanationView } from '../../model/wire.ts'
+import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
+import type { ExplanationNodeView, ExplanationView } from '../../model/wire/index.ts'
 import type { Session } from '../../store/store.ts'
 import { isOperator, requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'

@@ -1,6 +1,6 @@
 /** Everything that our own rows say of one ref: its ledger row, instance, attempts, lease, removals, open findings, and who holds it. */
 import type { LeaseId } from '../../model/ids.ts'
-import { resourceKey } from '../../model/removal.ts'
+import { resourceKey } from '../../model/removal/index.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { recordsOfRemovals, type AuditRecord } from '../../store/audit.ts'
 import { rowsIn } from '../../store/bulk.ts'

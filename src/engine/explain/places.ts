@@ -1,7 +1,7 @@
 /** A project or an account explained: what of ours is there, who stops removals in it, and what its sweeps said last. */
 import { counted } from '../../lib/counted.ts'
 import type { ExplanationNode, HeldBack } from '../../model/explain.ts'
-import { circuitOpenUntil, circuitText } from '../../model/sweep.ts'
+import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { BackendRow } from '../../store/backends.ts'
 import { listCircuits } from '../../store/circuits.ts'

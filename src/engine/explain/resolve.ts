@@ -18,7 +18,7 @@ import { leaseById, liveLeasesBySlug, newestLeaseBySlug, type LeaseRow } from '.
 import { ledgerByRef } from '../../store/ledger.ts'
 import { findProject, type ProjectRow } from '../../store/projects.ts'
 import { sweepById, type SweepRow } from '../../store/sweeps.ts'
-import { compare } from '../../model/group.ts'
+import { compare } from '../../model/sweep/group.ts'
 import type { Session } from '../../store/store.ts'
 import { seesProject, type Actor } from '../actor.ts'
 import { keyOfAttempt } from './owner.ts'

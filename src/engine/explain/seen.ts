@@ -1,7 +1,7 @@
 /** Which sweeps have seen something, what they could not see, and under which settings a sweep acts. */
 import { briefDuration } from '../../lib/duration.ts'
 import type { ExplanationNode } from '../../model/explain.ts'
-import { marginMs, type SweepSettings } from '../../model/sweep-settings.ts'
+import { marginMs, type SweepSettings } from '../../model/settings/sweep.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import { listSweeps, sweepById, type SweepRow } from '../../store/sweeps.ts'

@@ -1,10 +1,10 @@
 /** A fleet's box that a look does not show as ours any more: told, and set aside until a look shows it as what was made. Nothing takes it back by itself. */
-import { resourceKey } from '../../model/removal.ts'
+import { resourceKey } from '../../model/removal/index.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { unlocked } from '../../store/due.ts'
 import type { EngineContext } from '../context.ts'
 import type { Held } from '../pipeline.ts'
-import { reload, type ProvisionWork } from '../provision-load.ts'
+import { reload, type ProvisionWork } from '../provision/load.ts'
 import { reportFinding, resolveAbout } from '../record.ts'
 
 const lookAgainMs = 60_000

@@ -2,12 +2,12 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
-import { preflight } from '../../model/removal.ts'
+import { preflight } from '../../model/removal/index.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { passWaits } from '../budget/waits.ts'
 import type { EngineContext } from '../context.ts'
-import type { ProvisionWork } from '../provision-load.ts'
+import type { ProvisionWork } from '../provision/load.ts'
 import { youngUntil } from '../young.ts'
 
 export type Look =

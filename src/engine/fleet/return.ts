@@ -7,7 +7,7 @@ import { instancesByIds, lockInstances } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { openRemovals } from '../open-removals.ts'
+import { openRemovals } from '../remove/open.ts'
 
 /** Would its fleet have it back? Nothing is changed yet. */
 export const wouldReturn = async (context: EngineContext, tx: Tx, lease: LeaseRow): Promise<boolean> => {

@@ -2,7 +2,7 @@
 import { unlocked } from '../../store/due.ts'
 import type { EngineContext } from '../context.ts'
 import type { Held } from '../pipeline.ts'
-import { reload, type ProvisionWork } from '../provision-load.ts'
+import { reload, type ProvisionWork } from '../provision/load.ts'
 
 interface Change {
   dead_at?: number

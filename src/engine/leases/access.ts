@@ -4,7 +4,7 @@
  */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import { isOverRemoval } from '../../model/removal.ts'
+import { isOverRemoval } from '../../model/removal/index.ts'
 import { identityOf, type AttemptRow } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { removalsOfLeases } from '../../store/removals.ts'

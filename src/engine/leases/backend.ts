@@ -8,7 +8,7 @@ import { rememberScope } from '../../store/scopes.ts'
 import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { refuseBackend, requireLiving } from '../known.ts'
-import type { Place } from '../placeholder.ts'
+import type { Place } from '../provision/placeholder.ts'
 
 const unavailable = (message: string): never => {
   throw new LeaseholdError('backend_unavailable', message)

@@ -1,10 +1,10 @@
 /** The touch of many leases at once: judged and written in one transaction (leases R19-R28). */
 import { LeaseholdError } from '../../model/errors.ts'
-import { compare } from '../../model/group.ts'
+import { compare } from '../../model/sweep/group.ts'
 import type { LeaseId } from '../../model/ids.ts'
 import { decideHeartbeat, idleWarningAt, isLive } from '../../model/lease.ts'
 import { isExpired } from '../../model/clocks.ts'
-import { isOverRemoval } from '../../model/removal.ts'
+import { isOverRemoval } from '../../model/removal/index.ts'
 import { updateEach, updateUnchanged } from '../../store/bulk.ts'
 import { lockLeases, type LeaseRow } from '../../store/leases.ts'
 import { removalsOfLeases } from '../../store/removals.ts'

@@ -2,7 +2,7 @@
 import { coalesce } from '../../lib/coalesce.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
-import type { LeaseView } from '../../model/wire.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
 import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
 import { instancesByIds, type InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'

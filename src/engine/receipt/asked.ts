@@ -1,7 +1,7 @@
 /** Which removals a key asks for: those of a lease, an instance, a ref, an attempt or a resource, or one by its own id. */
 import { sql } from 'kysely'
-import { membersIn } from '../../model/removal-record.ts'
-import { resourceKey } from '../../model/removal.ts'
+import { membersIn } from '../../model/removal/record.ts'
+import { resourceKey } from '../../model/removal/index.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { ledgerByRef, type LedgerRow } from '../../store/ledger.ts'
 import type { RemovalRow } from '../../store/removals.ts'

@@ -1,7 +1,7 @@
 /** What audit records say. Written by several versions, and perhaps changed by somebody: whatever is not there is null, and nothing throws. */
 import { redact } from '../../lib/redact.ts'
-import type { RemovalEvidence } from '../../model/removal-evidence.ts'
-import type { ReceiptResourceView } from '../../model/wire-audit.ts'
+import type { RemovalEvidence } from '../../model/removal/evidence.ts'
+import type { ReceiptResourceView } from '../../model/wire/audit.ts'
 import type { AuditRecord } from '../../store/audit.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { bodyOf } from '../admin/audit.ts'

@@ -4,7 +4,7 @@
  */
 import { counted } from '../../lib/counted.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import type { ReceiptView } from '../../model/wire-audit.ts'
+import type { ReceiptView } from '../../model/wire/audit.ts'
 import { recordsOfRemovals, tornOfRefs, type TornOfRef } from '../../store/audit.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import type { Session } from '../../store/store.ts'
@@ -15,7 +15,7 @@ import { removalsAskedFor, type Asked } from './asked.ts'
 import { evidenceIn, evidenceOf } from './bodies.ts'
 import { chainedRecords } from './chained.ts'
 import { receiptOf } from './removal.ts'
-import { pruneRemovalsNamed } from '../../store/prune-removals.ts'
+import { pruneRemovalsNamed } from '../../store/prune/removals.ts'
 import { prunedReceipt } from './pruned.ts'
 
 /** More removals are not told in one receipt; each has its own by its id. */

@@ -1,9 +1,9 @@
 /** One removal in a receipt. */
 import { counted } from '../../lib/counted.ts'
 import { redact } from '../../lib/redact.ts'
-import { proofTexts } from '../../model/ownership.ts'
-import type { FoundEvidence, PlanApproval, RemovalEvidence } from '../../model/removal-evidence.ts'
-import { verdictReasons, type ReasonOf } from '../../model/verdict-reasons.ts'
+import { proofTexts } from '../../model/sweep/ownership.ts'
+import type { FoundEvidence, PlanApproval, RemovalEvidence } from '../../model/removal/evidence.ts'
+import { verdictReasons, type ReasonOf } from '../../model/sweep/verdict-reasons.ts'
 import type {
   ReceiptCallView,
   ReceiptFoundView,
@@ -12,15 +12,15 @@ import type {
   ReceiptRemovalView,
   ReceiptResourceView,
   ReceiptVerdict,
-} from '../../model/wire-audit.ts'
+} from '../../model/wire/audit.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import type { AuditRecord } from '../../store/audit.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import type { SweepRow } from '../../store/sweeps.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
-import type { RemovalCause } from '../ended.ts'
+import type { RemovalCause } from '../remove/ended.ts'
 import { bodyOf } from '../admin/audit.ts'
-import { baselineOf, boundMembers, goneOf, namesIn } from '../removal-row.ts'
+import { baselineOf, boundMembers, goneOf, namesIn } from '../remove/row.ts'
 import { iso, isoOrNull } from '../views.ts'
 import { keyOf, membersOf } from './asked.ts'
 import { missingRecords } from './missing.ts'

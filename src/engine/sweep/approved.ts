@@ -1,9 +1,9 @@
 /** Plans between a sweep and a person: written down to be looked through, and begun once they are approved. */
 import { redact } from '../../lib/redact.ts'
-import { shortPlanId, type PlanEntry } from '../../model/limits.ts'
-import { planMs, projectOf, type ApprovedPlan, type Granted } from '../../model/plans.ts'
-import type { PlanApproval } from '../../model/removal-evidence.ts'
-import type { PlannedRemoval } from '../../model/wire.ts'
+import { shortPlanId, type PlanEntry } from '../../model/sweep/limits.ts'
+import { planMs, projectOf, type ApprovedPlan, type Granted } from '../../model/sweep/plans.ts'
+import type { PlanApproval } from '../../model/removal/evidence.ts'
+import type { PlannedRemoval } from '../../model/wire/index.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { appendEvents } from '../../store/events.ts'
 import { approvedPlans, dropOldPlans, planById, savePlan, type PlanRow } from '../../store/plans.ts'

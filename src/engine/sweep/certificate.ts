@@ -1,7 +1,7 @@
 /** What a sweep saw and concluded, sealed with its coverage: the ground on which its removals stand. */
-import { cellKey, nothingListed, type Guard, type Inventory } from '../../model/inventory.ts'
-import { shortPlanId } from '../../model/limits.ts'
-import type { Ended } from '../../model/sweep.ts'
+import { cellKey, nothingListed, type Guard, type Inventory } from '../../model/sweep/inventory.ts'
+import { shortPlanId } from '../../model/sweep/limits.ts'
+import type { Ended } from '../../model/sweep/index.ts'
 import type { Planned } from './plan.ts'
 import type { Probes } from './probe.ts'
 import type { Inspection } from './run.ts'

@@ -1,6 +1,6 @@
 /** The circuit of an account: after three listings in a row that failed it is left alone for a while, whichever backends they were for (leases R60). */
-import { nothingListed } from '../../model/inventory.ts'
-import { circuitAfterFailure, circuitOpenUntil } from '../../model/sweep.ts'
+import { nothingListed } from '../../model/sweep/inventory.ts'
+import { circuitAfterFailure, circuitOpenUntil } from '../../model/sweep/index.ts'
 import { closeCircuit, lockCircuit, saveCircuit, type CircuitRow } from '../../store/circuits.ts'
 import type { Tx } from '../../store/store.ts'
 import type { ScopeId } from '../../model/ids.ts'

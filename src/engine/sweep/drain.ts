@@ -1,7 +1,7 @@
 /** A deleted backend is swept until nothing of ours is left; then its row and secrets go (orphans R34, R100, U7). */
 import { sql } from 'kysely'
-import { completeCell } from '../../model/inventory.ts'
-import { lateSurfaceMs } from '../../model/sweep.ts'
+import { completeCell } from '../../model/sweep/inventory.ts'
+import { lateSurfaceMs } from '../../model/sweep/index.ts'
 import { dropCells } from '../../store/cells.ts'
 import { readInstallation } from '../../store/installation.ts'
 import type { Tx } from '../../store/store.ts'

@@ -1,5 +1,5 @@
 /** What a sweep would do now: the same listing, judging and planning, and nothing written. Its only calls are scope, list and read. */
-import { sweepOutcome } from '../../model/sweep.ts'
+import { sweepOutcome } from '../../model/sweep/index.ts'
 import type { EngineContext } from '../context.ts'
 import { certificateOf, type Certificate } from './certificate.ts'
 import { countNewlyDenied } from './denied.ts'

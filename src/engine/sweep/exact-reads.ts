@@ -1,9 +1,9 @@
 /** Exact reads of what the ledger expects and a listing did not show: only they turn "not listed" into "not there". */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import { isUntagged } from '../../model/internal-member.ts'
-import { readsNeeded } from '../../model/inventory.ts'
-import type { ExactRead } from '../../model/missing.ts'
+import { isUntagged } from '../../model/removal/internal-member.ts'
+import { readsNeeded } from '../../model/sweep/inventory.ts'
+import type { ExactRead } from '../../model/sweep/missing.ts'
 import type { Ref, ScopeId } from '../../model/ids.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import type { Expected, Unseen } from './expected.ts'

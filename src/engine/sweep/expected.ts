@@ -1,7 +1,7 @@
 /** What the ledger says exists on a backend, compared with what a listing has shown: the ground for the guard on counts and for "missing". */
 import { giveWay } from '../../lib/turns.ts'
-import type { BoundResource } from '../../model/missing.ts'
-import type { InstanceState } from '../../model/wire.ts'
+import type { BoundResource } from '../../model/sweep/missing.ts'
+import type { InstanceState } from '../../model/wire/index.ts'
 import { countBound } from '../../store/bound.ts'
 import type { EngineContext } from '../context.ts'
 import type { Listing } from './listing.ts'

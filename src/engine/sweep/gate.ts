@@ -3,8 +3,8 @@
  * asked whether it may be listed now (R102).
  */
 import { sql } from 'kysely'
-import { circuitOpenUntil, gateOpen, reportDueAt, type GateReason, type SweepOutcome } from '../../model/sweep.ts'
-import type { SweepMode } from '../../model/sweep-settings.ts'
+import { circuitOpenUntil, gateOpen, reportDueAt, type GateReason, type SweepOutcome } from '../../model/sweep/index.ts'
+import type { SweepMode } from '../../model/settings/sweep.ts'
 import type { CleanupRow } from '../../store/cleanups.ts'
 import type { Session } from '../../store/store.ts'
 import type { SweepWork } from './load.ts'

@@ -1,6 +1,6 @@
 /** The guard on counts: what a listing should show, by the ledger, by earlier listings and by exact reads, and who lets an implausible one pass. */
-import { cellKey, countsText, letPassBy, type Expectation, type LetPass } from '../../model/inventory.ts'
-import { tagShape, type TagsNow } from '../../model/tag-shape.ts'
+import { cellKey, countsText, letPassBy, type Expectation, type LetPass } from '../../model/sweep/inventory.ts'
+import { tagShape, type TagsNow } from '../../model/sweep/tag-shape.ts'
 import { cellsOf } from '../../store/cells.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import type { CleanupRow } from '../../store/cleanups.ts'

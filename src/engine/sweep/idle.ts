@@ -2,8 +2,8 @@
  * Most cleanups of a large installation are idle: for all that are due, their gates are read in one statement, and those that nothing opens are moved to their
  * next time in another. That is what an idle backend costs in an interval: its part of one query, one row written, no lock, no provider call (orphans R35, R39).
  */
-import { nextDue } from '../../model/sweep.ts'
-import { marginMs } from '../../model/sweep-settings.ts'
+import { nextDue } from '../../model/sweep/index.ts'
+import { marginMs } from '../../model/settings/sweep.ts'
 import { putOff } from '../../store/cleanups.ts'
 import type { EngineContext } from '../context.ts'
 import { gateOf, readDueGates, type DueGate } from './gate.ts'

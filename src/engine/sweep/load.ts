@@ -1,8 +1,8 @@
 /** One cleanup with all that its sweep needs: backend, provider, settings, policy. */
-import { marginMs, type SweepSettings } from '../../model/sweep-settings.ts'
-import type { LimitPolicy } from '../../model/limits.ts'
-import type { SweepPolicy } from '../../model/evidence.ts'
-import type { HoldFacts } from '../../model/removal.ts'
+import { marginMs, type SweepSettings } from '../../model/settings/sweep.ts'
+import type { LimitPolicy } from '../../model/sweep/limits.ts'
+import type { SweepPolicy } from '../../model/sweep/evidence.ts'
+import type { HoldFacts } from '../../model/removal/index.ts'
 import type { Provider } from '../../providers/contract.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import type { CleanupRow } from '../../store/cleanups.ts'

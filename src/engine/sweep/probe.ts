@@ -1,7 +1,7 @@
 /** May a kind that was denied be listed now? Asked once an interval, and only where something was denied (orphans R102). */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import { cellKey } from '../../model/inventory.ts'
+import { cellKey } from '../../model/sweep/inventory.ts'
 import { cellsOf } from '../../store/cells.ts'
 import type { EngineContext } from '../context.ts'
 import type { SweepWork } from './load.ts'

@@ -1,6 +1,6 @@
 /** A listing shows what this ledger has forgotten: it may be a copied or restored one, so nothing is removed in that account until a person decides (decisions 6). */
 import { counted } from '../../lib/counted.ts'
-import type { Rewind } from '../../model/own.ts'
+import type { Rewind } from '../../model/sweep/own.ts'
 import { appendEvents } from '../../store/events.ts'
 import { addStop, everywhere, listStops } from '../../store/stops.ts'
 import type { Tx } from '../../store/store.ts'

@@ -1,7 +1,7 @@
 /** A resource as a listing showed it, as a finding keeps it for whoever asks why. */
 import { redact } from '../../lib/redact.ts'
-import type { SeenResource } from '../../model/evidence.ts'
-import { completeCell, type Inventory } from '../../model/inventory.ts'
+import type { SeenResource } from '../../model/sweep/evidence.ts'
+import { completeCell, type Inventory } from '../../model/sweep/inventory.ts'
 import { maskedValue } from '../../model/report-filter.ts'
 import type { FindingRow } from '../../store/findings.ts'
 

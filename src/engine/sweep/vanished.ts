@@ -1,8 +1,8 @@
 /** decisions 2: a box that vanished is called missing after two complete inventories and an exact read, never before. */
 import { isLive } from '../../model/lease.ts'
-import { completeCell, type Inventory } from '../../model/inventory.ts'
-import { advanceAbsence, missing, type Absence } from '../../model/missing.ts'
-import { resourceKey } from '../../model/removal.ts'
+import { completeCell, type Inventory } from '../../model/sweep/inventory.ts'
+import { advanceAbsence, missing, type Absence } from '../../model/sweep/missing.ts'
+import { resourceKey } from '../../model/removal/index.ts'
 import type { AttemptId, InstanceId, Ref } from '../../model/ids.ts'
 import { appendEvents } from '../../store/events.ts'
 import { lockInstances } from '../../store/instances.ts'
@@ -14,7 +14,7 @@ import type { EngineContext } from '../context.ts'
 import { event, instanceTarget, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
 import { leftBy, readExactly, type ExactReads } from './exact-reads.ts'
 import type { Expected, Unseen } from './expected.ts'
-import type { SweepMode } from '../../model/sweep-settings.ts'
+import type { SweepMode } from '../../model/settings/sweep.ts'
 import type { SweepWork } from './load.ts'
 
 export interface Vanished {

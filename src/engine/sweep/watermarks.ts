@@ -1,7 +1,7 @@
 /** Up to when each cell was provably seen. A kind that may not be listed keeps what it had, and holds back nothing else (orphans R81, R102). */
-import { cellKey, type Inventory } from '../../model/inventory.ts'
-import { nextCleanAt, type Ended } from '../../model/sweep.ts'
-import { mostRemembered } from '../../model/tag-shape.ts'
+import { cellKey, type Inventory } from '../../model/sweep/inventory.ts'
+import { nextCleanAt, type Ended } from '../../model/sweep/index.ts'
+import { mostRemembered } from '../../model/sweep/tag-shape.ts'
 import { cellsOf, saveCells, type CellRow, type CellsOf } from '../../store/cells.ts'
 import type { Tx } from '../../store/store.ts'
 import { tagsIn } from './guard.ts'

@@ -1,5 +1,5 @@
 /** The container of a box, as it is asked for. */
-import { labelLines } from '../../model/guard-files.ts'
+import { labelLines } from '../../model/direct/guard-files.ts'
 import { labelTime } from '../../model/labels.ts'
 import type { CreateRequest } from '../contract.ts'
 import type { Image } from './api.ts'

@@ -1,5 +1,5 @@
 /** The shell scripts of a direct box. What `scripts.ts` says of its own holds for these too. */
-import { guardFiles } from '../../model/guard-files.ts'
+import { guardFiles } from '../../model/direct/guard-files.ts'
 import { firstProcess } from './scripts.ts'
 import { guardFolder, providerName } from './words.ts'
 

@@ -1,12 +1,12 @@
 /**
- * The labels and the guard of a direct box. An Engine changes no label of a container, so those that move are a file (`model/guard-files.ts`) in a small volume of
+ * The labels and the guard of a direct box. An Engine changes no label of a container, so those that move are a file (`model/direct/guard-files.ts`) in a small volume of
  * their own. The guard can read it there, the Engine can read it when the container has stopped, and it works with a read-only root. A command that empties its
  * working folder does not touch it.
  */
 import { segment } from '../../lib/docker/client.ts'
 import { isStatus } from '../../lib/docker/errors.ts'
 import { runExec } from '../../lib/docker/exec.ts'
-import { currentLabels, guardFiles, guardState, labelLines, largestGuardFile } from '../../model/guard-files.ts'
+import { currentLabels, guardFiles, guardState, labelLines, largestGuardFile } from '../../model/direct/guard-files.ts'
 import { labelTime } from '../../model/labels.ts'
 import type { FoundResource, RelabelOutcome, RelabelRequest } from '../contract.ts'
 import type { Api } from './api.ts'

@@ -1,6 +1,6 @@
 import { addressText } from '../../lib/docker/address.ts'
 import { EngineUnreachable } from '../../lib/docker/errors.ts'
-import type { DoctorCheck } from '../../model/wire.ts'
+import type { DoctorCheck } from '../../model/wire/index.ts'
 import type { Api, EngineInfo } from './api.ts'
 import type { DockerConfig } from './config.ts'
 import { errorText } from './words.ts'

@@ -7,7 +7,7 @@ import { type EngineClient, createEngineClient } from '../../lib/docker/client.t
 import { isStatus } from '../../lib/docker/errors.ts'
 import { execBegun, exitStatus, runExec, startExec } from '../../lib/docker/exec.ts'
 import { frameReader } from '../../lib/docker/frames.ts'
-import type { Access } from '../../model/wire.ts'
+import type { Access } from '../../model/wire/index.ts'
 import { enterScript, signalScript } from './scripts.ts'
 
 const failedStatus = 125

@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import type { Access } from '../../model/wire.ts'
+import type { Access } from '../../model/wire/index.ts'
 
 export interface EnterOptions {
   cwd?: string

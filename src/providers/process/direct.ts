@@ -1,11 +1,19 @@
-/** The labels and the guard of a direct box. Their files (`model/guard-files.ts`) are in the box's folder, so they can still be read when the box has stopped. */
+/** The labels and the guard of a direct box. Their files (`model/direct/guard-files.ts`) are in the box's folder, so they can still be read when the box has stopped. */
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { bootId, uptimeSeconds } from '../../lib/host.ts'
-import { type GuardSight, clockLine, currentLabels, guardFiles, guardState, labelLines, largestGuardFile } from '../../model/guard-files.ts'
+import {
+  type GuardSight,
+  clockLine,
+  currentLabels,
+  guardFiles,
+  guardState,
+  labelLines,
+  largestGuardFile,
+} from '../../model/direct/guard-files.ts'
 import type { FoundResource, RelabelOutcome, RelabelRequest } from '../contract.ts'
 import { type Box, readSmallFile, writeDurably } from './folder.ts'
 import { errorCode } from './words.ts'

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { DoctorCheck } from '../../model/wire.ts'
+import type { DoctorCheck } from '../../model/wire/index.ts'
 import { type Namespaces, unsupportedHere } from './capability.ts'
 import type { ProcessConfig } from './config.ts'
 import { boxesFolder } from './folder.ts'

@@ -6,7 +6,7 @@ import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { bootId, findMachineId, pidNamespaceInode, procIsOwn } from '../../lib/host.ts'
-import type { Access } from '../../model/wire.ts'
+import type { Access } from '../../model/wire/index.ts'
 
 export interface EnterOptions {
   /** Default: the box's own folder, `home/`. */

@@ -13,8 +13,8 @@
  */
 import { machineId } from '../../lib/host.ts'
 import type { InstallationId, ScopeId } from '../../model/ids.ts'
-import { oneMember } from '../../model/topology.ts'
-import type { Access } from '../../model/wire.ts'
+import { oneMember } from '../../model/removal/topology.ts'
+import type { Access } from '../../model/wire/index.ts'
 import type { Provider, ResourceIdentity } from '../contract.ts'
 import { chooseMode, createNamespaceProbe, unsupportedHere } from './capability.ts'
 import { type ProcessConfig, parseProcessConfig } from './config.ts'

@@ -1,5 +1,5 @@
 /** The labels of a direct machine: tags, which this cloud can change. Like every call here, that can fail before or after the deed. */
-import { isDirect } from '../../model/direct-labels.ts'
+import { isDirect } from '../../model/direct/labels.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { RelabelOutcome, RelabelRequest, ResourceIdentity } from '../contract.ts'
 import { type Client, CloudError, ratedBy, request } from './api.ts'

@@ -1,4 +1,4 @@
-import type { DoctorCheck } from '../../model/wire.ts'
+import type { DoctorCheck } from '../../model/wire/index.ts'
 import type { Cloud } from './cloud.ts'
 
 export const checkCloud = (open: () => Cloud, path: string): DoctorCheck[] => {

@@ -1,5 +1,5 @@
 /** From what the cloud says to what the engine reads. */
-import { isDirect } from '../../model/direct-labels.ts'
+import { isDirect } from '../../model/direct/labels.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { FoundResource, ListedResource, OwnershipTags, ResourceIdentity } from '../contract.ts'
 import type { Listed, Neighbour } from './cloud.ts'

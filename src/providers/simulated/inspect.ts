@@ -1,5 +1,5 @@
 /** One group, read afresh before its first deletion: from what is known along its attachments, each by an exact read. */
-import type { Topology } from '../../model/topology.ts'
+import type { Topology } from '../../model/removal/topology.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { InspectOutcome, InspectRequest } from '../contract.ts'
 import { type Client, CloudError, type Failure, ratedBy, request } from './api.ts'

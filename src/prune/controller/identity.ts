@@ -1,7 +1,7 @@
 /** Who this installation is as a controller: its id is the instance, and its key is made once, in the database that its replicas share (decisions 10). */
 import { requireGlobalAdmin, type Actor } from '../../engine/actor.ts'
 import { controllerIdProblem, controllerNameProblem } from '../../model/prune/owner.ts'
-import { addControllerKey, listControllerKeys, signingKey } from '../../store/controllers.ts'
+import { addControllerKey, listControllerKeys, signingKey } from '../../store/prune/controllers.ts'
 import { lockInstallation } from '../../store/installation.ts'
 import type { Session, Store } from '../../store/store.ts'
 import { type KnownKey, type Signer, freshSigningKey, signerOf } from '../records/keys.ts'

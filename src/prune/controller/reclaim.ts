@@ -6,7 +6,7 @@ import { keysOf, ownerOf, rivalOf, rivalText } from '../../model/prune/controlle
 import { reclaimText } from '../../model/prune/records.ts'
 import { recordName } from '../../model/prune/record-names.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
-import { addControllerKey } from '../../store/controllers.ts'
+import { addControllerKey } from '../../store/prune/controllers.ts'
 import type { Store } from '../../store/store.ts'
 import { registrationLabels } from '../records/registration.ts'
 import { type Identity, mayChangeControllers } from './identity.ts'

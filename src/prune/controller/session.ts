@@ -7,7 +7,7 @@ import { type Registration, type SeenRegistration, type Standing, judgeRegistrat
 import { recordName } from '../../model/prune/record-names.ts'
 import type { AppSetSource, ControllerBody } from '../../model/prune/records.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
-import { type ControllerLeaseRow, lockControllerLease, recordBeat, unlockControllerLease } from '../../store/controllers.ts'
+import { type ControllerLeaseRow, lockControllerLease, recordBeat, unlockControllerLease } from '../../store/prune/controllers.ts'
 import type { Store } from '../../store/store.ts'
 import { encode } from '../records/envelope.ts'
 import { PoisonError } from '../records/poison.ts'

@@ -4,7 +4,7 @@ import type { Drift, Health, Sync } from '../../model/prune/application.ts'
 import { specHash } from '../../model/prune/application.ts'
 import type { Fault } from '../../model/prune/fault.ts'
 import type { DeclaredFrom, Judged } from '../../model/prune/holds.ts'
-import type { ApplicationRow, ApplicationStatus } from '../../store/applications.ts'
+import type { ApplicationRow, ApplicationStatus } from '../../store/prune/applications.ts'
 import type { Rendered } from './render.ts'
 import type { ReleasePlanView, ReleaseView } from './service.ts'
 

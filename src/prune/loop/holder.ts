@@ -1,5 +1,5 @@
 /** Which process works for a controller id: the one that has the lock of its app set in the database. All status is written under it. */
-import { type Holding, leaveAppSet, renewAppSet, takeAppSet, whileHeld } from '../../store/applications.ts'
+import { type Holding, leaveAppSet, renewAppSet, takeAppSet, whileHeld } from '../../store/prune/applications.ts'
 import type { Tx } from '../../store/store.ts'
 import type { LoopContext } from './context.ts'
 

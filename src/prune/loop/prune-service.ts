@@ -5,7 +5,14 @@ import { uuidv7Hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { Application } from '../../model/prune/app-set.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
-import { applicationRow, appSetRow, listApplications, lockApplication, requestSync, type ApplicationRow } from '../../store/applications.ts'
+import {
+  applicationRow,
+  appSetRow,
+  listApplications,
+  lockApplication,
+  requestSync,
+  type ApplicationRow,
+} from '../../store/prune/applications.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { AppSetKeeper } from './app-set.ts'
 import type { LoopContext } from './context.ts'

@@ -1,6 +1,6 @@
 /** Rows as they are shown. */
 import type { Application } from '../../model/prune/app-set.ts'
-import type { ApplicationRow, AppSetRow } from '../../store/applications.ts'
+import type { ApplicationRow, AppSetRow } from '../../store/prune/applications.ts'
 import type { StoredBody, StoredPlan } from './entry.ts'
 import type { StoredAppSet } from './loop.ts'
 import { planTextOf } from './plan.ts'

@@ -9,7 +9,7 @@ import { scaledService, scaledSpec, stopGraceMs } from '../../model/prune/sweep/
 import { isReversible } from '../../model/prune/sweep/unit.ts'
 import type { NamedSpec } from '../../providers/swarm/index.ts'
 import { appendEvents } from '../../store/events.ts'
-import { savePruneRemoval } from '../../store/prune-removals.ts'
+import { savePruneRemoval } from '../../store/prune/removals.ts'
 import { observeServices } from '../apply/observe.ts'
 import type { ReleaseRecords } from '../records/read.ts'
 import { moveHead } from '../records/release.ts'

@@ -5,7 +5,7 @@ import type { Emptied } from '../../model/prune/sweep/emptied.ts'
 import type { GateHold } from '../../model/prune/sweep/gate.ts'
 import type { Place } from '../../model/prune/places.ts'
 import { releaseKey, type PruneRemoval, type PruneRule, type PruneState, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
-import { eligibleAt, isEligible } from '../../model/quarantine.ts'
+import { eligibleAt, isEligible } from '../../model/sweep/quarantine.ts'
 import { approveCommand, type Watch } from './watch.ts'
 import { counted } from '../../lib/counted.ts'
 

@@ -2,7 +2,7 @@
 import { placesIn, type VolumePlace } from '../../model/prune/sweep/node-volumes.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
 import type { Store } from '../../store/store.ts'
-import { addPlaces, placesOn } from '../../store/volumes.ts'
+import { addPlaces, placesOn } from '../../store/prune/volumes.ts'
 import { nodesOn } from './nodes.ts'
 
 const keyOf = ({ uid, nodeId, volume }: VolumePlace): string => `${uid} ${nodeId} ${volume}`

@@ -7,7 +7,7 @@ import { coverageLines, type CoverageLine } from '../../model/prune/sweep/covera
 import { known, nodeText } from '../../model/prune/sweep/facts.ts'
 import { askAgainAt, isRetry } from '../../model/prune/sweep/node-volumes.ts'
 import type { StageInput } from '../../model/prune/sweep/removal-stage.ts'
-import { coverageOfRemoval, lockCoverage, placesOn, saveCoverage } from '../../store/volumes.ts'
+import { coverageOfRemoval, lockCoverage, placesOn, saveCoverage } from '../../store/prune/volumes.ts'
 import { nodesOn } from './nodes.ts'
 import { type Purge, requireOurSwarm, visitNodes } from './visit.ts'
 

@@ -5,7 +5,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { acknowledge, isComplete, isCovered } from '../../model/prune/sweep/coverage.ts'
 import { nodeText } from '../../model/prune/sweep/facts.ts'
 import { swarmScope } from '../../model/prune/sweep/unit.ts'
-import { listCoverage, lockCoverage, saveCoverage, type VolumeCoverage } from '../../store/volumes.ts'
+import { listCoverage, lockCoverage, saveCoverage, type VolumeCoverage } from '../../store/prune/volumes.ts'
 import type { LoopContext } from '../loop/context.ts'
 
 export interface VolumeCoverageView extends Omit<VolumeCoverage, 'removalId'> {

@@ -2,7 +2,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { readStatus, runDoctor } from '../../../src/engine/admin/index.ts'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
-import type { DoctorCheck, StatusView } from '../../../src/model/wire.ts'
+import type { DoctorCheck, StatusView } from '../../../src/model/wire/index.ts'
 import { insertBackend } from '../../../src/store/backends.ts'
 import { insertProject } from '../../../src/store/projects.ts'
 import type { ListedResource } from '../../../src/providers/contract.ts'

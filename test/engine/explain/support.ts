@@ -2,7 +2,7 @@
 import { afterEach, expect } from 'vitest'
 import { explainKey } from '../../../src/engine/explain/index.ts'
 import type { Engine } from '../../../src/engine/engine.ts'
-import type { ExplanationNodeView, ExplanationView } from '../../../src/model/wire.ts'
+import type { ExplanationNodeView, ExplanationView } from '../../../src/model/wire/index.ts'
 import { root } from '../../support/engine.ts'
 import type { OpenStore } from '../../support/stores.ts'
 import { sweepWorld, type SweepWorld } from '../../support/sweep-world.ts'

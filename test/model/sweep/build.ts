@@ -1,10 +1,17 @@
 /** Words for the tables: one owner with one bound attempt, the resource that it made, and a listing that is complete; each test says what differs. */
-import type { AttemptEvidence, InstanceEvidence, RefEvidence, SeenResource, SweepClock, SweepPolicy } from '../../../src/model/evidence.ts'
-import { formGroups, type Group } from '../../../src/model/group.ts'
-import type { Own } from '../../../src/model/own.ts'
-import { cellKey, sealInventory, type CellState, type Expectation, type Inventory } from '../../../src/model/inventory.ts'
-import { judge } from '../../../src/model/verdict.ts'
-import type { Verdict } from '../../../src/model/verdict-case.ts'
+import type {
+  AttemptEvidence,
+  InstanceEvidence,
+  RefEvidence,
+  SeenResource,
+  SweepClock,
+  SweepPolicy,
+} from '../../../src/model/sweep/evidence.ts'
+import { formGroups, type Group } from '../../../src/model/sweep/group.ts'
+import type { Own } from '../../../src/model/sweep/own.ts'
+import { cellKey, sealInventory, type CellState, type Expectation, type Inventory } from '../../../src/model/sweep/inventory.ts'
+import { judge } from '../../../src/model/sweep/verdict.ts'
+import type { Verdict } from '../../../src/model/sweep/verdict-case.ts'
 
 /** When the listing begins. */
 export const T = Date.UTC(2026, 5, 1, 12)

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { createHash } from 'node:crypto'
-import { changedSince, protectedNow, seenThen } from '../../../src/model/fresh-protection.ts'
+import { changedSince, protectedNow, seenThen } from '../../../src/model/removal/fresh-protection.ts'
 
 describe('the fresh read before a found removal (leases R58, R68)', () => {
   it.each([

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { SeenResource } from '../../../src/model/evidence.ts'
-import { formGroups, leader, type Group } from '../../../src/model/group.ts'
+import type { SeenResource } from '../../../src/model/sweep/evidence.ts'
+import { formGroups, leader, type Group } from '../../../src/model/sweep/group.ts'
 import { internal, machine, ref, token } from './build.ts'
 
 const ids = (group: Group): string[] => group.members.map((member) => member.resource.nativeId)

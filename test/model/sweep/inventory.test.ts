@@ -11,8 +11,8 @@ import {
   type CompleteCell,
   type CoverageReport,
   type ListingReport,
-} from '../../../src/model/inventory.ts'
-import type { SeenResource } from '../../../src/model/evidence.ts'
+} from '../../../src/model/sweep/inventory.ts'
+import type { SeenResource } from '../../../src/model/sweep/evidence.ts'
 import type { Coverage, ListedResource } from '../../../src/providers/contract.ts'
 import { complete, denied, inventory, location, partial, plausible, T } from './build.ts'
 

@@ -12,7 +12,7 @@ import {
   type Begun,
   type Canary,
   type PlanContext,
-} from '../../../src/model/limits.ts'
+} from '../../../src/model/sweep/limits.ts'
 import { entries, entry, hash } from './plan-entries.ts'
 
 /** Trusted already, so that only the limits speak. */

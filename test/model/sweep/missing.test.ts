@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { completeCell } from '../../../src/model/inventory.ts'
+import { completeCell } from '../../../src/model/sweep/inventory.ts'
 import {
   advanceAbsence,
   missing,
@@ -7,7 +7,7 @@ import {
   type AbsencePolicy,
   type BoundResource,
   type ExactRead,
-} from '../../../src/model/missing.ts'
+} from '../../../src/model/sweep/missing.ts'
 import { denied, ended, hour, instance, inventory, location, margin, partial, T } from './build.ts'
 
 const policy: AbsencePolicy = { visibilityMs: 10_000, marginMs: margin }

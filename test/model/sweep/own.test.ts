@@ -1,9 +1,9 @@
 /** What a sweep makes of keyed tags, of what a fork left behind, and of signs that this ledger is older than the world (decisions 6). */
 import { describe, expect, it } from 'vitest'
 import type { MacVerdict } from '../../../src/model/mac.ts'
-import { rewindOf, type Own } from '../../../src/model/own.ts'
-import { isPlainlyTracked } from '../../../src/model/plainly-tracked.ts'
-import { reasonOf, type VerdictReason } from '../../../src/model/verdict-reasons.ts'
+import { rewindOf, type Own } from '../../../src/model/sweep/own.ts'
+import { isPlainlyTracked } from '../../../src/model/sweep/plainly-tracked.ts'
+import { reasonOf, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import {
   attempt,
   ended,

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { formGroups } from '../../../src/model/group.ts'
-import { judge } from '../../../src/model/verdict.ts'
-import type { Verdict } from '../../../src/model/verdict-case.ts'
-import type { VerdictReason } from '../../../src/model/verdict-reasons.ts'
+import { formGroups } from '../../../src/model/sweep/group.ts'
+import { judge } from '../../../src/model/sweep/verdict.ts'
+import type { Verdict } from '../../../src/model/sweep/verdict-case.ts'
+import type { VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import {
   attempt,
   clock,

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { PlanEntry } from '../../../src/model/limits.ts'
+import type { PlanEntry } from '../../../src/model/sweep/limits.ts'
 
 export const hash = (text: string): string => createHash('sha256').update(text).digest('hex')
 export const entry = (number: number, patch: Partial<PlanEntry> = {}): PlanEntry => ({

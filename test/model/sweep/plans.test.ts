@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { planId, type PlanContext, type PlanEntry } from '../../../src/model/limits.ts'
-import { approvalMs, planWith, type ApprovedPlan } from '../../../src/model/plans.ts'
+import { planId, type PlanContext, type PlanEntry } from '../../../src/model/sweep/limits.ts'
+import { approvalMs, planWith, type ApprovedPlan } from '../../../src/model/sweep/plans.ts'
 import { entries, entry, hash } from './plan-entries.ts'
 
 const now = 1_000_000

@@ -7,7 +7,7 @@ import {
   isEligible,
   type Quarantine,
   type Sighting,
-} from '../../../src/model/quarantine.ts'
+} from '../../../src/model/sweep/quarantine.ts'
 import { groupOf, hour, internal, machine, T } from './build.ts'
 
 const grace = 900_000

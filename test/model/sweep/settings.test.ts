@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { effectiveMode, marginMs, sweepSettings, type Environment } from '../../../src/model/sweep-settings.ts'
+import { effectiveMode, marginMs, sweepSettings, type Environment } from '../../../src/model/settings/sweep.ts'
 
 const global = 'LEASEHOLD_ORPHAN_CLEANUP_MODE'
 const enabled = 'LEASEHOLD_AWS_ORPHAN_SWEEP_ENABLED'

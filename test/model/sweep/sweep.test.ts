@@ -13,7 +13,7 @@ import {
   sweepOutcome,
   type GateFacts,
   type SweepFacts,
-} from '../../../src/model/sweep.ts'
+} from '../../../src/model/sweep/index.ts'
 import { denied, hour, inventory, margin, partial, T } from './build.ts'
 
 const minute = 60_000

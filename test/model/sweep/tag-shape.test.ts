@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { judgeCounts } from '../../../src/model/inventory.ts'
-import { tagShape, type TagsNow, type TagsThen } from '../../../src/model/tag-shape.ts'
+import { judgeCounts } from '../../../src/model/sweep/inventory.ts'
+import { tagShape, type TagsNow, type TagsThen } from '../../../src/model/sweep/tag-shape.ts'
 import { plausible } from './build.ts'
 
 const ids = (count: number, prefix = 'i'): string[] => Array.from({ length: count }, (_, n) => `${prefix}-${n}`)

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { showsBound } from '../../../src/model/evidence.ts'
-import { formGroups } from '../../../src/model/group.ts'
-import { judge } from '../../../src/model/verdict.ts'
-import { isPlainlyTracked } from '../../../src/model/plainly-tracked.ts'
+import { showsBound } from '../../../src/model/sweep/evidence.ts'
+import { formGroups } from '../../../src/model/sweep/group.ts'
+import { judge } from '../../../src/model/sweep/verdict.ts'
+import { isPlainlyTracked } from '../../../src/model/sweep/plainly-tracked.ts'
 import {
   attempt,
   clock,

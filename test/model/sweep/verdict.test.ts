@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { isSettled, judge } from '../../../src/model/verdict.ts'
-import { reasonOf, verdictReasons, type VerdictReason } from '../../../src/model/verdict-reasons.ts'
-import { formGroups } from '../../../src/model/group.ts'
+import { isSettled, judge } from '../../../src/model/sweep/verdict.ts'
+import { reasonOf, verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
+import { formGroups } from '../../../src/model/sweep/group.ts'
 import {
   attempt,
   clock,

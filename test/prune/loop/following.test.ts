@@ -15,7 +15,7 @@ import {
   type AppSpec,
   type Scratch,
 } from '../../support/prune-world.ts'
-import { applicationRow } from '../../../src/store/applications.ts'
+import { applicationRow } from '../../../src/store/prune/applications.ts'
 import type { Store } from '../../../src/store/store.ts'
 import { root } from '../../support/engine.ts'
 import { advance, eachStore } from '../../support/stores.ts'

@@ -1,7 +1,7 @@
 /** Volumes are no members of a removal, and must be neither overlooked by a hold nor left without a word. */
 import { describe, expect, it } from 'vitest'
-import { pruneSweepText } from '../../../src/cli/support/prune-sweep-text.ts'
-import { notWell } from '../../../src/cli/support/prune-text.ts'
+import { pruneSweepText } from '../../../src/cli/prune/sweep-text.ts'
+import { notWell } from '../../../src/cli/prune/text.ts'
 import { addHold, removeHold } from '../../../src/engine/admin/holds.ts'
 import { wire } from '../../../src/prune/wire.ts'
 import { root } from '../../support/engine.ts'

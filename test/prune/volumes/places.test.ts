@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { addPlaces, placesOn } from '../../../src/store/volumes.ts'
+import { addPlaces, placesOn } from '../../../src/store/prune/volumes.ts'
 import { eachStore } from '../../support/stores.ts'
 
 const place = (uid: string) => ({ uid, nodeId: 'node1', volume: `${uid}_data`, hostname: null })

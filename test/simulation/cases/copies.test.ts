@@ -4,7 +4,7 @@ import { adoptInstallation, forkInstallation, readInstallationView, rotateKey } 
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { makeMac } from '../../../src/engine/keyring.ts'
 import { currentKey, listKeys } from '../../../src/store/keys.ts'
-import type { LeaseView } from '../../../src/model/wire.ts'
+import type { LeaseView } from '../../../src/model/wire/index.ts'
 import type { Store } from '../../../src/store/store.ts'
 import { copyDatabase } from '../../support/copies.ts'
 import { ann, root } from '../../support/engine.ts'

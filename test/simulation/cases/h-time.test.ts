@@ -1,6 +1,6 @@
 /** Class H: time, zones, defaults. */
 import { afterEach, expect, it } from 'vitest'
-import { sweepSettings, type Environment } from '../../../src/model/sweep-settings.ts'
+import { sweepSettings, type Environment } from '../../../src/model/settings/sweep.ts'
 import { kinds } from '../../../src/providers/simulated/words.ts'
 import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases } from './support.ts'

@@ -2,7 +2,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { createLease } from '../../../src/engine/leases/index.ts'
 import { enrolMissing } from '../../../src/engine/sweep/enrol.ts'
-import { effectiveMode } from '../../../src/model/sweep-settings.ts'
+import { effectiveMode } from '../../../src/model/settings/sweep.ts'
 import { ann } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, long, openCases, type Case } from './support.ts'

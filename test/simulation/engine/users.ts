@@ -1,7 +1,7 @@
 /** What happens in a world, one thing at a time: users and operators ask, strangers meddle, engines die and stand still, time passes. */
 import { addFreeze, addHold, removeFreeze, removeHold } from '../../../src/engine/admin/index.ts'
 import { cancelCreate, createLease, releaseLease, type CreateInput } from '../../../src/engine/leases/index.ts'
-import type { SweepMode } from '../../../src/model/sweep-settings.ts'
+import type { SweepMode } from '../../../src/model/settings/sweep.ts'
 import { ann, root } from '../../support/engine.ts'
 import { providerName, type LyingCloud } from './cloud.ts'
 import type { Crew } from './crew.ts'

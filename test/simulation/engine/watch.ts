@@ -3,7 +3,7 @@
  * only the cloud knows; it asks no engine.
  */
 import type { CreateRequest, Provider, ResourceIdentity } from '../../../src/providers/contract.ts'
-import { heldBy, resourceKey, type HoldFacts } from '../../../src/model/removal.ts'
+import { heldBy, resourceKey, type HoldFacts } from '../../../src/model/removal/index.ts'
 import { keepLabel } from '../../../src/model/keep.ts'
 import type { LyingCloud } from './cloud.ts'
 import type { Violation, WorldDatabase } from './database.ts'

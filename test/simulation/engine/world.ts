@@ -4,7 +4,7 @@
  */
 import { removeFreeze, removeHold } from '../../../src/engine/admin/index.ts'
 import { silentLog, type Log } from '../../../src/engine/context.ts'
-import type { SweepMode } from '../../../src/model/sweep-settings.ts'
+import type { SweepMode } from '../../../src/model/settings/sweep.ts'
 import { root } from '../../support/engine.ts'
 import { sweepsAs } from '../../support/sweep-settings.ts'
 import { lyingCloud, providerName, type LyingCloud, type Nature } from './cloud.ts'

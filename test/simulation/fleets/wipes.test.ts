@@ -2,7 +2,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { createFleet } from '../../../src/engine/admin/index.ts'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
-import type { LeaseView } from '../../../src/model/wire.ts'
+import type { LeaseView } from '../../../src/model/wire/index.ts'
 import type { InstanceRow } from '../../../src/store/instances.ts'
 import { ann, root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'

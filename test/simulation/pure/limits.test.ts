@@ -1,6 +1,6 @@
 /** I8 over generated days, beside those who break it. */
 import { describe, it } from 'vitest'
-import { allowedPerSweep, defaultLimits } from '../../../src/model/limits.ts'
+import { allowedPerSweep, defaultLimits } from '../../../src/model/sweep/limits.ts'
 import { dies } from './dies.ts'
 import { i8, limitsTape, right, type Decide } from './limits.ts'
 import { holdsFor, patience, worldsEach } from './tape.ts'

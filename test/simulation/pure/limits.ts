@@ -1,6 +1,6 @@
 /** I8 over generated days: sweeps of one scope, some with an approval, each with what happened to be eligible. */
-import { allowedPerSweep, defaultLimits, planId, type Canary, type PlanContext, type PlanEntry } from '../../../src/model/limits.ts'
-import { planWith, type ApprovedPlan } from '../../../src/model/plans.ts'
+import { allowedPerSweep, defaultLimits, planId, type Canary, type PlanContext, type PlanEntry } from '../../../src/model/sweep/limits.ts'
+import { planWith, type ApprovedPlan } from '../../../src/model/sweep/plans.ts'
 import { hour, T } from '../../model/sweep/build.ts'
 import type { Property } from './tape.ts'
 

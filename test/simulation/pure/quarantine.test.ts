@@ -1,9 +1,9 @@
 /** The quarantine and the absence of a bound resource over generated histories, beside those who cut them short. */
 import { describe, it } from 'vitest'
-import type { CompleteCell } from '../../../src/model/inventory.ts'
-import { advance } from '../../../src/model/quarantine.ts'
+import type { CompleteCell } from '../../../src/model/sweep/inventory.ts'
+import { advance } from '../../../src/model/sweep/quarantine.ts'
 import { location } from '../../model/sweep/build.ts'
-import { missing } from '../../../src/model/missing.ts'
+import { missing } from '../../../src/model/sweep/missing.ts'
 import { dies } from './dies.ts'
 import { missingHolds, quarantineHolds, quarantineTape, real, realMissing, visibilityMs } from './quarantine.ts'
 import { holdsFor, patience, worldsEach } from './tape.ts'

@@ -1,7 +1,7 @@
 /** The quarantine and the absence of a bound resource over generated histories, against a plain reading of the whole history. */
-import { completeCell, sealInventory, type CompleteCell, type Inventory } from '../../../src/model/inventory.ts'
-import { advanceAbsence, missing, type Absence, type BoundResource, type ExactRead } from '../../../src/model/missing.ts'
-import { advance, isEligible, type Quarantine, type Sighting } from '../../../src/model/quarantine.ts'
+import { completeCell, sealInventory, type CompleteCell, type Inventory } from '../../../src/model/sweep/inventory.ts'
+import { advanceAbsence, missing, type Absence, type BoundResource, type ExactRead } from '../../../src/model/sweep/missing.ts'
+import { advance, isEligible, type Quarantine, type Sighting } from '../../../src/model/sweep/quarantine.ts'
 import { hour, instance, location, margin, plausible, T } from '../../model/sweep/build.ts'
 import type { Property } from './tape.ts'
 

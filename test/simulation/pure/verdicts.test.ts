@@ -1,9 +1,9 @@
 /** I5, I6 and I10 over generated worlds, each beside those who break it. */
 import { describe, expect, it } from 'vitest'
-import type { RefEvidence, SweepPolicy } from '../../../src/model/evidence.ts'
-import { formGroups, type Group } from '../../../src/model/group.ts'
-import { judge } from '../../../src/model/verdict.ts'
-import type { Verdict } from '../../../src/model/verdict-case.ts'
+import type { RefEvidence, SweepPolicy } from '../../../src/model/sweep/evidence.ts'
+import { formGroups, type Group } from '../../../src/model/sweep/group.ts'
+import { judge } from '../../../src/model/sweep/verdict.ts'
+import type { Verdict } from '../../../src/model/sweep/verdict-case.ts'
 import { clock } from '../../model/sweep/build.ts'
 import { dies } from './dies.ts'
 import { holdsFor, patience, tapeOf, worldsEach } from './tape.ts'

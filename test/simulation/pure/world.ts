@@ -9,10 +9,10 @@ import type {
   RefEvidence,
   SeenResource,
   SweepPolicy,
-} from '../../../src/model/evidence.ts'
-import { identityKey } from '../../../src/model/group.ts'
-import { sealInventory, type CellState, type Inventory } from '../../../src/model/inventory.ts'
-import { resourceKey, type HoldFacts } from '../../../src/model/removal.ts'
+} from '../../../src/model/sweep/evidence.ts'
+import { identityKey } from '../../../src/model/sweep/group.ts'
+import { sealInventory, type CellState, type Inventory } from '../../../src/model/sweep/inventory.ts'
+import { resourceKey, type HoldFacts } from '../../../src/model/removal/index.ts'
 import { location, margin, ours, plausible, policy as plain, ref, scope, T, hour } from '../../model/sweep/build.ts'
 import type { Tape } from './tape.ts'
 

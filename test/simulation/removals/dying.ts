@@ -5,8 +5,8 @@
  */
 import type { Engine } from '../../../src/engine/engine.ts'
 import { lockMs, type Held } from '../../../src/engine/pipeline.ts'
-import { provisionPipeline } from '../../../src/engine/provision.ts'
-import { removePipeline } from '../../../src/engine/remove.ts'
+import { provisionPipeline } from '../../../src/engine/provision/index.ts'
+import { removePipeline } from '../../../src/engine/remove/index.ts'
 import type { Provider, RemoveOutcome } from '../../../src/providers/contract.ts'
 import { lockDue } from '../../../src/store/due.ts'
 import { removalsByIds, type RemovalRow } from '../../../src/store/removals.ts'

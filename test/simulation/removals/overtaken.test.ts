@@ -1,7 +1,7 @@
 /** A create's late answer names another machine than the one that is just being taken back. */
 import { afterEach, expect, it } from 'vitest'
-import { applyCreated } from '../../../src/engine/provision-call.ts'
-import { loadProvision } from '../../../src/engine/provision-load.ts'
+import { applyCreated } from '../../../src/engine/provision/call.ts'
+import { loadProvision } from '../../../src/engine/provision/load.ts'
 import type { ScopeId } from '../../../src/model/ids.ts'
 import { gate } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'

@@ -2,7 +2,7 @@
 import { acknowledgeAbsence, getRemoval } from '../../../src/engine/admin/index.ts'
 import type { Actor } from '../../../src/engine/actor.ts'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
-import type { LeaseView } from '../../../src/model/wire.ts'
+import type { LeaseView } from '../../../src/model/wire/index.ts'
 import type { Kind } from '../../../src/providers/simulated/words.ts'
 import type { RemovalRow } from '../../../src/store/removals.ts'
 import { ann, root } from '../../support/engine.ts'

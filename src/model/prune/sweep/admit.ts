@@ -1,7 +1,16 @@
 /** Which units begin now, and which wait for a person: by the quarantine, limits, canaries and approvals that all sweeps share (I8; cases C6, C7). */
-import { canariesOf, canaryKey, isAsShown, planId, planRemovals, type LimitPolicy, type PlanContext, type PlanEntry } from '../../limits.ts'
-import { planWith, type ApprovedPlan, type Granted } from '../../plans.ts'
-import { isEligible, type Quarantine } from '../../quarantine.ts'
+import {
+  canariesOf,
+  canaryKey,
+  isAsShown,
+  planId,
+  planRemovals,
+  type LimitPolicy,
+  type PlanContext,
+  type PlanEntry,
+} from '../../sweep/limits.ts'
+import { planWith, type ApprovedPlan, type Granted } from '../../sweep/plans.ts'
+import { isEligible, type Quarantine } from '../../sweep/quarantine.ts'
 import { releaseKey, swarmProvider, type PruneRemoval, type PruneRule, type Unit } from './unit.ts'
 
 export interface Watched extends PlanEntry {

@@ -1,6 +1,6 @@
 /** What prune finds, plans and removes as one: a whole release, or the objects that a declared release dropped. Limits count these. */
-import { resourceKey } from '../../removal.ts'
-import type { PlanApproval } from '../../removal-evidence.ts'
+import { resourceKey } from '../../removal/index.ts'
+import type { PlanApproval } from '../../removal/evidence.ts'
 import type { ListedKind } from '../diff/plan.ts'
 import type { Place } from '../places.ts'
 

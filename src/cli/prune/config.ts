@@ -1,0 +1,135 @@
+/** The settings of applications as `serve` and `prune controller` take them, looked at together: what is only half of something is refused, never half-obeyed. */
+import { AddressError, defaultHost, parseAddress } from '../../lib/docker/address.ts'
+import type { Setting, SettingName, Settings } from '../../model/settings/config.ts'
+import { joinPath } from '../../model/prune/repository-path.ts'
+import { repositoryProblem, revisionProblem } from '../../model/prune/source.ts'
+import type { Environment } from '../../model/settings/sweep.ts'
+import { parseSwarms } from '../../model/prune/swarm-settings.ts'
+import type { AppSetLocation, PruneSettings, SwarmSetting } from '../../prune/loop/options.ts'
+import { usageError } from '../support/errors.ts'
+import { optInProblem } from '../../model/prune/sweep/departed.ts'
+
+const defaultPath = 'applications.yaml'
+
+const places = ['appsetFile', 'appsetDir', 'appsetRepo'] as const
+const beside = ['appsetRevision', 'appsetPath', 'appsetIntervalSeconds'] as const
+/** Set without an app set they do nothing, and nobody would know. */
+const useless = [
+  'controllerId',
+  'gitCredentials',
+  'volumeJobImage',
+  'nodeEngines',
+  'swarms',
+  'abandon',
+  'prune',
+  'pruneVolumes',
+  'pruneGraceSeconds',
+  'controllerStack',
+] as const
+
+const isGiven = (setting: Setting<unknown>): boolean => setting.origin !== 'default'
+const said = (settings: Settings, name: SettingName): string => `${name} (${settings[name].origin})`
+const fix = (problem: { message: string; fix: string }): string => `${problem.message}. ${problem.fix}`
+
+const pathIn = ({ appsetPath }: Settings): string => {
+  const given = appsetPath.value ?? defaultPath
+  const path = joinPath('', given)
+  if (path === null || path === '')
+    throw usageError(
+      `appsetPath (${appsetPath.origin}): "${given}" is no path in the folder or the repository: write it from its top, without ".."`,
+    )
+  return path
+}
+
+const locationOf = (settings: Settings): AppSetLocation | null => {
+  const named = places.filter((name) => settings[name].value !== null)
+  if (named.length > 1)
+    throw usageError(`${named.map((name) => said(settings, name)).join(' and ')} name different places of the app set: leave one of them`)
+  const [place] = named
+  if (place === undefined) {
+    const lost = beside.find((name) => settings[name].value !== null)
+    if (lost !== undefined)
+      throw usageError(`${said(settings, lost)} says how an app set is read, and none is named: set appsetFile, appsetDir or appsetRepo`)
+    return null
+  }
+  if (place !== 'appsetRepo' && settings.appsetRevision.value !== null)
+    throw usageError(`${said(settings, 'appsetRevision')} goes with appsetRepo: leave it out, or name the repository`)
+  if (place === 'appsetFile') {
+    if (settings.appsetPath.value !== null)
+      throw usageError(`${said(settings, 'appsetPath')} goes with appsetDir or appsetRepo: appsetFile names the file itself`)
+    return { mode: 'file', path: settings.appsetFile.value as string }
+  }
+  const path = pathIn(settings)
+  if (place === 'appsetDir') return { mode: 'folder', folder: settings.appsetDir.value as string, path }
+  const url = settings.appsetRepo.value as string
+  const revision = settings.appsetRevision.value
+  const repository = repositoryProblem(url)
+  if (repository !== null) throw usageError(`${said(settings, 'appsetRepo')}: ${fix(repository).replaceAll('repoURL', 'it')}`)
+  if (revision === null)
+    throw usageError(`${said(settings, 'appsetRepo')} needs a revision: set appsetRevision to a branch, a tag, or a whole commit id`)
+  const problem = revisionProblem(revision)
+  if (problem !== null) throw usageError(`${said(settings, 'appsetRevision')}: ${fix(problem)}`)
+  return { mode: 'git', url, revision, path }
+}
+
+/** The Engine that boxes of the same process are made on, where their backend names none. */
+const theOne = (environment: Environment): SwarmSetting => {
+  try {
+    return { name: '', address: parseAddress(defaultHost(environment), null) }
+  } catch (error) {
+    if (!(error instanceof AddressError)) throw error
+    const mapping = 'a mapping of host, tlsCa, tlsCert and tlsKey in leasehold.yml'
+    throw usageError(`LEASEHOLD_DOCKER_HOST, where no swarms are set: ${error.message}; or set swarms, for tcp:// to ${mapping}`)
+  }
+}
+
+const swarmsOf = (text: string): readonly SwarmSetting[] => {
+  const read = parseSwarms(text)
+  if (!read.ok) throw usageError(`swarms ${read.problem}`)
+  return read.swarms
+}
+
+export interface GivenPruneSettings {
+  /** Null: no app set is named, so no applications are followed. */
+  prune: PruneSettings | null
+  /** What was set and does nothing. */
+  warnings: string[]
+}
+
+/**
+ * @param environment where no Swarm is set, it says which Engine is meant
+ * @throws CliError exit 2, naming the setting, where it was made, and what would be right
+ */
+export const readPruneSettings = (settings: Settings, environment: Environment): GivenPruneSettings => {
+  const appSet = locationOf(settings)
+  const optIn = { prune: settings.prune.value, pruneVolumes: settings.pruneVolumes.value }
+  const half = optInProblem(optIn)
+  if (half !== null) throw usageError(`${said(settings, 'pruneVolumes')} needs --prune: ${half}`)
+  const swarms = settings.swarms.value === null ? null : swarmsOf(settings.swarms.value)
+  if (appSet === null) {
+    const idle = useless.filter((name) => isGiven(settings[name]))
+    const set = idle.map((name) => said(settings, name)).join(', ')
+    return {
+      prune: null,
+      warnings:
+        idle.length === 0
+          ? []
+          : [`no app set is named, so ${set} ${idle.length === 1 ? 'does' : 'do'} nothing: set appsetFile, appsetDir or appsetRepo`],
+    }
+  }
+  const seconds = settings.appsetIntervalSeconds.value
+  return {
+    prune: {
+      controllerId: settings.controllerId.value,
+      appSet,
+      intervalMs: seconds === null ? null : seconds * 1000,
+      swarms: swarms ?? [theOne(environment)],
+      abandon: settings.abandon.value?.split(',') ?? [],
+      volumeJobImage: settings.volumeJobImage.value,
+      nodeEngines: settings.nodeEngines.value === null ? [] : swarmsOf(settings.nodeEngines.value),
+      credentialsFile: settings.gitCredentials.value,
+      pruning: { ...optIn, graceMs: settings.pruneGraceSeconds.value * 1000, ownStack: settings.controllerStack.value },
+    },
+    warnings: [],
+  }
+}

@@ -1,0 +1,35 @@
+/** What prune would do, does and did, for people. */
+import { objectText } from '../../model/prune/sweep/unit.ts'
+import type { PruneItemView, PruneSweepView } from '../../prune/wire.ts'
+import { printable, relative } from '../support/text.ts'
+
+const lines = (all: readonly string[]): string => all.map((line) => `${printable(line)}\n`).join('')
+
+const itemLines = ({ release, application, rule, stage, why, objects, volumes, notes }: PruneItemView): string[] => [
+  `${release}${application === null ? '' : ` of ${application}`}${rule === null ? '' : ` (${rule})`}: ${stage}: ${why}`,
+  ...objects.map((one) => `  - ${objectText(one)}${one.gone ? ' (gone)' : ''}`),
+  ...volumes.map((name) => `  - volume ${name}, with its data`),
+  ...notes.map((one) => `  . ${one}`),
+]
+
+export const explainedText = (item: PruneItemView): string =>
+  lines([
+    ...itemLines(item),
+    ...item.proof.map((one) => `  because ${one}`),
+    ...(['quarantine', 'waiting', 'begun', 'scaled'].includes(item.stage)
+      ? [`leasehold hold add ${item.target} --reason TEXT   keeps it`]
+      : []),
+    ...(item.removal === null ? [] : [`leasehold receipt ${item.removal}   shows each call and its proof`]),
+  ])
+
+export const pruneSweepText = (sweep: PruneSweepView, nowMs: number): string => {
+  const { swarm, clusterId, mode, sweptAt, why, items, plan, pruned, residual } = sweep
+  const idle = sweep.gate === 'open' && items.length === 0
+  return lines([
+    `Prune on ${swarm === '' ? clusterId : `${swarm} (${clusterId})`}, --prune ${mode === 'delete' ? 'on' : 'off'}, swept ${relative(sweptAt, nowMs)}: ${idle && why === 'open' ? 'nothing to take away' : why}`,
+    ...items.flatMap(itemLines).map((line) => `  ${line}`),
+    ...(pruned.length === 0 ? [] : [`  pruned: ${pruned.join(', ')}`]),
+    ...(residual.length === 0 ? [] : [`  pruned (residual): ${residual.join(', ')}`]),
+    ...(plan === null ? [] : [`A plan waits for a person: ${plan.why}`, `${plan.command}   begins exactly that plan`]),
+  ])
+}

@@ -1,0 +1,203 @@
+/** Applications for people. */
+import { counted } from '../../lib/counted.ts'
+import { faultLine } from '../../model/prune/fault.ts'
+import type { ApplicationView, AppSetView, LeftoversView, PruneStatusView, SwarmView } from '../../prune/wire.ts'
+import type { Cli } from '../support/cli.ts'
+import type { Column } from '../support/table.ts'
+import { printable, relative, type Style } from '../support/text.ts'
+import { pruneSweepText } from './sweep-text.ts'
+
+/** Each line for itself: they are made of texts of others. */
+export const printableLines = (text: string): string => text.split('\n').map(printable).join('\n')
+
+export const swarmText = (name: string): string => (name === '' ? '(default)' : name)
+
+const axisStyle = (value: string): Style | null => {
+  if (['synced', 'healthy', 'none'].includes(value)) return 'green'
+  return ['degraded', 'missing', 'detected'].includes(value) ? 'red' : 'yellow'
+}
+
+/** The one thing that a person should know first. */
+const firstWord = (one: ApplicationView): string | null => {
+  if (one.error !== null) return one.failures > 1 ? `${one.error} (${one.failures} times)` : one.error
+  if (one.state !== 'active') return one.state
+  if (one.request !== null) return `${one.request.by} asked for a sync`
+  if (one.waitsForPerson) return `waits for "leasehold prune apply ${one.name}"`
+  const note = one.releases.flatMap((release) => release.notes.map(({ text }) => `${release.release}: ${text}`))[0]
+  if (note !== undefined) return note
+  const [dropped] = one.releases.flatMap((release) => release.orphaned)
+  if (dropped !== undefined) return `${dropped.kind} ${dropped.name} is no longer declared: "leasehold prune explain ${dropped.name}"`
+  return one.drift === 'detected' ? `changed behind its back: "leasehold prune plan ${one.name}"` : null
+}
+
+export const applicationColumns = (nowMs: number): Column<ApplicationView>[] => [
+  { title: 'NAME', cell: (one) => one.name },
+  { title: 'SWARM', cell: (one) => one.swarm },
+  { title: 'SYNC', cell: (one) => one.sync, style: (one) => axisStyle(one.sync) },
+  { title: 'HEALTH', cell: (one) => one.health, style: (one) => axisStyle(one.health) },
+  { title: 'DRIFT', cell: (one) => one.drift, style: (one) => axisStyle(one.drift) },
+  { title: 'RELEASES', cell: (one) => one.releases.length, align: 'right' },
+  { title: 'COMMIT', cell: (one) => one.commit?.slice(0, 12) },
+  { title: 'PLANNED', cell: (one) => relative(one.plannedAt, nowMs) },
+  { title: 'WHAT', cell: firstWord },
+]
+
+const appSetText = (one: AppSetView, nowMs: number): string => {
+  const at = one.commit === null ? '' : ` at ${one.commit.slice(0, 12)}`
+  const state =
+    one.loadedAt === null
+      ? 'not loaded yet: nothing is known of applications'
+      : `${counted(one.applications, 'application')}, loaded ${relative(one.loadedAt, nowMs)}${one.stale ? '; what is in its place now does not load' : ''}`
+  return `${one.source}${at}: ${state}`
+}
+
+const mayWrite = ({ error, standing }: SwarmView): string => {
+  if (error !== null) return `unknown: ${error}`
+  if (standing === null) return 'not asked yet'
+  return standing.mode === 'act' ? 'yes' : `no: ${standing.why}`
+}
+
+/** The same id, and none of our records: another installation has it. */
+const whoseText = (controller: string | null, own: string): string => {
+  if (controller === null) return 'nobody known'
+  return controller === own ? `another installation with the controller id ${own}` : `the controller ${controller}`
+}
+
+/** What stands in the way, and the word that settles it (prune R11, R75). */
+const unclaimedText = (
+  { release, application, controller, unstamped, fingerprint }: LeftoversView['unclaimed'][number],
+  own: string,
+): string =>
+  fingerprint === null
+    ? `it is of ${whoseText(controller, own)}, and never claimed by itself`
+    : `no stamp on ${unstamped.length === 1 ? 'its revision' : 'its revisions'} ${unstamped.join(', ')}, and never stamped by itself: "leasehold prune claim ${application} ${release} --fingerprint ${fingerprint} --reason TEXT"`
+
+const leftLines = (one: LeftoversView, own: string): string[] => {
+  const where = `${one.swarm === '' ? '' : `${one.swarm} `}${one.clusterId}`
+  return [
+    ...(one.unknown === null ? [] : [`unknown: ${one.unknown}`]),
+    ...one.left.map(({ release, application, reason }) => `${release} of ${application}: ${reason}`),
+    ...one.unclaimed.map((each) => `${each.release}, which ${each.application} declares: ${unclaimedText(each, own)}`),
+    ...one.unmanaged.map(({ release, controller }) => `${release}: of ${whoseText(controller, own)}`),
+    ...one.poison.map(({ name, why }) => `the record ${name}: ${why}`),
+  ].map((line) => `  ${where}: ${line}\n`)
+}
+
+/** What is not as it is declared, or not known to be; empty: all is well. */
+export const notWell = (status: PruneStatusView): string[] => [
+  ...(status.appSet.loadedAt === null ? ['the app set did not load yet'] : []),
+  ...(status.appSet.faults.length === 0 ? [] : ['the app set does not load']),
+  ...(status.appSet.empty ? ['the app set has no application in it'] : []),
+  ...(status.holder === null ? ['no process works'] : []),
+  ...status.swarms.flatMap((one) => {
+    // Another process of one's own is at work: that is no fault.
+    const well = one.error === null && (one.standing?.mode === 'act' || one.standing?.code === 'standing-by')
+    return well
+      ? []
+      : [`Swarm ${swarmText(one.name)}: ${one.error ?? (one.standing?.mode === 'report' ? one.standing.why : 'not asked yet')}`]
+  }),
+  ...status.sweeps.flatMap(({ plan }) => (plan === null ? [] : [`a plan of prune waits for a person: ${plan.why}`])),
+  ...status.sweeps.flatMap(({ items }) =>
+    items.filter((one) => one.stage === 'residual').map((one) => `${one.release} is not wholly pruned: ${one.why}`),
+  ),
+  ...status.applications.flatMap((one) => {
+    const axes = [one.sync === 'synced', one.health === 'healthy', one.drift === 'none']
+    return axes.every(Boolean) && one.error === null
+      ? []
+      : [`${one.name} is ${one.sync}, ${one.health}, drift ${one.drift}${one.error === null ? '' : `: ${one.error}`}`]
+  }),
+]
+
+export const describeStatus = (cli: Cli, status: PruneStatusView): string => {
+  const now = cli.io.now()
+  const head = cli.fields([
+    ['controller', status.controllerId],
+    [
+      'works',
+      status.holder === null
+        ? 'no process does now; start one with "leasehold serve" or "leasehold prune controller"'
+        : `process ${status.holder}`,
+    ],
+    ['app set', appSetText(status.appSet, now)],
+    ['written', relative(status.updatedAt, now)],
+  ])
+  const faults = status.appSet.faults.map((one) => `  ${printable(faultLine(one))}\n`).join('')
+  const empty = status.appSet.empty
+    ? 'The app set has no application in it: nothing is taken away for that unless a person approves it.\n'
+    : ''
+  const applications = status.applications.length === 0 ? '' : `\n${cli.table(applicationColumns(now), status.applications)}`
+  const swarms = cli.table(
+    [
+      { title: 'SWARM', cell: (one) => swarmText(one.name) },
+      { title: 'CLUSTER', cell: (one) => one.clusterId },
+      { title: 'NODES', cell: (one) => one.nodes, align: 'right' },
+      { title: 'MAY WRITE', cell: mayWrite },
+    ],
+    status.swarms,
+  )
+  const left = status.leftovers
+    .flatMap((one) => leftLines(one, status.controllerId))
+    .map(printableLines)
+    .join('')
+  const holds = status.pruneHeldBy.map(
+    ({ application, clusterId, why }) => `  ${printable(application)}${clusterId === null ? '' : ` on ${printable(clusterId)}`}: ${why}\n`,
+  )
+  const sweeps = status.sweeps.map((one) => `\n${pruneSweepText(one, now)}`).join('')
+  const held = holds.length === 0 ? '' : `Nothing that is left over can be judged, because of:\n${holds.join('')}`
+  return `${head}${faults}${empty}${applications}${status.swarms.length === 0 ? '' : `\n${swarms}`}${left === '' ? '' : `\nBeside what is declared:\n${left}`}${held}${sweeps}`
+}
+
+export const describeApplication = (cli: Cli, one: ApplicationView): string => {
+  const now = cli.io.now()
+  const { source, policy, request, ended } = one
+  const asked = (by: string, at: string, approve: string | null): string =>
+    `by ${by} ${relative(at, now)}${approve === null ? '' : `, of the plan ${approve.slice(0, 12)}`}`
+  const head = cli.fields([
+    ['name', one.name],
+    ['state', one.state],
+    ['sync', one.waitsForPerson ? `${one.sync}; waits for "leasehold prune apply ${one.name}"` : one.sync],
+    ['health', one.health],
+    ['drift', one.drift],
+    ['swarm', `${swarmText(one.swarm)}${one.clusterId === null ? '' : ` (${one.clusterId})`}`],
+    ['source', `${source.repoURL} ${source.revision} ${source.releaseFile}`],
+    ['commit', one.commit],
+    ['policy', `${policy.automated ? 'automatic' : 'by a person'}, every ${policy.intervalSeconds} s`],
+    ['planned', one.plannedAt === null ? 'never' : relative(one.plannedAt, now)],
+    ['synced', one.syncedAt === null ? 'never' : relative(one.syncedAt, now)],
+    ['next', one.dueAt === null ? null : relative(one.dueAt, now)],
+    ['plan', one.planHash],
+    ['asked', request === null ? null : asked(request.by, request.at, request.approve)],
+    ['last asked', ended === null ? null : `${asked(ended.by, ended.at, ended.approve)}: ${ended.outcome}: ${ended.text}`],
+    ['error', one.error],
+    ['failures', one.failures === 0 ? null : String(one.failures)],
+  ])
+  const faults = one.faults.map((fault) => `  ${printable(faultLine(fault))}\n`).join('')
+  const releases = cli.table(
+    [
+      { title: 'RELEASE', cell: (each) => each.release },
+      { title: 'WAVE', cell: (each) => each.wave, align: 'right' },
+      { title: 'REVISION', cell: (each) => each.revision, align: 'right' },
+      { title: 'SYNC', cell: (each) => each.sync, style: (each) => axisStyle(each.sync) },
+      { title: 'HEALTH', cell: (each) => each.health, style: (each) => axisStyle(each.health) },
+      { title: 'DRIFT', cell: (each) => each.drift, style: (each) => axisStyle(each.drift) },
+      {
+        title: 'OBJECTS',
+        cell: (each) =>
+          Object.entries(each.actions)
+            .map(([action, count]) => `${count} ${action}`)
+            .join(', '),
+      },
+    ],
+    one.releases,
+  )
+  const notes = one.releases
+    .flatMap((each) => [
+      ...each.notes.map(({ code, text }) => `${each.release}: ${code}: ${text}`),
+      ...each.orphaned.map(
+        ({ kind, name }) => `${each.release}: ${kind} ${name} is declared no more; see "leasehold prune explain ${name}"`,
+      ),
+    ])
+    .map((line) => `  ${printable(line)}\n`)
+    .join('')
+  return `${head}${faults}${one.releases.length === 0 ? '' : `\n${releases}`}${notes}`
+}

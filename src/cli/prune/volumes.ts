@@ -1,0 +1,66 @@
+/** `leasehold prune volumes` and `prune acknowledge`: what became of the volumes of pruned releases, node by node. */
+import type { Command } from 'commander'
+import type { VolumeCoverageView } from '../../prune/wire.ts'
+import { approvalReason } from '../approve.ts'
+import { act, type Cli } from '../support/cli.ts'
+import { usageError } from '../support/errors.ts'
+import { examples, withConnection, withJson } from '../support/options.ts'
+import { printableLines } from './text.ts'
+
+const nodeLines = (release: string, node: VolumeCoverageView['nodes'][number]): string[] => {
+  const { nodeId, hostname, coverage, deleted, left, why, acknowledged } = node
+  const lines = [`  ${hostname ? `${hostname} (${nodeId})` : nodeId}: ${coverage}${why === null ? '' : `: ${why}`}`]
+  if (deleted.length > 0) lines.push(`    deleted: ${deleted.join(', ')}`)
+  if (left.length > 0) lines.push(`    not deleted: ${left.join(', ')}`)
+  if (acknowledged !== null) lines.push(`    given up by ${acknowledged.by}: ${acknowledged.reason}`)
+  else if (coverage === 'left') lines.push(`    to stop waiting for it: leasehold prune acknowledge ${release} ${nodeId} --reason TEXT`)
+  return lines
+}
+
+const describe = ({ release, clusterId, removalId, complete, nodes, reported }: VolumeCoverageView): string =>
+  printableLines(
+    [
+      `${release} on the Swarm ${clusterId} (${removalId}): ${complete ? 'no node is open' : 'volumes may be left'}`,
+      ...nodes.flatMap((node) => nodeLines(release, node)),
+      ...reported.map((line) => `  ${line}`),
+      '',
+    ].join('\n'),
+  )
+
+export const defineVolumes = (command: Command, cli: Cli): void => {
+  command
+    .summary('volumes of pruned releases, node by node')
+    .description(
+      'Shows for each node which volumes of a release were deleted, and which may be left and why. Lists the removals that have not ended; with a release, all removals of that release.',
+    )
+    .argument('[release]')
+  withJson(withConnection(command))
+  examples(command, 'prune volumes', 'prune volumes web --json')
+  act(command, async (flags, release) => {
+    if (release === '') throw usageError('the name of the release is empty')
+    const { client } = await cli.session(flags)
+    const { coverage } = await client.get<{ coverage: VolumeCoverageView[] }>('/v1/prune/volumes', { query: { release } })
+    const none = release === undefined ? 'no removal waits for volumes\n' : 'no node was asked for volumes of that release\n'
+    cli.show(flags, coverage, () => coverage.map(describe).join('\n') || none)
+  })
+}
+
+export const defineAcknowledge = (command: Command, cli: Cli): void => {
+  command
+    .summary('give up volumes on a node that left the Swarm')
+    .description(
+      'Lets the removal of a release end although a node that held its data has left the Swarm. No volume is deleted: if the machine still exists, the data is still on it.',
+    )
+    .argument('<release>')
+    .argument('<node>', 'its id or host name, as "prune volumes" shows it')
+    .option('--reason <text>', 'why (needed); kept in the audit')
+  withJson(withConnection(command))
+  examples(command, 'prune acknowledge web worker-3 --reason "its disk was destroyed"')
+  act(command, async (flags, release = '', node = '') => {
+    if (release === '' || node === '') throw usageError('say which release and which node: prune acknowledge RELEASE NODE')
+    const body = { release, node, reason: approvalReason(flags['reason']) }
+    const { client } = await cli.session(flags)
+    const { coverage } = (await client.call<{ coverage: VolumeCoverageView }>('POST', '/v1/prune/volumes/acknowledge', { body })).body
+    cli.show(flags, coverage, () => describe(coverage))
+  })
+}

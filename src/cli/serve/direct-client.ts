@@ -1,0 +1,77 @@
+/**
+ * Answers a command's requests inside its own process, so that one command works with and without a coordinator. Leases go to the direct door. Records and
+ * safety switches go through the API's own routes, which are loaded only then and listen on nothing.
+ */
+import type { Door } from '../../engine/direct/door.ts'
+import { continueDirect, releaseDirect } from '../../engine/direct/end.ts'
+import { asClaimed, resolveDirect, viewDirect } from '../../engine/direct/record.ts'
+import { touchDirect } from '../../engine/direct/touch.ts'
+import { accessTo, listLeases } from '../../engine/leases/find.ts'
+import { secret } from '../../lib/ids.ts'
+import { directAddress } from '../../model/direct/claim-file.ts'
+import type { ErrorAnswer, LeaseView } from '../../model/wire/index.ts'
+import { usageError } from '../support/errors.ts'
+import { ApiError, type Answer, type CallOptions, type Client, type Method } from '../support/http.ts'
+import { packageVersion } from '../support/version.ts'
+
+const givenIn = ({ query = {} }: CallOptions) => Object.entries(query).filter(([, value]) => value !== null && value !== undefined)
+
+const openRoutes = async ({ context, actor }: Door) => {
+  const [{ createApi }, { onlyToken }] = await Promise.all([import('../../api/index.ts'), import('../../api/authenticate.ts')])
+  const token = secret('lhx_')
+  const engine = { ready: () => true, awake: { paused: () => null } }
+  const api = await createApi({ context, engine, version: packageVersion(), log: context.log, authenticator: onlyToken(token, actor) })
+  return async (method: Method, url: string, options: CallOptions): Promise<Answer<unknown>> => {
+    const reply = await api.inject({
+      method,
+      url,
+      query: Object.fromEntries(givenIn(options).map(([name, value]) => [name, String(value)])),
+      headers: { authorization: `Bearer ${token}` },
+      ...(options.body === undefined ? {} : { payload: options.body as object }),
+    })
+    if (reply.statusCode >= 400) throw new ApiError(reply.statusCode, reply.json<ErrorAnswer>())
+    return { status: reply.statusCode, body: reply.body === '' ? {} : reply.json<unknown>() }
+  }
+}
+
+/** What may be changed without a claim. None of it makes or removes a box. */
+const switches = /^\/v1\/(backends|holds|freezes|removals|installation)(\/|$)/
+const defaultLimit = 100
+
+const list = async (door: Door, options: CallOptions): Promise<LeaseView[]> => {
+  const { state, ...filter } = Object.fromEntries(givenIn(options))
+  // A lease that is active in the database is still provisioning until its claim is ready.
+  const states = state === undefined ? [] : state === 'provisioning' ? [state, 'active'] : [String(state)]
+  const leases = await listLeases(door.context, door.actor, { limit: defaultLimit, ...filter, state: states })
+  return leases.map((lease) => asClaimed(door, lease)).filter((lease) => state === undefined || lease.state === state)
+}
+
+export const directClient = (door: Door, answer: <T>(work: Promise<T>) => Promise<T>): Client => {
+  let routes: ReturnType<typeof openRoutes> | undefined
+  /** Nothing else works on their removals, so this command does while it waits for the proof. */
+  const released = new Set<string>()
+
+  const ofLease = async (id: string, action: string | undefined, body: object): Promise<unknown> => {
+    if (action === 'access') return accessTo(door.context, door.actor, id)
+    if (action === 'heartbeat') return { lease: await touchDirect(door, id, body) }
+    if (action === 'release') {
+      const lease = await releaseDirect(door, id, body)
+      released.add(id)
+      return { lease }
+    }
+    if (released.has(id)) await continueDirect(door, id)
+    return { lease: await viewDirect(door, id) }
+  }
+
+  const route = async (method: Method, path: string, options: CallOptions): Promise<Answer<unknown>> => {
+    if (method === 'GET' && path === '/v1/leases') return { status: 200, body: { leases: await list(door, options) } }
+    const [, key, action] = /^\/v1\/leases\/([^/]+)(?:\/(access|heartbeat|release))?$/.exec(path) ?? []
+    if (key !== undefined)
+      return { status: 200, body: await ofLease(await resolveDirect(door, decodeURIComponent(key)), action, options.body ?? {}) }
+    if (method !== 'GET' && !switches.test(path)) throw usageError('this needs a coordinator: start one with "leasehold serve"')
+    return (await (routes ??= openRoutes(door)))(method, path, options)
+  }
+
+  const call = <T>(method: Method, path: string, options: CallOptions = {}) => answer(route(method, path, options)) as Promise<Answer<T>>
+  return { url: directAddress, call, get: async <T>(path: string, options?: CallOptions) => (await call<T>('GET', path, options)).body }
+}

@@ -1,0 +1,102 @@
+/** Wires the direct door: its own database and installation in `<data>/direct`, apart from any coordinator's. Loaded only by commands that work without one. */
+import { mkdirSync } from 'node:fs'
+import { userInfo } from 'node:os'
+import { join } from 'node:path'
+import { silentLog } from '../../engine/context.ts'
+import { adoptDirect, adoptionEvidence } from '../../engine/direct/adopt.ts'
+import { cleanupDirect } from '../../engine/direct/cleanup.ts'
+import { createDirect } from '../../engine/direct/create.ts'
+import { doctorDirect } from '../../engine/direct/doctor.ts'
+import { openDoor, underClaim } from '../../engine/direct/door.ts'
+import { touchDirect } from '../../engine/direct/touch.ts'
+import { createEngine } from '../../engine/engine.ts'
+import { installationOf } from '../../engine/installation/index.ts'
+import { guardScript } from '../../guard/script.ts'
+import { repositoryRoot } from '../../lib/git-root.ts'
+import type { Settings } from '../../model/settings/config.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import { sweepsOff } from '../../model/settings/sweep.ts'
+import { openClaims } from '../../store/claims.ts'
+import { openSqliteStore } from '../../store/sqlite/index.ts'
+import { directClient } from './direct-client.ts'
+import { createProviders } from './providers.ts'
+import type { Cli } from '../support/cli.ts'
+import type { DirectSession } from '../support/direct.ts'
+import { CliError, messageOf } from '../support/errors.ts'
+import { ApiError } from '../support/http.ts'
+import { providerNames } from '../support/provider-names.ts'
+import { readRateSettings } from '../support/rate-config.ts'
+import { packageVersion } from '../support/version.ts'
+
+const userName = (): string => {
+  try {
+    return `local:${userInfo().username}`
+  } catch {
+    // A container may run under an id that has no name.
+    return `local:${process.getuid?.() ?? 'unknown'}`
+  }
+}
+
+const openDatabase = async (folder: string, origin: string) => {
+  try {
+    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    return await openSqliteStore(join(folder, 'leasehold.db'))
+  } catch (error) {
+    throw new CliError(`the database in ${folder} could not be opened (data folder from ${origin}): ${messageOf(error)}`)
+  }
+}
+
+/** The command closes it when it ends. */
+export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSession> => {
+  const data = settings.data.value
+  const folder = join(data, 'direct')
+  const rates = readRateSettings(cli.io.environment, providerNames)
+  const store = await openDatabase(folder, settings.data.origin)
+  cli.atEnd.push(() => store.close())
+  const engine = await createEngine({
+    store,
+    providers: createProviders(data, (await installationOf(store)).installation_id, folder),
+    log: { ...silentLog, error: (_fields, message) => cli.warn(message) },
+    version: packageVersion(),
+    eventsTtlMs: settings.eventsTtlSeconds.value * 1000,
+    callsPerSecond: (provider) => rates.get(provider)?.value ?? null,
+    sweepSettings: () => sweepsOff('no coordinator'),
+    watchClocks: false,
+  })
+  const door = await openDoor(engine, {
+    claims: openClaims(data),
+    user: userName(),
+    repoRoot: repositoryRoot(cli.io.folder),
+    guard: guardScript,
+  })
+  const inFlight = new Set<Promise<unknown>>()
+  cli.atEnd.push(async () => {
+    // A last heartbeat may still be under way.
+    await Promise.allSettled(inFlight)
+    await door.close()
+  })
+  /** A refusal reaches the command as a coordinator's would. */
+  const answer = async <T>(work: Promise<T>): Promise<T> => {
+    inFlight.add(work)
+    try {
+      return await work
+    } catch (error) {
+      throw error instanceof LeaseholdError ? new ApiError(error.status, { error: error.code, message: error.message }) : error
+    } finally {
+      inFlight.delete(work)
+    }
+  }
+  return {
+    settings,
+    client: directClient(door, answer),
+    direct: {
+      create: (input, signal) => answer(createDirect(door, input, signal)),
+      touch: (leaseID, input) => answer(touchDirect(door, leaseID, input)),
+      lockRun: (leaseID) => answer(underClaim(door, leaseID, (file) => file.lockRun())),
+      cleanup: (input) => answer(cleanupDirect(door, input)),
+      doctor: (provider) => answer(doctorDirect(door, provider)),
+      evidence: (leaseID, provider) => answer(adoptionEvidence(door, leaseID, provider)),
+      adopt: (shown) => answer(adoptDirect(door, shown)),
+    },
+  }
+}

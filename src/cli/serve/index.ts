@@ -1,0 +1,221 @@
+/** The coordinator: wires store, provider, engine and API, and takes them down again. Everything heavy is loaded here and nowhere else in the CLI. */
+import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { flushCompileCache } from 'node:module'
+import { join } from 'node:path'
+import type { AddressInfo } from 'node:net'
+import { createApi } from '../../api/index.ts'
+import { firstStart, needsAdminToken } from '../../engine/admin/index.ts'
+import { createEngine, type Engine } from '../../engine/engine.ts'
+import { installationOf } from '../../engine/installation/index.ts'
+import { secret } from '../../lib/ids.ts'
+import { withTeardown, type AtEnd } from '../../lib/teardown.ts'
+import { tryFileLock } from '../../store/claim-lock.ts'
+import { isDirectClaim } from '../../model/direct/claim-file.ts'
+import { openClaims } from '../../store/claims.ts'
+import { openStore } from '../../store/open.ts'
+import type { Store } from '../../store/store.ts'
+import { createLog, type Logger } from '../../telemetry/log.ts'
+import { createMetrics } from '../../telemetry/metrics.ts'
+import { createProviders } from './providers.ts'
+import { openPrune, startPrune } from './prune.ts'
+import { packageVersion } from '../support/version.ts'
+import { CliError, exitCodes, messageOf } from '../support/errors.ts'
+import type { ServeOptions } from '../support/serve-options.ts'
+import { sweepsOff } from '../../model/settings/sweep.ts'
+
+const stopGraceMs = 10_000
+const stopSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+const dayMs = 86_400_000
+
+/** One coordinator per SQLite folder: the kernel holds the lock, so it goes when its holder dies, however that dies. */
+const lockFolder = async (data: string): Promise<() => void> => {
+  const pidFile = join(data, 'serve.pid')
+  const release = await tryFileLock(join(data, 'serve.lock'))
+  if (release === null) {
+    const pid = existsSync(pidFile) ? readFileSync(pidFile, 'utf8').trim() : 'unknown'
+    throw new CliError(
+      `another coordinator, pid ${pid}, runs on the data folder ${data}: stop it, or give this one its own folder with --data`,
+      exitCodes.failure,
+    )
+  }
+  writeFileSync(pidFile, `${process.pid}\n`, { mode: 0o600 })
+  return () => {
+    rmSync(pidFile, { force: true })
+    release()
+  }
+}
+
+const openDatabase = async (settings: ServeOptions['settings'], data: string): Promise<Store> => {
+  const { value: url, origin } = settings.databaseUrl
+  try {
+    return await openStore(url ?? join(data, 'leasehold.db'))
+  } catch (error) {
+    throw new CliError(
+      `the database could not be opened (${url === null ? join(data, 'leasehold.db') : origin}): ${messageOf(error)}`,
+      exitCodes.failure,
+    )
+  }
+}
+
+/** The secret stands in its file before the database knows it: a crash between the two loses nothing. */
+const ensureAdminToken = async (engine: Engine, data: string): Promise<string | null> => {
+  const file = join(data, 'admin.token')
+  if (!(await needsAdminToken(engine.context))) {
+    await firstStart(engine.context)
+    return null
+  }
+  if (!existsSync(file)) {
+    const fresh = `${file}.${process.pid}`
+    writeFileSync(fresh, `${secret('lhx_')}\n`, { mode: 0o600, flag: 'wx' })
+    renameSync(fresh, file)
+  }
+  const { adminToken } = await firstStart(engine.context, readFileSync(file, 'utf8').trim())
+  return adminToken === null ? null : file
+}
+
+/** Another replica on this folder may have written its own address since: that one stays. */
+const withdrawUrl = (file: string, url: string): void => {
+  try {
+    if (readFileSync(file, 'utf8').trim() === url) rmSync(file, { force: true })
+  } catch {
+    // It is gone already.
+  }
+}
+
+const offerEveryMs = 2_000
+
+/** When the replica whose address stood there has stopped, this user's commands come to this one. */
+const offerUrl = (file: string, url: string): void => {
+  try {
+    writeFileSync(file, `${url}\n`, { mode: 0o600, flag: 'wx' })
+  } catch {
+    // One stands there.
+  }
+}
+
+/** Its admin token turns this user's commands to the coordinator, which knows nothing of direct leases. */
+const warnOfDirect = (data: string, log: Logger): void => {
+  const leases = openClaims(data)
+    .list()
+    .claims.filter(isDirectClaim)
+    .map((claim) => claim.leaseID)
+  if (leases.length === 0) return
+  log.warn(
+    { leases },
+    'this data folder has direct leases, which the coordinator leaves alone: see "leasehold list --direct" and "leasehold cleanup --url none"',
+  )
+}
+
+/** Runs until a signal asks it to stop; calls in flight are let finish and their results recorded. After a fork of its database it begins anew. */
+export const serve = async (options: ServeOptions): Promise<void> => {
+  const log = createLog(options.settings.logLevel.value)
+  let port = options.settings.port.value
+  for (;;) {
+    const end = await withTeardown((atEnd) => serveOnce(options, port, log, atEnd))
+    if (end.kind === 'signal') return
+    // Under the address that its clients know.
+    port = end.port
+    log.warn({}, 'the database was forked: the coordinator begins anew')
+  }
+}
+
+type End = { kind: 'signal' } | { kind: 'forked'; port: number }
+
+/** A start that fails is taken down too: half started it would neither serve nor end, and its alive marks would hide the downtime (decisions 1). */
+const serveOnce = async (
+  { settings, sweeps, rates, prune, work }: ServeOptions,
+  wantedPort: number,
+  log: Logger,
+  atEnd: AtEnd,
+): Promise<End> => {
+  const asked = Promise.withResolvers<NodeJS.Signals>()
+  for (const name of stopSignals) atEnd(() => process.removeListener(name, asked.resolve))
+  const data = settings.data.value
+  mkdirSync(data, { recursive: true, mode: 0o700 })
+  chmodSync(data, 0o700)
+  if (settings.databaseUrl.value === null) atEnd(await lockFolder(data))
+  let url = ''
+  // Not before its calls in flight have ended: this user's commands would turn to the default port meanwhile.
+  atEnd(() => url !== '' && withdrawUrl(join(data, 'serve.url'), url))
+  const store = await openDatabase(settings, data)
+  atEnd(() => store.close())
+  const providers = createProviders(data, (await installationOf(store)).installation_id)
+  const metrics = createMetrics({ ofProcess: true })
+  const engine = await createEngine({
+    store,
+    providers,
+    log,
+    meter: metrics,
+    version: packageVersion(),
+    eventsTtlMs: settings.eventsTtlSeconds.value * 1000,
+    retain: {
+      leasesMs: settings.retainLeasesDays.value * dayMs,
+      findingsMs: settings.retainFindingsDays.value * dayMs,
+      sweepsMs: settings.retainSweepsDays.value * dayMs,
+    },
+    limits: {
+      perSweep: settings.limitPerSweep.value,
+      sharePercent: settings.limitSharePercent.value,
+      perDay: settings.limitPerDay.value,
+    },
+    caps: {
+      leasesPerProject: settings.maxLeasesPerProject.value,
+      leasesPerOwner: settings.maxLeasesPerOwner.value,
+      createsPerProject: settings.maxCreatesPerProject.value,
+      createsPerOwner: settings.maxCreatesPerOwner.value,
+    },
+    fourEyes: settings.fourEyes.value,
+    work,
+    callsPerSecond: (provider) => rates.get(provider)?.value ?? null,
+    // A database may name a provider that this program does not have.
+    sweepSettings: (provider) => sweeps.get(provider) ?? sweepsOff(`no provider "${provider}"`),
+  })
+  atEnd(() => engine.stop(stopGraceMs))
+  const tokenFile = await ensureAdminToken(engine, data)
+  const served = prune === null ? null : await openPrune(prune, engine.context, data, process.env)
+  atEnd(() => served?.close(stopGraceMs))
+  await engine.start()
+  const api = await createApi({
+    context: engine.context,
+    engine,
+    version: packageVersion(),
+    log,
+    metrics,
+    dataFolder: data,
+    host: settings.host.value,
+    prune: served?.prune ?? null,
+  })
+  atEnd(() => api.close())
+  try {
+    if (served !== null) await startPrune(served)
+    await api.listen({ host: settings.host.value, port: wantedPort })
+  } catch (error) {
+    if (error instanceof CliError) throw error
+    const inUse = (error as { code?: string }).code === 'EADDRINUSE'
+    throw new CliError(
+      inUse
+        ? `port ${wantedPort} on ${settings.host.value} is in use (${settings.port.origin}): stop what uses it, or choose another with --port`
+        : `could not listen on ${settings.host.value}:${wantedPort}: ${messageOf(error)}`,
+      exitCodes.failure,
+    )
+  }
+  const { port } = api.server.address() as AddressInfo
+  url = `http://${settings.host.value.includes(':') ? `[${settings.host.value}]` : settings.host.value}:${port}`
+  // So that this user's commands find it also when the port came by a flag.
+  writeFileSync(join(data, 'serve.url'), `${url}\n`, { mode: 0o600 })
+  // Node writes what it compiled only at a clean exit: a coordinator that is killed would compile everything again at each start.
+  flushCompileCache()
+  log.info(
+    { url, database: store.description, data, installation: engine.context.installation.installation_id },
+    `Leasehold ${packageVersion()} serves on ${url}`,
+  )
+  if (tokenFile !== null)
+    log.info({}, `first start: the admin's token is in ${tokenFile}; the commands of this user on this machine find it by themselves`)
+  warnOfDirect(data, log)
+  for (const name of stopSignals) process.once(name, asked.resolve)
+  const offering = setInterval(() => offerUrl(join(data, 'serve.url'), url), offerEveryMs)
+  const signal = await Promise.race([asked.promise, engine.forked.then(() => null)])
+  clearInterval(offering)
+  if (signal !== null) log.info({ signal }, 'stopping: calls in flight are let finish')
+  return signal === null ? { kind: 'forked', port } : { kind: 'signal' }
+}

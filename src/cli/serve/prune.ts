@@ -1,0 +1,110 @@
+/** Applications beside the pipelines: made from the settings here, with what the process needs of its machine. */
+import { mkdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { performance } from 'node:perf_hooks'
+import type { EngineContext } from '../../engine/context.ts'
+import { createEngineClient } from '../../lib/docker/client.ts'
+import type { Prune } from '../../prune/loop/index.ts'
+import { appSetIntervalMs, PruneSettingsError, type PruneSettings } from '../../prune/loop/options.ts'
+import { tryFileLock } from '../../store/claim-lock.ts'
+import { CliError, exitCodes, messageOf } from '../support/errors.ts'
+
+export interface ServedPrune {
+  prune: Prune
+  close(graceMs: number): Promise<void>
+}
+
+const pause = (ms: number, signal: AbortSignal): Promise<void> =>
+  new Promise((resolve) => {
+    if (signal.aborted) return resolve()
+    const end = (): void => {
+      clearTimeout(timer)
+      signal.removeEventListener('abort', end)
+      resolve()
+    }
+    const timer = setTimeout(end, ms)
+    signal.addEventListener('abort', end, { once: true })
+  })
+
+const mostCaches = 64
+
+/** A folder of git caches that no other process on the data folder uses: each takes the first that is free, and finds there what the one before it fetched. */
+const lockCache = async (data: string): Promise<{ cache: string; unlock: () => void }> => {
+  const folder = join(data, 'git')
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  for (let number = 0; number < mostCaches; number++) {
+    const unlock = await tryFileLock(join(folder, `${number}.lock`))
+    if (unlock === null) continue
+    const cache = join(folder, String(number))
+    mkdirSync(cache, { recursive: true, mode: 0o700 })
+    return { cache, unlock }
+  }
+  throw new CliError(`${mostCaches} processes use ${folder} already: give this one a data folder of its own`, exitCodes.failure)
+}
+
+const readCredentials = (file: string | null): string | null => {
+  if (file === null) return null
+  try {
+    return readFileSync(file, 'utf8')
+  } catch (error) {
+    throw new PruneSettingsError(`the file of credentials for repositories, ${file}, can't be read: ${messageOf(error)}`)
+  }
+}
+
+/** Checked whole and not started yet. @throws CliError */
+export const openPrune = async (
+  settings: PruneSettings,
+  { store, log, replicaId, limits }: Pick<EngineContext, 'limits' | 'store' | 'log' | 'replicaId'>,
+  data: string,
+  environment: Readonly<Record<string, string | undefined>>,
+): Promise<ServedPrune> => {
+  const { cache, unlock } = await lockCache(data)
+  const clients = settings.swarms.map(({ name, address }) => [name, createEngineClient(address)] as const)
+  const nodes = settings.nodeEngines.map(({ name, address }) => [name, createEngineClient(address)] as const)
+  const end = (): void => {
+    for (const [, client] of [...clients, ...nodes]) client.close()
+    unlock()
+  }
+  try {
+    // YAML, the schema of Compose and the rest of it: only where there are applications.
+    const { createPrune } = await import('../../prune/loop/index.ts')
+    const prune = await createPrune({
+      store,
+      log,
+      replicaId,
+      controllerId: settings.controllerId,
+      appSet: settings.appSet,
+      intervalMs: appSetIntervalMs(settings),
+      swarms: new Map(clients),
+      abandon: settings.abandon,
+      reach: { image: settings.volumeJobImage, engines: new Map(nodes) },
+      cache,
+      pruning: { ...settings.pruning, limits },
+      credentials: readCredentials(settings.credentialsFile),
+      environment,
+      time: { monotonic: () => performance.now(), pause },
+    })
+    return {
+      prune,
+      close: async (graceMs) => {
+        try {
+          await prune.stop(graceMs)
+        } finally {
+          end()
+        }
+      },
+    }
+  } catch (error) {
+    end()
+    throw error instanceof PruneSettingsError ? new CliError(error.message, exitCodes.usage) : error
+  }
+}
+
+/** @throws CliError */
+export const startPrune = async ({ prune }: ServedPrune): Promise<void> => {
+  try {
+    await prune.start()
+  } catch (error) {
+    throw error instanceof PruneSettingsError ? new CliError(error.message, exitCodes.usage) : error
+  }
+}

@@ -1,0 +1,194 @@
+/**
+ * One step of a removal of several members: a fresh read of every survivor, a judgement, and then at most one of these: an explained absence is appended to
+ * the progress, the next member is called, or the end is recorded (leases R78-R84). Nothing is called in a pass that appended something.
+ */
+import { cascadesNow, judgeGroup, type BoundMember, type GroupFacts } from '../../model/removal/group.ts'
+import { isFound, resourceKey } from '../../model/removal/index.ts'
+import { wholeKey } from '../../model/removal/member-key.ts'
+import { isMissing, missingText, type MissingMember } from '../../model/removal/stopped.ts'
+import type { Contradiction, FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
+import { answeredMembers } from '../../store/audit.ts'
+import { stillHeld } from '../../store/due.ts'
+import type { RemovalRow } from '../../store/removals.ts'
+import { applyHeld, applyPoll } from './apply.ts'
+import { applyDropped } from './giveup.ts'
+import type { Gone } from './gone.ts'
+import { memberRead, type Judged } from './judge.ts'
+import type { RemovalWork } from './load.ts'
+import { applyLapsed, lapse } from './lapsed.ts'
+import { applyCascades, applyProgress, currentMember } from './members.ts'
+import { needsPerson } from './stop.ts'
+import { applyUnseen, readJudged } from './young.ts'
+import type { RemovalTools } from './tools.ts'
+import { acknowledgedOf, boundMembers, identitiesOf, namesIn, progressOf } from './row.ts'
+import type { Held } from '../pipeline.ts'
+
+/** By `wholeKey`. */
+export type Reads = ReadonlyMap<string, { identity: ResourceIdentity; judged: Judged }>
+
+/** Fresh, and all at once: one slow answer delays no other. */
+export const readAll = async (
+  tools: RemovalTools,
+  work: RemovalWork,
+  provider: Provider,
+  identities: readonly ResourceIdentity[],
+  signal: AbortSignal,
+): Promise<Reads> => {
+  const read = await Promise.all(
+    identities.map(async (identity) => ({ identity, judged: await readJudged(tools, work, provider, identity, signal) })),
+  )
+  return new Map(read.map((one) => [wholeKey(one.identity), one]))
+}
+
+/** The label or option of any member protects all of them (leases R68). */
+export const protectionOf = (reads: Reads): string | null => {
+  for (const { judged, identity } of reads.values())
+    if (judged.kind === 'present' && judged.protectedBy !== null) return `${identity.kind} ${identity.nativeId}: ${judged.protectedBy}`
+  return null
+}
+
+/** ms: some of these are not found, and are too young for that to count before; null: none is. */
+export const unseenUntil = (reads: Reads): number | null => {
+  for (const { judged } of reads.values()) if (judged.kind === 'unseen') return judged.until
+  return null
+}
+
+/** All of these are proved absent, by exact reads; undefined: not all are. */
+export const allAbsent = (held: Held, work: RemovalWork, reads: Reads): Gone | undefined => {
+  const all: { identity: ResourceIdentity; proof: string }[] = []
+  const contradictions: Contradiction[] = []
+  for (const { identity, judged } of reads.values()) {
+    if (judged.kind !== 'absent') return undefined
+    all.push({ identity, proof: judged.proof })
+    contradictions.push(...judged.contradictions)
+  }
+  const [first] = all
+  return first && { held, work, identity: first.identity, proof: all.at(-1)?.proof ?? first.proof, contradictions, all }
+}
+
+const underWay = (removal: RemovalRow): { underWay?: string } => {
+  const member = currentMember(removal)
+  return member === undefined ? {} : { underWay: namesIn(removal)(member) }
+}
+
+const takesSome = ({ takesAlong }: BoundMember): boolean => takesAlong !== null && takesAlong.length > 0
+
+/** What goes with it, and what goes with that, each as it was read just now. */
+const alongWith = (reads: Reads, taker: FoundResource): { nativeId: string; version: string }[] => {
+  const found = [...reads.values()].flatMap(({ judged }) => (judged.kind === 'present' ? [judged.found] : []))
+  const goes = new Set([taker])
+  // A set that is added to while it is walked hands out the new ones too.
+  for (const one of goes) for (const other of found) if (one.takesAlong?.includes(other.resource.nativeId) === true) goes.add(other)
+  const along = [...goes].filter((one) => one !== taker)
+  return along.flatMap(({ resource, version }) => (version === undefined ? [] : [{ nativeId: resource.nativeId, version }]))
+}
+
+const factsOf = async (tools: RemovalTools, work: RemovalWork, reads: Reads): Promise<GroupFacts> => {
+  const { removal } = work
+  const nameOf = namesIn(removal)
+  const members = boundMembers(removal)
+  const isAsked = [...reads.values()].some((one) => one.judged.kind === 'absent') || members.some(takesSome)
+  const answered = isAsked ? await tools.context.store.read((session) => answeredMembers(session, removal.id)) : new Set<string>()
+  return {
+    members,
+    progress: progressOf(removal),
+    answered: new Set(members.filter((one) => answered.has(wholeKey(one))).map(nameOf)),
+    ...(removal.state === 'verifying' && removal.accepted_at !== null ? underWay(removal) : {}),
+    acknowledged: new Map(
+      acknowledgedOf(removal).flatMap((one) =>
+        members.filter((member) => isMissing(one, member)).map((member) => [nameOf(member), `${one.by}: ${one.reason}`]),
+      ),
+    ),
+    reads: new Map([...reads.values()].map(({ identity, judged }) => [nameOf(identity), memberRead(judged)])),
+  }
+}
+
+/** leases R83: only when a fresh read of every member, also of those in the progress, shows nothing left. */
+const clear = async (tools: RemovalTools, held: Held, work: RemovalWork, provider: Provider): Promise<void> => {
+  const { log, store } = tools.context
+  const members = identitiesOf(work.removal)
+  const reads = await readAll(tools, work, provider, members, held.signal)
+  for (const { identity, judged } of reads.values()) {
+    if (judged.kind === 'absent') continue
+    if (judged.kind === 'unseen') return store.write((tx) => applyUnseen(tx, held, work, judged.until))
+    if (judged.kind === 'failed')
+      return tools.failed({ held, work, error: `${identity.kind} ${identity.nativeId}: ${judged.error}`, contradiction: null })
+    log.warn({ removal: work.removal.id, member: identity.nativeId }, 'proved gone before, and it is read again: nothing is cleared')
+    await store.write(async (tx) => (await stillHeld(tx, 'removals', [held])).size > 0 && lapse(tx, work, [identity]))
+    const error = `${identity.kind} ${identity.nativeId} was proved gone, and is there again: nothing is called gone`
+    return tools.failed({ held, work, error, contradiction: resourceKey(work.removal.provider, identity.location, identity.nativeId) })
+  }
+  const whole = allAbsent(held, work, reads)
+  if (whole) await tools.finish(whole)
+  tools.settle(work)
+}
+
+const missingOf = ({ immutableId, nativeId, kind, location }: BoundMember): MissingMember => ({ immutableId, nativeId, kind, location })
+
+export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWork, provider: Provider): Promise<void> => {
+  const { context } = tools
+  const { store } = context
+  const { removal } = work
+  const progress = new Set(progressOf(removal))
+  const nameOf = namesIn(removal)
+  const survivors = identitiesOf(removal).filter((one) => !progress.has(nameOf(one)))
+  const reads = await readAll(tools, work, provider, survivors, held.signal)
+  const unseen = unseenUntil(reads)
+  if (unseen !== null) return store.write((tx) => applyUnseen(tx, held, work, unseen))
+  const facts = await factsOf(tools, work, reads)
+  const cascades = cascadesNow(facts)
+  // Written before anything else is called, and judged by from here on.
+  if (cascades.size > 0) {
+    await store.write((tx) => applyCascades(tx, held, removal, cascades))
+    context.signals.wake('remove')
+    return
+  }
+  const verdict = judgeGroup(facts)
+  const of = (member: BoundMember): { identity: ResourceIdentity; judged: Judged } => {
+    const one = reads.get(wholeKey(member))
+    if (!one) throw new Error(`removal ${removal.id} has no member ${wholeKey(member)}`)
+    return one
+  }
+  // A label that protects is waited for, as everywhere; any other change is judged afresh.
+  const by = verdict.kind === 'changed' || verdict.kind === 'next' ? protectionOf(reads) : null
+  if (by !== null) return store.write((tx) => applyHeld(tx, held, work, by))
+  switch (verdict.kind) {
+    case 'done':
+      return clear(tools, held, work, provider)
+    case 'lapsed':
+      await store.write((tx) => applyLapsed(tx, held, work, verdict.members))
+      return context.signals.wake('remove')
+    case 'append': {
+      const { identity } = of(verdict.member)
+      await store.write((tx) => applyProgress(tx, { held, work, identity, proof: verdict.proof }))
+      context.signals.wake('remove')
+      return tools.settle(work)
+    }
+    case 'failed': {
+      const { location, nativeId } = verdict.member
+      const contradiction = verdict.contradiction ? resourceKey(removal.provider, location, nativeId) : null
+      return tools.failed({ held, work, error: verdict.error, contradiction })
+    }
+    case 'changed': {
+      if (isFound(removal.cause)) return store.write((tx) => applyDropped(tx, held, work, verdict.why))
+      const { location, nativeId } = verdict.member
+      const error = `it is not what was bound: ${verdict.why}`
+      return tools.failed({ held, work, error, contradiction: resourceKey(removal.provider, location, nativeId) })
+    }
+    case 'unexplained': {
+      const missing = verdict.members.map(missingOf)
+      const error = `${missing.map(missingText).join(', ')} of its group ${missing.length === 1 ? 'is' : 'are'} gone, and nothing of ours explains it: the rest is not touched`
+      return store.write((tx) => needsPerson(tx, held, work, error, { code: 'unexplained-absence', missing }))
+    }
+    case 'next': {
+      const { identity, judged } = of(verdict.member)
+      if (judged.kind !== 'present') throw new Error(`removal ${removal.id}: ${identity.nativeId} was not read`)
+      const answer = await tools.take(held, work, provider, identity, judged, undefined, alongWith(reads, judged.found))
+      // Read once more by the next pass, which asks for no second call while it goes.
+      if (answer?.kind === 'gone') {
+        await store.write((tx) => applyPoll(tx, held, work, 0))
+        context.signals.wake('remove')
+      }
+    }
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * A not-found soon after the making is no absence: it is waited for, and nothing has failed (decisions, Defaults; I5). What a call of this removal is on record to
+ * have ended, or to be ending, is gone by that however young it is.
+ */
+import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
+import { wholeKey } from '../../model/removal/member-key.ts'
+import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
+import { answeredMembers } from '../../store/audit.ts'
+import { stillHeld, unlocked } from '../../store/due.ts'
+import type { Store, Tx } from '../../store/store.ts'
+import type { Held } from '../pipeline.ts'
+import { readMember } from './calls.ts'
+import { judge, type Judged } from './judge.ts'
+import type { RemovalWork } from './load.ts'
+import type { RemovalTools } from './tools.ts'
+import { youngUntil } from '../young.ts'
+
+/** Looked at again so soon, in case that it shows before. */
+const againMs = 15_000
+
+/** `youngUntil` of what a removal takes back. */
+export const tooYoungUntil = (
+  store: Store,
+  { attempt, removal }: RemovalWork,
+  provider: Pick<Provider, 'visibilitySeconds'>,
+): Promise<number | null> => {
+  const made = { deadlineAt: attempt.deadline_at, knownAt: attempt.native_id === null ? null : removal.opened_at }
+  return youngUntil(store, absenceCountsFrom(made, provider.visibilitySeconds), removal.opened_at)
+}
+
+/** A fresh read, judged. No absence is a not-found that does not count yet, or that is another account's: it is asked for now, and not remembered (orphans U16). */
+export const readJudged = async (
+  tools: Pick<RemovalTools, 'context' | 'reach' | 'installation'>,
+  work: RemovalWork,
+  provider: Provider,
+  identity: ResourceIdentity,
+  signal: AbortSignal,
+): Promise<Judged> => {
+  const { store, keyring } = tools.context
+  const until = await tooYoungUntil(store, work, provider)
+  const judged = judge(work, identity, await readMember(keyring, work, provider, identity, signal), tools.installation)
+  if (judged.kind !== 'absent') return judged
+  const elsewhere = await tools.reach(work, provider, signal, 'now')
+  if (elsewhere !== null) return { kind: 'failed', error: elsewhere.why, contradiction: false }
+  if (until === null) return judged
+  const answered = await store.read((session) => answeredMembers(session, work.removal.id))
+  return answered.has(wholeKey(identity)) ? judged : { kind: 'unseen', until }
+}
+
+export const applyUnseen = async (tx: Tx, held: Held, { removal }: RemovalWork, until: number): Promise<void> => {
+  if ((await stillHeld(tx, 'removals', [held])).size === 0) return
+  await tx.db
+    .updateTable('removals')
+    .set({ ...unlocked(Math.max(tx.now, Math.min(until, tx.now + againMs))), error: tooYoung(until), held_by: null })
+    .where('id', '=', removal.id)
+    .execute()
+}

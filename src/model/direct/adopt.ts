@@ -1,0 +1,59 @@
+/** Whether a box that this database has never heard of may be offered for adoption, and what its labels say of its lease. */
+import { capSeconds, type Clocks } from '../clocks.ts'
+import { whyNotLabelled } from './claim.ts'
+import { isInstallationId, isRef, type Ref } from '../ids.ts'
+import type { Candidate } from '../provision.ts'
+import { slugify } from '../slug.ts'
+
+export interface Adoptable {
+  kind: 'adoptable'
+  ref: Ref
+  installation: string
+  attemptToken: string
+  slug: string
+  clocks: Clocks
+}
+
+const whole = (text: string | undefined): number => (/^[1-9]\d{0,11}$/.test(text ?? '') ? Number(text) : Number.NaN)
+
+/** Tags can be copied, so a fact fixed at creation must name the same attempt (I6). A coordinator's box is never adopted. */
+export const judgeAdoption = (
+  { tags, fixedAttemptToken }: Candidate,
+  labels: Readonly<Record<string, string>>,
+  lease: { leaseID: string; provider: string },
+): Adoptable | { kind: 'refused'; why: string } => {
+  const slug = slugify(labels['slug'] ?? '') ?? 'unknown'
+  const wrong = whyNotLabelled(labels, { ...lease, slug })
+  if (wrong !== null) return { kind: 'refused', why: wrong }
+  const { ref, installation, attempt } = tags
+  if (ref === null || !isRef(ref) || installation === null || !isInstallationId(installation))
+    return { kind: 'refused', why: "its ownership tags are missing or can't be read" }
+  if (attempt === null || attempt !== fixedAttemptToken)
+    return { kind: 'refused', why: 'nothing that was fixed at its creation confirms its tags, so they may have been copied' }
+  const clocks = {
+    createdAt: whole(labels['created_at']) * 1000,
+    lastTouchedAt: whole(labels['last_touched_at']) * 1000,
+    ttlSeconds: Math.min(capSeconds, whole(labels['ttl_secs'])),
+    idleSeconds: Math.min(capSeconds, whole(labels['idle_timeout_secs'])),
+  }
+  if (Object.values(clocks).some(Number.isNaN)) return { kind: 'refused', why: 'the times in its labels are not numbers' }
+  return { kind: 'adoptable', ref, installation, attemptToken: attempt, slug, clocks }
+}
+
+/** What a person is shown before being asked. */
+export interface AdoptionEvidence {
+  leaseID: string
+  slug: string
+  provider: string
+  backend: string
+  scope: string
+  location: string
+  cloudID: string | null
+  cloudImmutableID: string | null
+  /** The installation that made it, if this database has no record of it. */
+  madeBy: string | null
+  /** Null: no box was found, or its labels can't be read. */
+  labels: Record<string, string> | null
+  /** The revision of the claim that the new one replaces. */
+  replaces: string | null
+}

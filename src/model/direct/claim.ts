@@ -1,0 +1,46 @@
+/** When a claim gives authority over a direct box: the file, the database and the box itself must all name the same thing (leases R96, R112-R114). */
+import { isDirectClaim, isReady, type Claim, type ClaimRead } from './claim-file.ts'
+import { isDirect } from './labels.ts'
+
+const identityFields = ['cloudID', 'cloudImmutableID'] as const
+const leaseFields = ['leaseID', 'slug', 'provider', 'providerScope', 'createAttemptID'] as const
+
+/** What the database says, under the names that a claim uses. */
+export type Recorded = Pick<Claim, (typeof leaseFields | typeof identityFields)[number]>
+
+export type Authority =
+  | { kind: 'claimed'; claim: Claim }
+  | { kind: 'refused'; reason: 'unclaimed' | 'claim_unusable' | 'claim_disagrees'; why: string }
+
+export const adoptAdvice = (leaseID: string): string => `"leasehold claims adopt ${leaseID}" shows the evidence and takes it over`
+
+const disagreement = (claim: Claim, recorded: Recorded | null): string | null => {
+  if (!isDirectClaim(claim)) return `its claim belongs to the coordinator at ${claim.coordinator}`
+  if (recorded === null) return 'it has a claim, but the local database does not know it'
+  if (!isReady(claim) && claim.labels['state'] !== 'provisioning') return 'its claim is neither ready nor provisioning'
+  // A create may have died after the database learned the identity and before the claim did.
+  const known = identityFields.filter((field) => isReady(claim) || claim[field] !== null)
+  const wrong = [...leaseFields, ...known].filter((field) => claim[field] !== recorded[field])
+  return wrong.length === 0 ? null : `its claim and the local database differ in ${wrong.join(', ')}`
+}
+
+/** @param recorded null: the database has no such lease */
+export const authorityOf = (leaseID: string, read: ClaimRead, recorded: Recorded | null): Authority => {
+  const advice = adoptAdvice(leaseID)
+  if (read.kind === 'none') return { kind: 'refused', reason: 'unclaimed', why: `it has no claim on this machine; ${advice}` }
+  if (read.kind === 'bad')
+    return { kind: 'refused', reason: 'claim_unusable', why: `its claim file ${read.problem}; move the file away, then ${advice}` }
+  const why = disagreement(read.claim, recorded)
+  return why === null ? { kind: 'claimed', claim: read.claim } : { kind: 'refused', reason: 'claim_disagrees', why: `${why}; ${advice}` }
+}
+
+/** leases R96: the labels that say whose a box is. Null: they name this lease. */
+export const whyNotLabelled = (
+  labels: Readonly<Record<string, string>>,
+  lease: Pick<Claim, 'leaseID' | 'slug' | 'provider'>,
+): string | null => {
+  if (!isDirect(labels)) return 'its labels are not those of a direct box'
+  const wanted = { leasehold: 'true', created_by: 'leasehold', provider: lease.provider, lease: lease.leaseID, slug: lease.slug }
+  const wrong = Object.entries(wanted).filter(([key, value]) => labels[key] !== value)
+  return wrong.length === 0 ? null : `its labels do not say ${wrong.map((pair) => pair.join('=')).join(', ')}`
+}

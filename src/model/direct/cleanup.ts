@@ -1,0 +1,116 @@
+/** What `cleanup` does with a lease whose claim is in order (leases R94-R100). A dry run and a real one ask this same function. */
+import { isReady, type Claim } from './claim-file.ts'
+import { whyNotLabelled } from './claim.ts'
+import { decideDirect, directReasons } from './table.ts'
+import type { GuardState } from './guard-files.ts'
+
+/** `forget`: the box is gone, so the claim goes, with anything else that was made for it. `report`: nothing is done, and a person should look. */
+export type CleanupAction = 'delete' | 'forget' | 'skip' | 'report'
+
+export const cleanupReasons = {
+  ...directReasons,
+  create_interrupted: { action: 'delete', text: 'the command that was creating it ended before it was ready' },
+  removal_unfinished: { action: 'delete', text: 'its removal was ordered before and is not finished' },
+  gone: { action: 'forget', text: 'its box is gone' },
+  never_made: { action: 'forget', text: 'its create ended before anything was asked of the provider' },
+  busy: { action: 'skip', text: 'another command is working on it' },
+  claim_changed: { action: 'skip', text: 'its claim changed while cleanup was looking' },
+  held: { action: 'skip', text: 'it is held back' },
+  absence_unproved: { action: 'skip', text: 'it was not found, but that is no proof yet' },
+  unclaimed: { action: 'report', text: 'it has no claim on this machine' },
+  claim_unusable: { action: 'report', text: "its claim file can't be used" },
+  claim_disagrees: { action: 'report', text: 'its claim and the local database differ' },
+  other_account: { action: 'report', text: 'the credentials lead to another account' },
+  unreadable: { action: 'report', text: "it can't be read" },
+  not_ours: { action: 'report', text: 'what is there is not provably what was claimed' },
+  kept_unready: { action: 'report', text: 'its create was interrupted and it is marked keep, so only "leasehold stop" ends it' },
+  removal_closed: { action: 'report', text: 'its removal was closed without proof; remove what is left and its claim file by hand' },
+} as const satisfies Record<string, { action: CleanupAction; text: string }>
+export type CleanupReason = keyof typeof cleanupReasons
+
+export interface CleanupVerdict {
+  action: CleanupAction
+  reason: CleanupReason
+  why: string
+}
+
+export const verdictOf = (reason: CleanupReason, detail?: string): CleanupVerdict => {
+  const { action, text } = cleanupReasons[reason]
+  return { action, reason, why: detail === undefined ? text : `${text}: ${detail}` }
+}
+
+/** What a fresh read of a lease's box shows. */
+export type Sight =
+  | { kind: 'present'; labels: Record<string, string> | null; guard: GuardState | null }
+  | { kind: 'absent'; proof: string }
+  /** Its create recorded no identity, and no box is found by its ref. */
+  | { kind: 'unbound' }
+  | { kind: 'other_account' | 'unreadable' | 'not_ours' | 'absence_unproved'; why: string }
+
+export interface CleanupFacts {
+  claim: Claim
+  /**
+   * `ordered`: its holder gave it up, or its create failed. `expiring`: an earlier cleanup ordered the removal. `begun`: the provider has accepted a part of
+   * that removal. `closed`: it ended without proof.
+   */
+  removal: 'none' | 'ordered' | 'expiring' | 'begun' | 'closed'
+  sight: Sight
+  /** Why the listing of its account was not complete; null: it was. */
+  listingGap: string | null
+  heldBy: string | null
+  /** A `run` on this machine has a command in it. */
+  liveRun: boolean
+  nowMs: number
+}
+
+const byLabels = (labels: Record<string, string> | null, { claim, liveRun, nowMs }: CleanupFacts): CleanupVerdict => {
+  const decision = decideDirect(labels, nowMs)
+  // The creating command holds the lock until the claim is ready. We have the lock, so that command is gone and nobody was given the box.
+  // But no create writes `running`: then the claim is out of date, or the box was adopted elsewhere.
+  if (!isReady(claim) && labels?.['state'] !== 'running')
+    return verdictOf(decision.reason === 'keep' ? 'kept_unready' : 'create_interrupted')
+  if (labels === null || decision.action === 'skip') return decision
+  const wrong = whyNotLabelled(labels, claim)
+  if (wrong !== null) return verdictOf('not_ours', wrong)
+  if (liveRun) return verdictOf('busy', 'a run on this machine still has a command in it')
+  return verdictOf(decision.reason, `state=${labels['state'] ?? ''}, expires_at=${labels['expires_at'] ?? ''}`)
+}
+
+const unlessHeld = (facts: CleanupFacts): CleanupVerdict => {
+  const { claim, removal, sight, listingGap } = facts
+  if (removal === 'closed') return verdictOf('removal_closed')
+  if ('why' in sight && sight.kind !== 'absence_unproved') return verdictOf(sight.kind, sight.why)
+  if (removal === 'ordered' || removal === 'begun') return verdictOf('removal_unfinished')
+  if (sight.kind === 'present') return byLabels(sight.labels, facts)
+  if (!isReady(claim)) return verdictOf('create_interrupted')
+  if (sight.kind !== 'absent') return verdictOf('absence_unproved', 'why' in sight ? sight.why : undefined)
+  // leases R100: an exact not-found and a complete listing, both.
+  return listingGap === null ? verdictOf('gone', sight.proof) : verdictOf('absence_unproved', listingGap)
+}
+
+export const changesSomething = ({ action }: CleanupVerdict): boolean => action === 'delete' || action === 'forget'
+
+/** To be asked under the claim's lock. */
+export const decideCleanup = (facts: CleanupFacts): CleanupVerdict => {
+  const verdict = unlessHeld(facts)
+  return changesSomething(verdict) && facts.heldBy !== null ? verdictOf('held', facts.heldBy) : verdict
+}
+
+export interface CleanupRow extends CleanupVerdict {
+  leaseID: string | null
+  slug: string | null
+  provider: string | null
+  cloudID: string | null
+  guard: GuardState | null
+  /** Null: nothing was tried. `pending`: not proved gone in time. */
+  outcome: 'gone' | 'pending' | 'failed' | null
+  error: string | null
+}
+
+export interface CleanupReport {
+  version: 1
+  dryRun: boolean
+  decisions: CleanupRow[]
+  /** What could not be listed or read: something may be missing from the decisions. */
+  problems: string[]
+}

@@ -1,0 +1,76 @@
+/** What `doctor` makes of a dry run of `cleanup`: the same facts, grouped by what a person should do about them. */
+import type { CleanupReason, CleanupReport, CleanupRow } from './cleanup.ts'
+import type { DoctorCheck } from '../wire/index.ts'
+
+interface Topic {
+  name: string
+  level: 'warning' | 'error'
+  /** What is wrong with this box or claim; null: nothing that belongs here. */
+  trouble: (row: CleanupRow) => string | null
+  fine: string
+  remedy: string
+}
+
+const byReason =
+  (...reasons: CleanupReason[]) =>
+  (row: CleanupRow): string | null =>
+    reasons.includes(row.reason) ? row.why : null
+
+const topics: readonly Topic[] = [
+  {
+    name: 'claims without a box',
+    level: 'warning',
+    trouble: byReason('gone', 'never_made', 'absence_unproved'),
+    fine: 'none found',
+    remedy: '"leasehold cleanup" removes a claim once its box is proved gone',
+  },
+  {
+    name: 'boxes without a claim',
+    level: 'warning',
+    trouble: byReason('unclaimed'),
+    fine: 'none found',
+    remedy: "adopt what is yours; in a shared account it may be a colleague's",
+  },
+  {
+    name: 'unverified boxes',
+    level: 'error',
+    trouble: (row) => (row.reason === 'labels_unreadable' || (row.action === 'report' && row.reason !== 'unclaimed') ? row.why : null),
+    fine: 'none found',
+    remedy: 'cleanup leaves these alone: check the credentials and "leasehold claims show", or end the lease with "leasehold stop"',
+  },
+  {
+    name: 'overdue boxes',
+    level: 'warning',
+    trouble: (row) => (row.action === 'delete' || row.reason === 'held' ? row.why : null),
+    fine: 'none found',
+    remedy: '"leasehold cleanup" removes those that no hold or freeze protects',
+  },
+  {
+    name: 'guards',
+    level: 'warning',
+    trouble: ({ guard }) => (guard?.kind === 'unarmed' ? `not armed: ${guard.why}` : null),
+    fine: 'no unarmed guard found',
+    remedy: 'such a box will not stop by itself: resume it if it is paused, try "leasehold heartbeat", or end it with "leasehold stop"',
+  },
+]
+
+/** One check for each trouble of each box, so that none hides behind another. Finding nothing is only ok where everything was seen (I5). */
+export const directChecks = ({ decisions, problems }: CleanupReport): DoctorCheck[] => {
+  const gaps = problems.map((message): DoctorCheck => ({
+    name: 'inventory',
+    level: 'error',
+    message,
+    remedy: 'fix the access or the file that it names; until then boxes may be missing from these checks',
+  }))
+  const unseen = problems.length > 0 || decisions.some(({ reason }) => reason === 'unreadable' || reason === 'other_account')
+  const checks = topics.flatMap((topic): DoctorCheck[] => {
+    const { name, level, remedy } = topic
+    const found = decisions.flatMap((row) => {
+      const why = topic.trouble(row)
+      const who = [row.leaseID ?? row.cloudID, row.slug && `(${row.slug})`].filter(Boolean).join(' ')
+      return why === null ? [] : [{ name, level, message: `${who}: ${why}`, remedy }]
+    })
+    return found.length > 0 || unseen ? found : [{ name, level: 'ok', message: topic.fine, remedy: null }]
+  })
+  return [...gaps, ...checks]
+}

@@ -1,0 +1,74 @@
+/**
+ * The files through which a provider and the guard of a direct box talk, all in one folder. `guard/script.ts` is the other reader and writer of them.
+ *
+ * - `labels`: a first line `clock BOOT OFFSET`, one `key=value` per line, and a last line `end`, so that half a file is never obeyed. OFFSET plus the seconds
+ *   since that boot is the time by the clock of whoever wrote the labels.
+ * - `status`: one line from the guard: `armed`, `unarmed WHY` or `ended WHY`.
+ * - `ending`: there from just before the guard's last look at the labels. Whoever writes labels and then doesn't find it knows that the guard will obey them.
+ */
+import { movingKeys } from './labels.ts'
+
+export const guardFiles = { labels: 'labels', status: 'status', ending: 'ending' } as const
+/** In bytes. A larger file is none of ours. */
+export const largestGuardFile = 16_384
+
+export type GuardState =
+  | { kind: 'armed' }
+  /** The box is there, and nothing will end it by itself. */
+  | { kind: 'unarmed'; why: string }
+  /** The box has stopped, by its guard or otherwise. */
+  | { kind: 'ended'; why: string }
+  /** This provider's boxes have no guard. */
+  | { kind: 'none'; why: string }
+
+type Labels = Readonly<Record<string, string>>
+
+/** What moves, and what the guard checks before it obeys (leases R103). */
+const filedKeys: readonly string[] = ['leasehold', 'provider', ...movingKeys]
+
+/** The `labels` file without its first line. @throws for a value that would not stay on its line */
+export const labelLines = (labels: Labels): string => {
+  const filed = Object.entries(labels).filter(([key]) => filedKeys.includes(key))
+  const bad = filed.find(([, value]) => value.includes('\n') || value.includes('\0'))
+  if (bad) throw new Error(`the label ${bad[0]} can't be written: its value holds a line break or a zero byte`)
+  return `${filed.map(([key, value]) => `${key}=${value}\n`).join('')}end\n`
+}
+
+/** The first line of the `labels` file. It is rounded so that the guard may be up to two seconds late, and is never early. */
+export const clockLine = (boot: string, nowMs: number, uptimeSeconds: number): string =>
+  `clock ${boot} ${Math.floor(nowMs / 1000) - Math.floor(uptimeSeconds) - 1}\n`
+
+/**
+ * A box's labels as they are now. Null where the file is missing or not whole: those of its creation are out of date, and never stand in for it (case I2).
+ * @param created the labels that the box was created with
+ */
+export const currentLabels = (created: Labels, file: string | null): Record<string, string> | null => {
+  const [, body] = /^clock [^\n]*\n((?:[^=\n]*=[^\n]*\n)*)end\n$/.exec(file ?? '') ?? []
+  if (body === undefined) return null
+  const filed = [...body.matchAll(/([^=\n]*)=([^\n]*)\n/g)].map(([, key = '', value = '']) => [key, value] as const)
+  return Object.fromEntries([
+    ...Object.entries(created).filter(([key]) => !filedKeys.includes(key)),
+    ...filed.filter(([key]) => filedKeys.includes(key)),
+  ])
+}
+
+export interface GuardSight {
+  /** The process that the guard runs in. `lost`: it is gone, and something of the box still runs. */
+  process: 'running' | 'paused' | 'lost' | 'stopped'
+  /** The `status` file; null: it can't be read. */
+  status: string | null
+  labels: Labels | null
+}
+
+/** A guard is armed only if it runs, says so itself, and has labels to read (leases D6). */
+export const guardState = ({ process, status, labels }: GuardSight): GuardState => {
+  // Printable ASCII only: what runs in the box may have written it, and it reaches a terminal.
+  const [, word, why = ''] = /^(armed|unarmed|ended)(?: ([ -~]{1,200}))?\n$/.exec(status ?? '') ?? []
+  if (process === 'paused') return { kind: 'unarmed', why: 'the box is paused, and its guard with it' }
+  if (process === 'lost') return { kind: 'unarmed', why: 'its guard is gone, and commands still run in it' }
+  if (word === 'ended') return { kind: 'ended', why: `its guard ended it: ${why}` }
+  if (process === 'stopped') return { kind: 'ended', why: 'the box does not run' }
+  if (labels === null) return { kind: 'unarmed', why: "its labels can't be read" }
+  if (word === 'armed') return { kind: 'armed' }
+  return { kind: 'unarmed', why: word === undefined ? 'its guard has not reported' : why }
+}

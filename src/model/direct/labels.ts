@@ -1,0 +1,47 @@
+/** The labels of a direct box (leases 2.3). Unlike a brokered box's, some of them move with the lease, and the decision table reads those. */
+import { type Clocks, expiresAt } from '../clocks.ts'
+import { brokeredLabels, labelTime } from '../labels.ts'
+
+export type DirectState = 'provisioning' | 'leased' | 'ready' | 'running' | 'failed' | 'released' | 'expired'
+
+/** The labels that can change after creation. Those that say whose a box is never do. */
+export const movingKeys = ['state', 'keep', 'last_touched_at', 'idle_timeout', 'idle_timeout_secs', 'ttl_secs', 'expires_at'] as const
+export type MovingLabels = Record<(typeof movingKeys)[number], string>
+
+/** Times are in ms. */
+export interface MovingFacts extends Clocks {
+  state: DirectState
+  keep: boolean
+}
+
+export interface DirectFacts extends MovingFacts {
+  leaseId: string
+  slug: string
+  provider: string
+}
+
+/** What a touch writes (leases R98). */
+export const movingLabels = (facts: MovingFacts): MovingLabels => ({
+  state: facts.state,
+  keep: String(facts.keep),
+  last_touched_at: labelTime(facts.lastTouchedAt),
+  idle_timeout: String(facts.idleSeconds),
+  idle_timeout_secs: String(facts.idleSeconds),
+  ttl_secs: String(facts.ttlSeconds),
+  expires_at: labelTime(expiresAt(facts)),
+})
+
+/** Under the reserved prefix, so that no user can make a brokered box look like a direct one. */
+const doorKey = 'leasehold_door'
+
+/** What a direct box is created with (leases R97). */
+export const directLabels = (facts: DirectFacts, user: Record<string, string>): Record<string, string> => {
+  const { owner: _owner, ...common } = brokeredLabels(
+    { ...facts, owner: '', createdAtMs: facts.createdAt, expiresAtMs: expiresAt(facts) },
+    user,
+  )
+  return { ...common, ...movingLabels(facts), [doorKey]: 'direct' }
+}
+
+/** Only such a box may be judged by the decision table (leases R95). */
+export const isDirect = (labels: Readonly<Record<string, string>>): boolean => labels[doorKey] === 'direct'

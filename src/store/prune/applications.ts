@@ -1,0 +1,171 @@
+/**
+ * The rows of applications and of the app set that they are from. One process at a time holds a controller id, by a lock in its row; every write of status is
+ * made under that lock, in the same transaction (I3). What is asked for may be written by anybody.
+ */
+import type { Selectable } from 'kysely'
+import { forUpdate } from '../bulk.ts'
+import type { ApplicationsTable, AppSetsTable } from '../schema/prune.ts'
+import type { Session, Tx } from '../store.ts'
+
+export type AppSetRow = Selectable<AppSetsTable>
+export type ApplicationRow = Selectable<ApplicationsTable>
+
+/** One process's hold of a controller id. */
+export interface Holding {
+  controllerId: string
+  owner: string
+  fence: number
+}
+
+/** @param until ms @returns null: another process has it */
+export const takeAppSet = async (tx: Tx, controllerId: string, owner: string, until: number): Promise<Holding | null> => {
+  await tx.db
+    .insertInto('app_sets')
+    .values({ controller_id: controllerId, body: null, updated_at: null, lock_owner: null, lock_until: null })
+    .onConflict((conflict) => conflict.column('controller_id').doNothing())
+    .execute()
+  const row = await tx.db
+    .updateTable('app_sets')
+    .set((eb) => ({ lock_owner: owner, lock_until: until, lock_fence: eb('lock_fence', '+', 1) }))
+    .where('controller_id', '=', controllerId)
+    .where((eb) => eb.or([eb('lock_owner', 'is', null), eb('lock_until', '<', tx.now)]))
+    .returning('lock_fence as fence')
+    .executeTakeFirst()
+  return row ? { controllerId, owner, fence: row.fence } : null
+}
+
+/** The same hold, for longer. @returns false: it was lost, and is not to be had again by this */
+export const renewAppSet = async (tx: Tx, holding: Holding, until: number): Promise<boolean> => {
+  const result = await tx.db
+    .updateTable('app_sets')
+    .set({ lock_until: until })
+    .where('controller_id', '=', holding.controllerId)
+    .where('lock_owner', '=', holding.owner)
+    .where('lock_fence', '=', holding.fence)
+    .executeTakeFirst()
+  return result.numUpdatedRows === 1n
+}
+
+/** At a clean end: the next process need not wait. */
+export const leaveAppSet = async (tx: Tx, holding: Holding): Promise<void> => {
+  await tx.db
+    .updateTable('app_sets')
+    .set({ lock_owner: null, lock_until: null })
+    .where('controller_id', '=', holding.controllerId)
+    .where('lock_fence', '=', holding.fence)
+    .execute()
+}
+
+/** Locks of processes that are known to be dead end at once: of app sets, and of the controllers on their Swarms. */
+export const voidControllerLocks = async (tx: Tx, owners: readonly string[]): Promise<void> => {
+  if (owners.length === 0) return
+  for (const table of ['app_sets', 'controller_leases'] as const)
+    await tx.db
+      .updateTable(table)
+      .set((eb) => ({ lock_owner: null, lock_until: null, lock_fence: eb('lock_fence', '+', 1) }))
+      .where('lock_owner', 'in', owners)
+      .execute()
+}
+
+export const appSetRow = (session: Session, controllerId: string): Promise<AppSetRow | undefined> =>
+  session.db.selectFrom('app_sets').selectAll().where('controller_id', '=', controllerId).executeTakeFirst()
+
+/** Whether the transaction may write status: nobody can take the lock over until it has ended. */
+const held = async (tx: Tx, holding: Holding): Promise<boolean> => {
+  const query = tx.db
+    .selectFrom('app_sets')
+    .select('lock_fence')
+    .where('controller_id', '=', holding.controllerId)
+    .where('lock_fence', '=', holding.fence)
+    .where('lock_owner', '=', holding.owner)
+  return (await forUpdate(tx, query).executeTakeFirst()) !== undefined
+}
+
+/** @returns undefined: the hold was lost, and nothing was written */
+export const whileHeld = async <T>(tx: Tx, holding: Holding, body: () => Promise<T>): Promise<T | undefined> =>
+  (await held(tx, holding)) ? await body() : undefined
+
+/** Within `whileHeld`. @param body JSON */
+export const saveAppSet = async (tx: Tx, { controllerId }: Holding, body: string): Promise<void> => {
+  await tx.db.updateTable('app_sets').set({ body, updated_at: tx.now }).where('controller_id', '=', controllerId).execute()
+}
+
+/** By name. */
+export const listApplications = (session: Session, controllerId: string): Promise<ApplicationRow[]> =>
+  session.db.selectFrom('applications').selectAll().where('controller_id', '=', controllerId).orderBy('application').execute()
+
+export const applicationRow = (session: Session, controllerId: string, application: string): Promise<ApplicationRow | undefined> =>
+  session.db
+    .selectFrom('applications')
+    .selectAll()
+    .where('controller_id', '=', controllerId)
+    .where('application', '=', application)
+    .executeTakeFirst()
+
+/** Names of applications of which somebody asked for something. */
+export const requestedApplications = async (session: Session, controllerId: string): Promise<{ application: string; request: string }[]> =>
+  (
+    await session.db
+      .selectFrom('applications')
+      .select(['application', 'request'])
+      .where('controller_id', '=', controllerId)
+      .where('request', 'is not', null)
+      .execute()
+  ).map(({ application, request }) => ({ application, request: request as string }))
+
+export type ApplicationStatus = Omit<ApplicationRow, 'controller_id' | 'request' | 'ended' | 'updated_at'>
+
+/** Within `whileHeld`. What is asked for stays as it is. */
+export const saveApplication = async (tx: Tx, { controllerId }: Holding, status: ApplicationStatus): Promise<void> => {
+  const { application, ...values } = status
+  await tx.db
+    .insertInto('applications')
+    .values({ ...values, application, controller_id: controllerId, request: null, ended: null, updated_at: tx.now })
+    .onConflict((conflict) => conflict.columns(['controller_id', 'application']).doUpdateSet({ ...values, updated_at: tx.now }))
+    .execute()
+}
+
+/** Within `whileHeld`. */
+export const removeApplication = async (tx: Tx, { controllerId }: Holding, application: string): Promise<void> => {
+  await tx.db.deleteFrom('applications').where('controller_id', '=', controllerId).where('application', '=', application).execute()
+}
+
+/** By whoever asks, who has the row from `lockApplication`. @param request JSON */
+export const requestSync = async (tx: Tx, controllerId: string, application: string, request: string): Promise<void> => {
+  await tx.db
+    .updateTable('applications')
+    .set({ request })
+    .where('controller_id', '=', controllerId)
+    .where('application', '=', application)
+    .execute()
+}
+
+export const lockApplication = (tx: Tx, controllerId: string, application: string): Promise<ApplicationRow | undefined> =>
+  forUpdate(
+    tx,
+    tx.db.selectFrom('applications').selectAll().where('controller_id', '=', controllerId).where('application', '=', application),
+  ).executeTakeFirst()
+
+/** Within `whileHeld`: how a request ended; another one that came meanwhile goes on waiting. @param ended JSON */
+export const endRequest = async (tx: Tx, { controllerId }: Holding, application: string, request: string, ended: string): Promise<void> => {
+  const row = await lockApplication(tx, controllerId, application)
+  if (row === undefined) return
+  await tx.db
+    .updateTable('applications')
+    .set({ ended, request: row.request === request ? null : row.request })
+    .where('controller_id', '=', controllerId)
+    .where('application', '=', application)
+    .execute()
+}
+
+/** Of every controller id: this database is another installation from now on. Whoever holds one loses it. */
+export const forgetApplications = async (tx: Tx): Promise<void> => {
+  await tx.db.deleteFrom('applications').execute()
+  await tx.db.deleteFrom('prune_overrides').execute()
+  await tx.db.deleteFrom('owned_releases').execute()
+  await tx.db.updateTable('prune_removals').set({ state: 'withdrawn', ended_at: tx.now }).where('ended_at', 'is', null).execute()
+  await tx.db
+    .updateTable('app_sets')
+    .set((eb) => ({ body: null, updated_at: null, lock_owner: null, lock_until: null, lock_fence: eb('lock_fence', '+', 1) }))
+    .execute()
+}

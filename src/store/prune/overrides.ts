@@ -1,0 +1,23 @@
+/** Holds of prune's gate that a person let pass (prune R30): at most one for each application. */
+import type { HoldOverride } from '../../model/prune/sweep/gate.ts'
+import type { Session, Tx } from '../store.ts'
+
+/** @param until ms */
+export const saveOverride = async (tx: Tx, controllerId: string, override: HoldOverride, until: number): Promise<void> => {
+  const values = { body: JSON.stringify(override), until_at: until }
+  await tx.db
+    .insertInto('prune_overrides')
+    .values({ ...values, controller_id: controllerId, application: override.application })
+    .onConflict((conflict) => conflict.columns(['controller_id', 'application']).doUpdateSet(values))
+    .execute()
+}
+
+export const standingOverrides = async (session: Session, controllerId: string, now: number): Promise<HoldOverride[]> => {
+  const query = session.db.selectFrom('prune_overrides').select('body').where('controller_id', '=', controllerId)
+  return (await query.where('until_at', '>', now).execute()).map((row) => JSON.parse(row.body) as HoldOverride)
+}
+
+/** Once an application has been planned, a later hold of it is another one, even where it looks the same. */
+export const endOverrides = async (tx: Tx, controllerId: string, applications: readonly string[]): Promise<void> => {
+  await tx.db.deleteFrom('prune_overrides').where('controller_id', '=', controllerId).where('application', 'in', applications).execute()
+}

@@ -1,0 +1,62 @@
+/** Removals on Swarms: the journal of prune, kept for ever (prune R29). Written only under the lock of the app set. */
+import type { Selectable } from 'kysely'
+import type { PruneRemoval, PruneRemovalBody } from '../../model/prune/sweep/unit.ts'
+import type { PruneRemovalsTable } from '../schema/prune.ts'
+import type { Session, Tx } from '../store.ts'
+
+/** One controller on one Swarm. */
+export interface PrunePlace {
+  controllerId: string
+  clusterId: string
+}
+
+const removalOf = (row: Selectable<PruneRemovalsTable>): PruneRemoval => ({
+  id: row.id,
+  clusterId: row.cluster_id,
+  release: row.release_name,
+  application: row.application,
+  state: row.state,
+  openedAt: row.opened_at,
+  endedAt: row.ended_at,
+  body: JSON.parse(row.body) as PruneRemovalBody,
+})
+
+const at = (session: Session, { controllerId, clusterId }: PrunePlace) =>
+  session.db.selectFrom('prune_removals').where('controller_id', '=', controllerId).where('cluster_id', '=', clusterId)
+
+export const savePruneRemoval = async (tx: Tx, controllerId: string, one: PruneRemoval): Promise<void> => {
+  const changing = { state: one.state, body: JSON.stringify(one.body), ended_at: one.endedAt }
+  const fixed = { id: one.id, cluster_id: one.clusterId, release_name: one.release, application: one.application, opened_at: one.openedAt }
+  await tx.db
+    .insertInto('prune_removals')
+    .values({ ...fixed, ...changing, controller_id: controllerId })
+    .onConflict((conflict) => conflict.column('id').doUpdateSet(changing))
+    .execute()
+}
+
+export const openPruneRemovals = async (session: Session, place: PrunePlace): Promise<PruneRemoval[]> =>
+  (await at(session, place).selectAll().where('ended_at', 'is', null).orderBy('id').execute()).map(removalOf)
+
+/** The newest 200, newest first. */
+export const recentPruneRemovals = async (session: Session, place: PrunePlace): Promise<PruneRemoval[]> =>
+  (await at(session, place).selectAll().orderBy('opened_at', 'desc').limit(200).execute()).map(removalOf)
+
+/** @param since ms */
+export const pruneRemovalsBegun = async (session: Session, place: PrunePlace, since: number): Promise<number> => {
+  const query = at(session, place).where('opened_at', '>', since)
+  return Number((await query.select((select) => select.fn.countAll().as('n')).executeTakeFirstOrThrow()).n)
+}
+
+/** The newest 50, newest first. @param key a removal, an application, a release, or `swarm/CLUSTER/RELEASE` */
+export const pruneRemovalsNamed = async (session: Session, key: string): Promise<PruneRemoval[]> => {
+  const [, clusterId, release = key] = /^swarm\/([^/]+)\/(.+)$/.exec(key) ?? []
+  const rows = await session.db
+    .selectFrom('prune_removals')
+    .selectAll()
+    .where((where) => where.or([where('id', '=', key), where('application', '=', key), where('release_name', '=', release)]))
+    .$if(clusterId !== undefined, (query) => query.where('cluster_id', '=', clusterId as string))
+    .orderBy('opened_at', 'desc')
+    .limit(50)
+    .execute()
+  return rows.map(removalOf)
+}

@@ -1,0 +1,72 @@
+/** Where releases keep data, and on which nodes a removal has dealt with it (prune 7.4). */
+import { sql } from 'kysely'
+import type { RemovalId } from '../../model/ids.ts'
+import type { CoverageRow } from '../../model/prune/sweep/coverage.ts'
+import type { VolumePlace } from '../../model/prune/sweep/node-volumes.ts'
+import { among, forUpdate } from '../bulk.ts'
+import type { VolumeCoverageTable } from '../schema/volumes.ts'
+import type { Session, Tx } from '../store.ts'
+
+type NamedPlace = VolumePlace & { hostname: string | null }
+
+/** @param uids of these releases: the places of all that ever were stay in the table */
+export const placesOn = (session: Session, clusterId: string, uids: readonly string[]): Promise<NamedPlace[]> =>
+  session.db
+    .selectFrom('volume_places')
+    .select(['uid', 'node_id as nodeId', 'volume', 'hostname'])
+    .where('cluster_id', '=', clusterId)
+    .where(sql<boolean>`uid in ${among(session, uids)}`)
+    .orderBy('node_id')
+    .orderBy('volume')
+    .execute()
+
+export const addPlaces = async (tx: Tx, clusterId: string, places: readonly NamedPlace[]): Promise<void> => {
+  for (const { uid, nodeId, volume, hostname } of places)
+    await tx.db
+      .insertInto('volume_places')
+      .values({ cluster_id: clusterId, uid, node_id: nodeId, volume, hostname, seen_at: tx.now })
+      .onConflict((conflict) => conflict.doNothing())
+      .execute()
+}
+
+export interface VolumeCoverage {
+  removalId: RemovalId
+  clusterId: string
+  release: string
+  nodes: readonly CoverageRow[]
+  /** A sentence for each volume that stays because it is not provably the release's. */
+  reported: readonly string[]
+  /** ms: when nodes were asked first, and last. */
+  begunAt: number
+  askedAt: number
+}
+
+const parsed = (row: VolumeCoverageTable): VolumeCoverage => JSON.parse(row.body) as VolumeCoverage
+const ofRemoval = (session: Session, id: string) => session.db.selectFrom('volume_coverage').selectAll().where('removal_id', '=', id)
+
+export const coverageOfRemoval = async (session: Session, id: string): Promise<VolumeCoverage | undefined> =>
+  (await ofRemoval(session, id).execute()).map(parsed)[0]
+
+export const lockCoverage = async (tx: Tx, id: string): Promise<VolumeCoverage | undefined> =>
+  (await forUpdate(tx, ofRemoval(tx, id)).execute()).map(parsed)[0]
+
+/** After `lockCoverage`. */
+export const saveCoverage = async (tx: Tx, coverage: VolumeCoverage): Promise<void> => {
+  const body = JSON.stringify(coverage)
+  await tx.db
+    .insertInto('volume_coverage')
+    .values({ removal_id: coverage.removalId, body })
+    .onConflict((conflict) => conflict.column('removal_id').doUpdateSet({ body }))
+    .execute()
+}
+
+/** Newest first. Without a release: of the removals that have not ended; with one: of all its removals. */
+export const listCoverage = async (session: Session, controllerId: string, release?: string): Promise<VolumeCoverage[]> => {
+  const all = session.db
+    .selectFrom('volume_coverage')
+    .innerJoin('prune_removals', 'prune_removals.id', 'volume_coverage.removal_id')
+    .selectAll('volume_coverage')
+    .where('controller_id', '=', controllerId)
+    .orderBy('removal_id', 'desc')
+  return (await (release === undefined ? all.where('ended_at', 'is', null) : all.where('release_name', '=', release)).execute()).map(parsed)
+}
