@@ -1,6 +1,6 @@
 /** `leasehold freeze`: the stop switch. No removal begins in a frozen scope. */
 import type { Command } from 'commander'
-import type { FreezeView } from '../model/wire/index.ts'
+import type { FreezeView } from '../model/wire/status.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import type { Client } from './support/http.ts'

@@ -1,6 +1,6 @@
 /** `leasehold unfreeze`: lets removals go on. */
 import type { Command } from 'commander'
-import type { FreezeView } from '../model/wire/index.ts'
+import type { FreezeView } from '../model/wire/status.ts'
 import { act, type Cli } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'

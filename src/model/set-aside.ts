@@ -1,5 +1,5 @@
 /** A fleet's box that is neither given out nor counted, nor taken back by its fleet, until somebody or something says otherwise. */
-import type { HoldFacts } from './removal/index.ts'
+import type { HoldFacts } from './removal/holds-index.ts'
 import { anotherMayHave, type Stop } from './stop.ts'
 
 export interface WaitingBox {

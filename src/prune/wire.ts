@@ -1,6 +1,6 @@
 /** What the doors answer: the service's views with times as ISO 8601 UTC and lengths in seconds, as everywhere in the API. */
 import type * as service from './loop/service.ts'
-import type * as sweep from './sweep/views.ts'
+import type * as sweep from './sweep/view-types.ts'
 import type * as volumes from './volumes/service.ts'
 
 type IsTime<K> = K extends 'at' | 'holderUntil' | `${string}At` ? true : false

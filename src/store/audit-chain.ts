@@ -1,7 +1,7 @@
 /** The chain's own row, and the numbers and hashes that it gave. Whoever moves the row on must know its fence; every look is by an index. */
 import { sql, type Selectable } from 'kysely'
 import type { ChainPoint, Seal, SealedText } from '../model/audit-chain.ts'
-import type { RemovalState } from '../model/wire/index.ts'
+import type { RemovalState } from '../model/removal/state.ts'
 import type { AuditRecord } from './audit.ts'
 import { among } from './bulk.ts'
 import type { ChainTable } from './schema/index.ts'

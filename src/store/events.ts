@@ -2,17 +2,10 @@
  * The feed of what happened. Events are written in the transaction of the state that they report; a publisher numbers them
  * after the commit, so that a follower who has read up to a number has missed nothing below it.
  */
-import { sql, type Selectable } from 'kysely'
+import { sql } from 'kysely'
 import { insertEach, rowsIn } from './bulk.ts'
-import type { EventsTable, EventTargetsTable } from './schema/index.ts'
 import type { Store, Tx } from './store.ts'
-
-export type EventRow = Selectable<EventsTable>
-export type EventTargetRow = Selectable<EventTargetsTable>
-export type NewEvent = Omit<EventRow, 'seq' | 'at' | 'payload'> & {
-  payload: Record<string, unknown>
-  targets: Omit<EventTargetRow, 'event_id'>[]
-}
+import type { EventRow, EventTargetRow, NewEvent } from './event-rows.ts'
 
 /** "leaseevt" in ASCII, for PostgreSQL's advisory lock: one publisher at a time. */
 const publisherLock = '7810765853811144308'

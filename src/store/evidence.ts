@@ -8,7 +8,8 @@ import { keepOfLease } from '../model/keep.ts'
 import { isFound, isOpenRemoval } from '../model/removal/index.ts'
 import { systemActor } from '../model/removal/evidence.ts'
 import { membersIn, progressIn, whyUnreadable } from '../model/removal/record.ts'
-import type { InstanceState, LeaseState, RemovalState } from '../model/wire/index.ts'
+import type { InstanceState, LeaseState } from '../model/wire/index.ts'
+import type { RemovalState } from '../model/removal/state.ts'
 import type { Session } from './store.ts'
 
 interface Joined {

@@ -2,7 +2,8 @@
 import { sql, type Kysely } from 'kysely'
 import type { Schema } from './schema/index.ts'
 import type { DialectName } from './store.ts'
-import { migrations as all, type Migration } from './migrations/index.ts'
+import { migrations as all } from './migrations/index.ts'
+import type { Migration } from './migrations/migration.ts'
 
 export class DatabaseTooNewError extends Error {
   readonly code = 'database_too_new'

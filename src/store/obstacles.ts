@@ -1,6 +1,6 @@
 /** All that may stand in the way of a removal, in one statement: every removal asks before its fresh read, and once more with its intent. */
 import { sql } from 'kysely'
-import type { HoldFacts } from '../model/removal/index.ts'
+import type { HoldFacts } from '../model/removal/holds-index.ts'
 import { forkStop, stopText, type Stop, type StopCode } from '../model/stop.ts'
 import type { Session } from './store.ts'
 

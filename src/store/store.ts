@@ -5,7 +5,7 @@
  * for it. What `write` resolved with is durable: it survives `kill -9` and a power cut.
  */
 import type { Kysely } from 'kysely'
-import type { NewEvent } from './events.ts'
+import type { NewEvent } from './event-rows.ts'
 import type { Schema } from './schema/index.ts'
 
 export type Db = Kysely<Schema>

@@ -1,6 +1,7 @@
 /** Answers that somebody who is new to the commands gets: what was changed of their input, what was there before, what is not there. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { EventView, FreezeView, HoldView } from '../../src/model/wire/index.ts'
+import type { EventView, HoldView } from '../../src/model/wire/index.ts'
+import type { FreezeView } from '../../src/model/wire/status.ts'
 import { leaseView, startCoordinator, type FakeCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
 

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type DirectBoxes, bornMs, directBoxes } from '../support/direct-boxes.ts'
 import { listAll } from './listing.ts'
 import { context, createRequest } from './request.ts'
-import type { ConformanceWorld } from './suite.ts'
+import type { ConformanceWorld } from './world.ts'
 
 export const directConformance = (name: string, setup: () => Promise<ConformanceWorld>): void => {
   describe(`${name} keeps the contract for direct boxes`, () => {

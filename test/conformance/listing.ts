@@ -4,7 +4,7 @@ import type { Contradiction, Coverage, CreateRequest, ListedResource, Provider, 
 import { letterFirst } from '../../src/lib/ids.ts'
 import type { Ref } from '../../src/model/ids.ts'
 import { context, createRequest, created } from './request.ts'
-import type { ConformanceTraits, ConformanceWorld } from './suite.ts'
+import type { ConformanceTraits, ConformanceWorld } from './world.ts'
 
 export interface Listing {
   resources: ListedResource[]

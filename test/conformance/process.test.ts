@@ -8,7 +8,8 @@ import { parseImmutableId } from '../../src/providers/process/identity.ts'
 import { states } from '../../src/providers/process/list.ts'
 import { argumentsOf, carriesRef, openBoxes, pids, running, uniqueSleep, until } from '../providers/process/support.ts'
 import { context } from './request.ts'
-import { type ConformanceWorld, providerConformance } from './suite.ts'
+import { providerConformance } from './suite.ts'
+import type { ConformanceWorld } from './world.ts'
 
 const initOf = (resource: ResourceIdentity) => {
   const identity = parseImmutableId(resource.immutableId)

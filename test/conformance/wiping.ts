@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { Provider, ResourceIdentity, Wipe, WipeContext } from '../../src/providers/contract.ts'
 import { context, createRequest, created, rearming } from './request.ts'
-import type { ConformanceTraits, ConformanceWorld } from './suite.ts'
+import type { ConformanceTraits, ConformanceWorld } from './world.ts'
 
 const wiping = (stands = true): WipeContext => ({ ...context(), stands: () => stands })
 

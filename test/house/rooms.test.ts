@@ -118,6 +118,9 @@ describe('the linter', () => {
     impure.forEach((expression, index) => {
       for (const room of ['model', 'engine']) write(`src/${room}/impure${index}.ts`, `export const a = ${expression}\n`)
     })
+    write('src/lib/cycle-a.ts', "import type { B } from './cycle-b.ts'\nexport interface A {\n  b: B\n}\n")
+    write('src/lib/cycle-b.ts', "import type { A } from './cycle-a.ts'\nexport interface B {\n  a: A\n}\n")
+    write('src/lib/no-cycle.ts', "import type { A } from './cycle-a.ts'\nexport type C = A\n")
     const oxlint = join(root, 'node_modules', '.bin', 'oxlint')
     const output = await new Promise<string>((resolve) => {
       execFile(oxlint, ['-c', '.oxlintrc.json', '-f', 'json', 'src'], { cwd: folder, maxBuffer: 1 << 26 }, (_error, stdout) =>
@@ -138,6 +141,11 @@ describe('the linter', () => {
         : [`${sample.file} importing ${sample.specifier}: the linter ${caught ? 'forbids' : 'allows'}, the rule: ${why}`]
     })
     expect(differences).toEqual([])
+  })
+
+  it('reports a cycle of type-only imports, but not a file that imports from one', () => {
+    expect(findings.get('src/lib/cycle-a.ts')).toEqual(['import(no-cycle)'])
+    expect(findings.get('src/lib/no-cycle.ts')).toBeUndefined()
   })
 
   it('knows forbidden imports and allowed ones among the samples', () => {

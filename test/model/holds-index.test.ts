@@ -1,7 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { holdAmong } from '../../src/model/removal/holds-index.ts'
-import type { HoldFacts } from '../../src/model/removal/index.ts'
+import { holdAmong, type HoldFacts } from '../../src/model/removal/holds-index.ts'
 import { countingHolds, membership, targetOf } from '../simulation/soak/scale.ts'
 
 const types = ['resource', 'instance', 'lease', 'project', 'scope'] as const

@@ -17,9 +17,9 @@ import {
   sameResource,
   type Bound,
   type FreshRead,
-  type HoldFacts,
   type Identity,
 } from '../../src/model/removal/index.ts'
+import type { HoldFacts } from '../../src/model/removal/holds-index.ts'
 import { forkStop } from '../../src/model/stop.ts'
 
 describe('when a failed removal is tried again (leases R40, R47)', () => {

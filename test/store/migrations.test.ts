@@ -5,7 +5,8 @@ import { openPostgresStore } from '../../src/store/postgres/index.ts'
 import { openSqliteStore } from '../../src/store/sqlite/index.ts'
 import type { Store } from '../../src/store/store.ts'
 import { eachStore } from '../support/stores.ts'
-import { fixtures, type Fixture } from './fixtures/index.ts'
+import { fixtures } from './fixtures/index.ts'
+import type { Fixture } from './fixtures/fixture.ts'
 
 const openAt = (target: string, version: number): Promise<Store> => {
   const upTo = migrations.filter((one) => one.number <= version)

@@ -1,7 +1,7 @@
 /** The audit, its chain, and receipts. */
 import { Type } from 'typebox'
 import { auditKinds, type AuditProblemView, type ReceiptCallView, type ReceiptFoundView } from '../../model/wire/audit.ts'
-import { removalStates } from '../../model/wire/index.ts'
+import { removalStates } from '../../model/removal/state.ts'
 import {
   anything,
   closed,

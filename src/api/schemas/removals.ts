@@ -1,6 +1,6 @@
 /** Removals: how far each is, and what a person says of it. */
 import { Type } from 'typebox'
-import { removalStates } from '../../model/wire/index.ts'
+import { removalStates } from '../../model/removal/state.ts'
 import { closed, component, flag, limit, may, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
 
 export const removalQuery = closed({

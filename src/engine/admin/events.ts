@@ -1,6 +1,7 @@
 /** The feed of what happened, as a reader sees it: its own project's events, or all for a token over every project. */
 import type { EventView } from '../../model/wire/index.ts'
-import { newestEvent, readEvents, type EventRow, type EventTargetRow } from '../../store/events.ts'
+import { newestEvent, readEvents } from '../../store/events.ts'
+import type { EventRow, EventTargetRow } from '../../store/event-rows.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { requireKnown } from '../known.ts'

@@ -1,6 +1,6 @@
 /** Freezes: the stop switch. No removal begins in a frozen scope, or in any with `*`. */
 import { LeaseholdError } from '../../model/errors.ts'
-import type { FreezeView } from '../../model/wire/index.ts'
+import type { FreezeView } from '../../model/wire/status.ts'
 import { appendEvents } from '../../store/events.ts'
 import { everyScope, freeze, listFreezes as list, unfreeze, type FreezeRow } from '../../store/holds.ts'
 import { wakeHeldRemovals } from '../../store/removals.ts'

@@ -3,7 +3,7 @@
  * (orphans R86). The events of a deletion are stored at any setting.
  */
 import { isLasting } from '../../model/codes.ts'
-import type { NewEvent } from '../../store/events.ts'
+import type { NewEvent } from '../../store/event-rows.ts'
 import type { News, Session, Store, Tx } from '../../store/store.ts'
 import type { Log } from '../context.ts'
 

@@ -1,5 +1,6 @@
 /** Which boxes of fleets are set aside, and by what: the same for whoever takes one, counts them, or tells of them. */
-import { resourceKey, type HoldFacts } from '../../model/removal/index.ts'
+import { resourceKey } from '../../model/removal/index.ts'
+import type { HoldFacts } from '../../model/removal/holds-index.ts'
 import { setAsideBy } from '../../model/set-aside.ts'
 import type { Stop } from '../../model/stop.ts'
 import { attemptsOf } from '../../store/attempts.ts'

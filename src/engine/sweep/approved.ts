@@ -12,8 +12,7 @@ import { event, type Target } from '../record.ts'
 import { iso } from '../views.ts'
 import type { Judged } from './judge-all.ts'
 import type { SweepWork } from './load.ts'
-import type { OrphanEntry } from './plan.ts'
-import { findingsOf } from './stood-on.ts'
+import { type OrphanEntry, findingsOf } from './stood-on.ts'
 
 const mostFacts = 12
 

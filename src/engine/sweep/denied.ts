@@ -3,7 +3,7 @@ import type { Session, Tx } from '../../store/store.ts'
 import { reportFinding, resolveAbout } from '../record.ts'
 import { unswept } from '../../store/findings.ts'
 import type { SweepWork } from './load.ts'
-import type { Inspected } from './run.ts'
+import type { Inspected } from './inspected.ts'
 
 interface DeniedKind {
   /** `provider/location/kind`. */

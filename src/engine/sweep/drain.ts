@@ -6,7 +6,7 @@ import { dropCells } from '../../store/cells.ts'
 import { readInstallation } from '../../store/installation.ts'
 import type { Tx } from '../../store/store.ts'
 import type { SweepWork } from './load.ts'
-import type { Inspected } from './run.ts'
+import type { Inspected } from './inspected.ts'
 
 /** Is there nothing of ours left, and is that proved? Then a deleted backend has drained (orphans R34, U7). */
 export const isDrained = (work: SweepWork, inspected: Inspected): boolean =>

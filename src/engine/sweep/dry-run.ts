@@ -7,7 +7,8 @@ import { advanceOrphan, openOf, type Noted } from './findings.ts'
 import { factsOf, factsWithout } from './index.ts'
 import type { SweepWork } from './load.ts'
 import { loadApproved } from './approved.ts'
-import { beginsNow, countsIn, eligibleOrphans, planSweep, type OrphanEntry, type Planned } from './plan.ts'
+import { beginsNow, countsIn, eligibleOrphans, planSweep, type Planned } from './plan.ts'
+import type { OrphanEntry } from './stood-on.ts'
 import { inspect } from './run.ts'
 
 export interface DryRun {

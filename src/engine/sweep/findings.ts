@@ -10,15 +10,13 @@ import { fact, type Verdict } from '../../model/sweep/verdict-case.ts'
 import { resourceKey } from '../../model/removal/index.ts'
 import type { AttemptId, Ref, ScopeId } from '../../model/ids.ts'
 import type { Contradiction } from '../../providers/contract.ts'
-import type { FindingRow } from '../../store/findings.ts'
-import { markReported, unswept } from '../../store/findings.ts'
+import { type FindingRow, markReported, unswept } from '../../store/findings.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { event, reportFinding, resolveAbout, type Target } from '../record.ts'
 import type { Judged } from './judge-all.ts'
 import type { SweepWork } from './load.ts'
-import { membersOf, shownMember, unshown } from './shown.ts'
-import type { StillThere, StillTold } from './still-there.ts'
+import { membersOf, shownMember, unshown, type StillThere, type StillTold } from './shown.ts'
 
 const codeOf = (verdict: Verdict): FindingCode | null => {
   if (!reasonOf(verdict.reason).finding) return null

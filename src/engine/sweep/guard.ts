@@ -9,7 +9,7 @@ import type { ExactReads } from './exact-reads.ts'
 import type { Expected } from './expected.ts'
 import type { Listing } from './listing.ts'
 import type { SweepWork } from './load.ts'
-import type { Inspected } from './run.ts'
+import type { Inspected } from './inspected.ts'
 
 const letPassOf = (cleanup: CleanupRow): LetPass | null => (cleanup.let_pass === null ? null : (JSON.parse(cleanup.let_pass) as LetPass))
 

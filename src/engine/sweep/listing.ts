@@ -4,7 +4,8 @@
  */
 import { createHash } from 'node:crypto'
 import { giveWay } from '../../lib/turns.ts'
-import { showsBound, type SeenResource, type SweepPolicy } from '../../model/sweep/evidence.ts'
+import { showsBound, type SweepPolicy } from '../../model/sweep/evidence.ts'
+import type { SeenResource } from '../../model/sweep/seen.ts'
 import { cellKey, type CoverageReport } from '../../model/sweep/inventory.ts'
 import { isRef } from '../../model/ids.ts'
 import { isPlainlyTracked } from '../../model/sweep/plainly-tracked.ts'

@@ -19,18 +19,13 @@ import { isFound } from '../../model/removal/index.ts'
 import { shapeOfGroup } from '../../model/sweep/verdict-protection.ts'
 import type { Ended } from '../remove/ended.ts'
 import { openRemovals } from '../remove/open.ts'
-import type { Noted } from './findings.ts'
-import { fingerprintOf } from './findings.ts'
+import { type Noted, fingerprintOf } from './findings.ts'
 import type { SweepWork } from './load.ts'
-import { findingsOf, stoodOn, type Ground } from './stood-on.ts'
+import { findingsOf, stoodOn, type Ground, type OrphanEntry } from './stood-on.ts'
 
 const dayMs = 86_400_000
 /** A kind of removal that is so long ago that none of it is among these begins as a canary again, which is the careful side. */
 const historyLimit = 500
-
-export interface OrphanEntry extends PlanEntry {
-  noted: Noted
-}
 
 /** For people and for comparing: no part of the fingerprint, so that a stop or a start begins no quarantine anew. */
 const statesOf = ({ members }: Group): string =>

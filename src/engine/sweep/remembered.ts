@@ -2,7 +2,7 @@
  * What protected a group when an earlier sweep told of it, and can't be listed now, may protect it still (leases R68): other kinds are judged without it (orphans
  * R102), but what is known to protect is not unknown. The same holds of a member whose labels were read then and that shows not one now (case I2).
  */
-import type { SeenResource } from '../../model/sweep/evidence.ts'
+import type { SeenResource } from '../../model/sweep/seen.ts'
 import type { Inventory } from '../../model/sweep/inventory.ts'
 import { isBare } from '../../model/sweep/tag-shape.ts'
 import { conclude, fact, type Verdict } from '../../model/sweep/verdict-case.ts'

@@ -5,7 +5,7 @@ import { appendEvents } from '../../store/events.ts'
 import { addStop, everywhere, listStops } from '../../store/stops.ts'
 import type { Tx } from '../../store/store.ts'
 import { event, reportFinding } from '../record.ts'
-import type { Inspected } from './run.ts'
+import type { Inspected } from './inspected.ts'
 
 /** Enough for a person to find them. */
 const mostNamed = 20

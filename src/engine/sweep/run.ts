@@ -2,43 +2,21 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import type { SweepPolicy } from '../../model/sweep/evidence.ts'
-import type { Expectation, Inventory } from '../../model/sweep/inventory.ts'
 import { isProvedOurs } from '../../model/sweep/verdict-case.ts'
-import type { VerdictReason } from '../../model/sweep/verdict-reasons.ts'
 import { usedLocations } from '../../store/attempts.ts'
 import { passWaits } from '../budget/waits.ts'
 import type { EngineContext } from '../context.ts'
 import { explainUnseen } from './exact-reads.ts'
 import { compareWithLedger, type Expected } from './expected.ts'
 import { expectationOf } from './guard.ts'
-import { judgeAll, seal, type Judged } from './judge-all.ts'
+import { judgeAll, seal } from './judge-all.ts'
 import { listScope, type Listing } from './listing.ts'
 import { policyOf, type SweepWork } from './load.ts'
 import { rememberProtection } from './remembered.ts'
-import { judgeStillThere, type StillTold } from './still-there.ts'
-import { judgeVanished, type Vanished } from './vanished.ts'
+import { judgeStillThere } from './still-there.ts'
+import { judgeVanished } from './vanished.ts'
+import type { Inspected } from './inspected.ts'
 
-export interface Inspected {
-  kind: 'inspected'
-  scope: string
-  /** The account in the provider's words. */
-  account: string
-  listing: Listing
-  inventory: Inventory
-  judged: Judged[]
-  vanished: Vanished[]
-  /** What was told of before and is not listed as ours. */
-  stillTold: StillTold
-  verdicts: Partial<Record<VerdictReason, number>>
-  /** Groups that are proved ours, the tracked ones included: what a copy of our tags adds raises no limit (I8). */
-  oursInScope: number
-  /** With those of which nobody knows. */
-  mayBeOurs: number
-  expected: number
-  seen: number
-  /** What the guard on counts was asked. */
-  counts: Expectation
-}
 export type Inspection =
   | Inspected
   | { kind: 'raised'; startedAt: number; error: string }

@@ -1,6 +1,6 @@
 /** A resource as a listing showed it, as a finding keeps it for whoever asks why. */
 import { redact } from '../../lib/redact.ts'
-import type { SeenResource } from '../../model/sweep/evidence.ts'
+import type { SeenResource } from '../../model/sweep/seen.ts'
 import { completeCell, type Inventory } from '../../model/sweep/inventory.ts'
 import { maskedValue } from '../../model/report-filter.ts'
 import type { FindingRow } from '../../store/findings.ts'
@@ -48,3 +48,14 @@ export const shownMember = (seen: SeenResource): ShownMember & SeenResource['res
   attachedTo: [...seen.attachedTo],
   labels: seen.labels === null ? null : shownLabels(seen.labels),
 })
+
+/** What stays told: why, and whether this listing should have shown it as ours. */
+export interface StillThere {
+  why: string
+  hidden: boolean
+  /** Those of it that stay told by that. */
+  members: readonly Partial<ShownMember>[]
+}
+
+/** By finding: null is over; of what is listed by its leader, that all of it is accounted for. What is not among them was not looked at. */
+export type StillTold = ReadonlyMap<string, StillThere | null>

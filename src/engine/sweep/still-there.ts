@@ -16,21 +16,11 @@ import type { EngineContext } from '../context.ts'
 import { couldShow, openOf } from './findings.ts'
 import type { Judged } from './judge-all.ts'
 import type { SweepWork } from './load.ts'
-import { membersOf, type ShownMember } from './shown.ts'
+import { membersOf, type ShownMember, type StillThere, type StillTold } from './shown.ts'
 
 const atOnce = 8
 /** More are left as they are, and asked for by later sweeps. */
 const mostReads = 500
-
-/** What stays told: why, and whether this listing should have shown it as ours. */
-export interface StillThere {
-  why: string
-  hidden: boolean
-  /** Those of it that stay told by that. */
-  members: readonly Partial<ShownMember>[]
-}
-/** By finding: null is over; of what is listed by its leader, that all of it is accounted for. What is not among them was not looked at. */
-export type StillTold = ReadonlyMap<string, StillThere | null>
 
 type Member = Partial<ShownMember> & { immutableId: string }
 

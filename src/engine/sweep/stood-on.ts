@@ -7,7 +7,8 @@ import type { FoundEvidence } from '../../model/removal/evidence.ts'
 import type { Topology } from '../../model/removal/topology.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import type { Session } from '../../store/store.ts'
-import type { OrphanEntry } from './plan.ts'
+import type { PlanEntry } from '../../model/sweep/limits.ts'
+import type { Noted } from './findings.ts'
 
 export interface Ground {
   project: string
@@ -61,4 +62,8 @@ export const stoodOn = (entry: OrphanEntry, finding: string | null, ground: Grou
     proofs: verdict.proofs,
     facts: verdict.facts.slice(0, mostFacts).map(({ fact, source, at }) => ({ fact: redact(fact), source, at })),
   }
+}
+
+export interface OrphanEntry extends PlanEntry {
+  noted: Noted
 }

@@ -6,7 +6,7 @@ import { cellsOf, saveCells, type CellRow, type CellsOf } from '../../store/cell
 import type { Tx } from '../../store/store.ts'
 import { tagsIn } from './guard.ts'
 import type { SweepWork } from './load.ts'
-import type { Inspected } from './run.ts'
+import type { Inspected } from './inspected.ts'
 
 type Kept = Omit<CellRow, keyof CellsOf>
 

@@ -1,5 +1,4 @@
 /** Holds by what they are on: a scope may have hundreds, and a sweep asks them of every group that it judges (case M8). */
-import type { HoldFacts } from './index.ts'
 
 export interface HoldTargets {
   resourceKeys: Iterable<string>
@@ -42,4 +41,10 @@ export const holdAmong = (holds: readonly HoldFacts[], on: HoldTargets): HoldFac
   look('project', on.project)
   look('scope', on.scope)
   return first === undefined ? undefined : holds[first]
+}
+
+export interface HoldFacts {
+  id: string
+  targetType: 'resource' | 'instance' | 'lease' | 'project' | 'scope'
+  targetId: string
 }

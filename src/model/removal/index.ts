@@ -1,8 +1,8 @@
 /** When a removal is tried again, and what a fresh read or an answer means for it. */
-import { holdAmong } from './holds-index.ts'
+import { holdAmong, type HoldFacts } from './holds-index.ts'
 import type { Stop } from '../stop.ts'
 import type { SweepMode } from '../settings/sweep.ts'
-import type { RemovalState } from '../wire/index.ts'
+import type { RemovalState } from './state.ts'
 
 const retryMs = 300_000
 const steadyFailures = 12
@@ -164,12 +164,6 @@ export interface RemovalTarget {
 
 /** `provider/location/native-id`, as people and holds name a resource. */
 export const resourceKey = (provider: string, location: string, nativeId: string): string => `${provider}/${location}/${nativeId}`
-
-export interface HoldFacts {
-  id: string
-  targetType: 'resource' | 'instance' | 'lease' | 'project' | 'scope'
-  targetId: string
-}
 
 const stops = (one: string | Stop, target: RemovalTarget): boolean => {
   if (typeof one === 'string') return false

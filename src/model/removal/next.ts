@@ -3,7 +3,7 @@ import { credentialsAgain } from '../account.ts'
 import { waitText } from '../budget.ts'
 import { canWithdraw, failsOn, isFound, isOverRemoval, stuckAfter, type Failing } from './index.ts'
 import type { SweepMode } from '../settings/sweep.ts'
-import type { RemovalState } from '../wire/index.ts'
+import type { RemovalState } from './state.ts'
 
 export interface RemovalStanding extends Failing {
   id: string

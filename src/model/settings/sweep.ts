@@ -2,7 +2,7 @@
  * The sweep's settings of each provider, with where each came from (orphans R67, R73-R75a, U1). An empty variable counts as unset; an explicit 0 is 0
  * where 0 means something (case H3); whatever is neither is refused with the variable's name.
  */
-import type { Setting } from './config.ts'
+import type { Setting } from './index.ts'
 
 export const sweepModes = ['report', 'delete', 'off'] as const
 export type SweepMode = (typeof sweepModes)[number]

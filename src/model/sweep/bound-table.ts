@@ -6,7 +6,8 @@
  * ever (orphans R49). Refs are exact (36^12 is below 2^63); of the rest there are hashes of 62 bits, salted for each sweep, so that a stranger that passes by
  * chance passes in one sweep and no other, and can't be made to.
  */
-import type { SeenResource, SweepPolicy } from './evidence.ts'
+import type { SweepPolicy } from './evidence.ts'
+import type { SeenResource } from './seen.ts'
 import { claimedEpoch } from '../mac.ts'
 
 export interface BoundWords {

@@ -3,29 +3,10 @@
  * `SeenResource`; the engine makes the rest from rows that it read in one statement (orphans R46, R47). Times in ms.
  */
 import type { Own } from './own.ts'
-import type { HoldFacts } from '../removal/index.ts'
+import type { HoldFacts } from '../removal/holds-index.ts'
 import type { Topology } from '../removal/topology.ts'
 import type { InstanceState, LeaseState } from '../wire/index.ts'
-
-/** One resource as a listing shows it. */
-export interface SeenResource {
-  resource: { scope: string; location: string; kind: string; nativeId: string; immutableId: string }
-  /** Null: absent or unreadable. */
-  tags: { ref: string | null; installation: string | null; attempt: string | null; mac: string | null }
-  fixedAttemptToken: string | null
-  providerState: string
-  existence: 'exists' | 'going' | 'gone'
-  name: string
-  createdAt: number | null
-  /** Null: unreadable, which is not the same as none (case I2). */
-  labels: Readonly<Record<string, string>> | null
-  /** Native ids. */
-  attachedTo: readonly string[]
-  /** Why the provider's own rules forbid taking it back in this shape. */
-  reportOnly: string | null
-  /** Native ids of what the provider deletes with it. */
-  takesAlong?: readonly string[]
-}
+import type { SeenResource } from './seen.ts'
 
 export interface LedgerEvidence {
   project: string

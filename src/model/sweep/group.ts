@@ -2,7 +2,7 @@
  * What one attempt made, as far as a listing shows it: by location, ref and attempt token, then by attachment, never by ref alone (orphans R13, R60,
  * U14). A copy with copied tags is a group of its own: a group has one owner resource at most, and may have lost it (R19).
  */
-import type { SeenResource } from './evidence.ts'
+import type { SeenResource } from './seen.ts'
 
 export interface Group {
   location: string

@@ -1,5 +1,5 @@
 /** What this installation knows of itself when it judges what a listing shows, and what tells it that its ledger is older than the world (decisions 6). */
-import type { SeenResource } from './evidence.ts'
+import type { SeenResource } from './seen.ts'
 import type { Group } from './group.ts'
 import type { MacVerdict } from '../mac.ts'
 import type { VerdictReason } from './verdict-reasons.ts'

@@ -5,7 +5,8 @@
  *    came back under the same token with another id was not made by that attempt, or
  *  - for an internal resource attached to an owner resource that is itself proved: a creation inside that attempt's time.
  */
-import { isResourceOf, type AttemptEvidence, type RefEvidence, type SeenResource, type SweepPolicy } from './evidence.ts'
+import { isResourceOf, type AttemptEvidence, type RefEvidence, type SweepPolicy } from './evidence.ts'
+import type { SeenResource } from './seen.ts'
 import type { Group } from './group.ts'
 import type { ReasonOf } from './verdict-reasons.ts'
 

@@ -1,5 +1,6 @@
 /** What a large listing lets go of without a judgement of its own. */
-import { boundAttempt, isActive, isResourceOf, type RefEvidence, type SeenResource, type SweepPolicy } from './evidence.ts'
+import { boundAttempt, isActive, isResourceOf, type RefEvidence, type SweepPolicy } from './evidence.ts'
+import type { SeenResource } from './seen.ts'
 import { claimedEpoch } from '../mac.ts'
 
 /**

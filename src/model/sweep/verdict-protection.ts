@@ -1,11 +1,12 @@
 /** Who, or what, protects what is provably ours: a hold, a label, and the shape that its provider lets be taken back; see `verdict.ts`. */
-import type { Fact, RefEvidence, RemovalEvidence, SeenResource } from './evidence.ts'
+import type { Fact, RefEvidence, RemovalEvidence } from './evidence.ts'
+import type { SeenResource } from './seen.ts'
 import { expiryLabel } from '../expiry-label.ts'
 import { goneBefore } from '../removal/gone-before.ts'
 import type { Group } from './group.ts'
-import { holdAmong } from '../removal/holds-index.ts'
+import { holdAmong, type HoldFacts } from '../removal/holds-index.ts'
 import { keepLabel } from '../keep.ts'
-import { resourceKey, type HoldFacts } from '../removal/index.ts'
+import { resourceKey } from '../removal/index.ts'
 import { shapeOf, type Shape, type ShapeMember, type Topology } from '../removal/topology.ts'
 import { conclude, fact, type Case, type Other, type Verdict } from './verdict-case.ts'
 

@@ -1,5 +1,5 @@
 /** What the HTTP API answers of the audit, its chain and receipts; see `index.ts`. */
-import type { RemovalState } from './index.ts'
+import type { RemovalState } from '../removal/state.ts'
 
 /** intent: about to be asked for; outcome: what the provider answered; proof: absence was proved; operator: what a person did to a safety switch. */
 export type AuditKind = 'intent' | 'outcome' | 'proof' | 'operator'

@@ -2,6 +2,7 @@
  * What the HTTP API answers and `--json` prints. Times are ISO 8601 UTC with milliseconds; absent, null and empty differ:
  * a field that does not apply yet is null, never left out, unless marked optional.
  */
+import type { RemovalState } from '../removal/state.ts'
 
 export type * from './fleets.ts'
 export type * from './installation.ts'
@@ -12,12 +13,6 @@ export type * from './sweeps.ts'
 export type LeaseState = 'provisioning' | 'active' | 'released' | 'expired' | 'failed'
 export const leaseStates: readonly LeaseState[] = ['provisioning', 'active', 'released', 'expired', 'failed']
 export type InstanceState = 'pending' | 'provisioning' | 'idle' | 'busy' | 'terminating' | 'terminated'
-/**
- * `preparing`: reserved, identity not bound yet; `gone`: absence verified; `gave-up`: no longer tried, and not gone (orphans R91); `closed`: a person said that
- * nothing more is to be done, and proved nothing.
- */
-export const removalStates = ['preparing', 'removing', 'verifying', 'gone', 'gave-up', 'closed'] as const
-export type RemovalState = (typeof removalStates)[number]
 
 export interface CleanupView {
   /** none: nothing ordered; failed: the last try failed and `retryAt` is set; held: a hold or a freeze stops it; gave-up: it is no longer tried; closed: a person ended it; wiping: its box is to go back to its fleet; returned: it did, and nothing of its holder is left in it. */
@@ -213,13 +208,6 @@ export interface HoldView {
   removedAt: string | null
   /** Only in the answer to adding one on what nobody has seen yet. */
   warning?: string
-}
-export interface FreezeView {
-  /** `*` stops every scope. */
-  scope: string
-  reason: string
-  createdBy: string
-  createdAt: string
 }
 /** How far an orphan is from the time at which it may be taken back. */
 export interface QuarantineView {

@@ -1,5 +1,5 @@
 /** What the HTTP API answers of removals; see `index.ts`. */
-import type { RemovalState } from './index.ts'
+import type { RemovalState } from '../removal/state.ts'
 
 export interface RemovalMemberView {
   location: string

@@ -1,6 +1,6 @@
 /** What the coordinator says of itself. */
 import type { StopView } from './installation.ts'
-import type { FreezeView, RemovalState } from './index.ts'
+import type { RemovalState } from '../removal/state.ts'
 
 export interface CircuitView {
   provider: string
@@ -97,4 +97,12 @@ export interface StatusView {
   forPerson: string[]
   replicas: ReplicaView[]
   counts: { leases: Record<string, number>; instances: Record<string, number>; removals: Record<string, number>; findings: number }
+}
+
+export interface FreezeView {
+  /** `*` stops every scope. */
+  scope: string
+  reason: string
+  createdBy: string
+  createdAt: string
 }

@@ -2,7 +2,6 @@
  * One release onto a Swarm: a fresh look, a fresh plan, the records' intent, then networks, configs, secrets and services. Nothing is ever deleted here,
  * nothing that is not ours is changed, and every refusal comes before the first change (prune 2.3, 2.4).
  */
-import type { PlannedKind } from '../../model/prune/diff/plan.ts'
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { deployRecorded } from '../records/deploy.ts'
@@ -11,7 +10,7 @@ import { plannedClaims } from './claims.ts'
 import { observe, presentIn, recordsIn } from './observe.ts'
 import { goneClaims, isRecorded, situationOf } from './situation.ts'
 import { whyRefused } from './why-refused.ts'
-import { isWriting, writeObjects } from './write-objects.ts'
+import { isWriting, writeObjects, type ReleaseNotes } from './write-objects.ts'
 
 export interface ApplyInput {
   application: string
@@ -27,21 +26,6 @@ export interface ApplyInput {
   drift: 'converge' | 'leave'
   /** Only exactly this plan, by its hash; null: whatever the fresh plan says. */
   approved: string | null
-}
-
-export interface Written {
-  kind: PlannedKind
-  name: string
-  did: 'created' | 'updated'
-}
-
-/** What happened besides: told, and no failure. */
-export interface ReleaseNotes {
-  wrote: Written[]
-  /** Services that the Swarm rolled back from what is declared: reported, and not written again until their declaration changes (prune 2.4). */
-  rolledBack: string[]
-  /** Changed by other hands while it was written, and such. */
-  notes: string[]
 }
 
 export type ReleaseOutcome =

@@ -1,5 +1,5 @@
 /** All objects of a release, in the order in which one needs another: networks, configs, secrets, then the services that use them. */
-import type { ListedKind, PlanEntry } from '../../model/prune/diff/plan.ts'
+import type { ListedKind, PlanEntry, PlannedKind } from '../../model/prune/diff/plan.ts'
 import { nameIn, type Seen, type SeenObject } from '../../model/prune/diff/observed.ts'
 import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
 import { claimId } from '../../model/prune/swarm/stamp.ts'
@@ -7,7 +7,6 @@ import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import type { FileSpec, Labels, NamedSpec } from '../../providers/swarm/index.ts'
 import type { Applied } from '../records/deploy.ts'
 import type { RecordsContext } from '../records/write.ts'
-import type { ReleaseNotes } from './release.ts'
 import type { Situation } from './situation.ts'
 import { fileSpec, networkSpec, serviceSpec, type Ids } from './specs.ts'
 import { makeObject, relabelObject, updateService, type ObjectOutcome, type Target } from './write-object.ts'
@@ -93,4 +92,19 @@ const idsOf = ({ observed }: Situation): Ids => {
     config: ids(observed.configs, file),
     secret: ids(observed.secrets, file),
   }
+}
+
+/** What happened besides: told, and no failure. */
+export interface ReleaseNotes {
+  wrote: Written[]
+  /** Services that the Swarm rolled back from what is declared: reported, and not written again until their declaration changes (prune 2.4). */
+  rolledBack: string[]
+  /** Changed by other hands while it was written, and such. */
+  notes: string[]
+}
+
+export interface Written {
+  kind: PlannedKind
+  name: string
+  did: 'created' | 'updated'
 }

@@ -9,7 +9,7 @@ import type { Tx } from '../../store/store.ts'
 import { backendOf, endFindings, openFindings } from '../sweep/watch.ts'
 import type { LoopContext } from './context.ts'
 import { PruneSettingsError } from './options.ts'
-import type { Swarms } from './swarms.ts'
+import type { Swarms } from './swarm-place.ts'
 
 /** Its removals stay open: should the Swarm return, they alone can scale up again what they scaled down. */
 const abandon = async (tx: Tx, controllerId: string, one: OwnedSwarm): Promise<void> => {

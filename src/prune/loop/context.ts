@@ -4,9 +4,7 @@ import type { EngineCalls } from '../../providers/swarm/index.ts'
 import type { Store } from '../../store/store.ts'
 import type { Identity } from '../controller/identity.ts'
 import type { GitLimits } from '../git/run.ts'
-import type { ReachOptions } from '../volumes/reach.ts'
-import type { AppSetLocation } from './options.ts'
-import type { Pruning } from '../sweep/context.ts'
+import type { LimitPolicy } from '../../model/sweep/limits.ts'
 
 export interface LoopTime {
   /** ms of a clock that only goes forward; never the store's, never the wall's (I4). */
@@ -51,3 +49,28 @@ export interface LoopContext {
   /** Ends with the process. */
   signal: AbortSignal
 }
+
+export interface Pruning {
+  /** The controller's opt-ins: for applications that left the app set, or the Swarm (prune R13, R44). */
+  prune: boolean
+  pruneVolumes: boolean
+  /** How long the quarantine lasts, and then how long services stay at zero before anything is deleted. */
+  graceMs: number
+  limits: LimitPolicy
+  /** The stack that the controller runs as; null: it is found by the container that this process runs in, if any (prune R27). */
+  ownStack: string | null
+}
+
+export interface ReachOptions {
+  /** Any image with Node.js; null: no job is run. */
+  image: string | null
+  /** By names that are for people only: each Engine is asked which node it is. */
+  engines: ReadonlyMap<string, EngineCalls>
+}
+
+export type AppSetLocation =
+  /** One file, mounted or written by hand; it must be readable at the start. */
+  | { mode: 'file'; path: string }
+  /** A folder that another process publishes to. */
+  | { mode: 'folder'; folder: string; path: string }
+  | { mode: 'git'; url: string; revision: string; path: string }

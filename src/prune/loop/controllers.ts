@@ -10,7 +10,7 @@ import { reclaimController } from '../controller/reclaim.ts'
 import type { RecordsContext } from '../records/write.ts'
 import type { DeclaredFrom } from '../../model/prune/holds.ts'
 import type { LoopContext } from './context.ts'
-import type { SwarmPlace, Swarms } from './swarms.ts'
+import type { SwarmPlace, Swarms } from './swarm-place.ts'
 
 export interface ControllerWords {
   /**

@@ -18,13 +18,13 @@ import { leftoversOf } from './leftovers.ts'
 import { runPass, type PassContext } from './pass.ts'
 import type { AppSetView, LeftoversView, SwarmView } from './service.ts'
 import type { Sources } from './sources.ts'
-import type { Swarms } from './swarms.ts'
+import type { Swarms } from './swarm-place.ts'
 import { about } from './told.ts'
 import { checkHealth, clusterOf, declarationsOf, dueAtOnce, resolveAgain } from './vouch.ts'
 import { faultLine } from '../../model/prune/fault.ts'
 import type { SweepParts } from '../sweep/context.ts'
 import { createSweeper } from '../sweep/index.ts'
-import type { PruneSweepView } from '../sweep/views.ts'
+import type { PruneSweepView } from '../sweep/view-types.ts'
 
 const leftoversMs = 60_000
 /** How often what is shown of the whole is written although nothing of it changed but times. */

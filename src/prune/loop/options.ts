@@ -1,16 +1,9 @@
 /** What a person sets for the applications of an installation. Nothing in a repository changes any of it (prune 2.1). */
 import type { EngineAddress } from '../../lib/docker/address.ts'
-import type { Pruning } from '../sweep/context.ts'
+import type { Pruning, AppSetLocation } from './context.ts'
 
 /** What a person set can't be worked with: said at the start, before anything is done. */
 export class PruneSettingsError extends Error {}
-
-export type AppSetLocation =
-  /** One file, mounted or written by hand; it must be readable at the start. */
-  | { mode: 'file'; path: string }
-  /** A folder that another process publishes to. */
-  | { mode: 'folder'; folder: string; path: string }
-  | { mode: 'git'; url: string; revision: string; path: string }
 
 export interface SwarmSetting {
   /** What `destination.swarm` calls it; `''`: the one that is meant where none is named. */

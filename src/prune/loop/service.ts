@@ -13,7 +13,7 @@ import type { Fault } from '../../model/prune/fault.ts'
 import type { PruneHold } from '../../model/prune/holds.ts'
 import type { SwarmKind } from '../../model/prune/names.ts'
 import type { Source } from '../../model/prune/source.ts'
-import type { PruneItemView, PruneSweepView } from '../sweep/views.ts'
+import type { PruneItemView, PruneSweepView } from '../sweep/view-types.ts'
 
 export type { Drift, Health, LeftReason, Note, NoteCode, RequestOutcome, Sync } from '../../model/prune/application.ts'
 

@@ -1,6 +1,6 @@
 /** What changed of an application between two of its states, as events: each is said once, when it comes to be, and not while it only stands. */
 import { event, type Target } from '../../engine/record.ts'
-import type { NewEvent } from '../../store/events.ts'
+import type { NewEvent } from '../../store/event-rows.ts'
 import type { Tx } from '../../store/store.ts'
 import type { Shown } from './entry.ts'
 import type { ReleaseView } from './service.ts'

@@ -7,7 +7,7 @@ import type { LoopContext } from './context.ts'
 import type { Entry } from './entry.ts'
 import { planApplication } from './plan.ts'
 import type { Sources } from './sources.ts'
-import type { Swarms } from './swarms.ts'
+import type { Swarms } from './swarm-place.ts'
 
 interface Running {
   entries: ReadonlyMap<string, Entry>

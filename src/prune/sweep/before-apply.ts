@@ -6,14 +6,14 @@ import { pruneFirst } from '../../model/prune/sweep/prune-first.ts'
 import { openPruneRemovals } from '../../store/prune/removals.ts'
 import type { Look } from '../loop/looks.ts'
 import type { PlannedApplication } from '../loop/plan.ts'
-import type { SwarmPlace } from '../loop/swarms.ts'
+import type { SwarmPlace } from '../loop/swarm-place.ts'
 import { claimsOf } from '../records/read.ts'
 import type { SweepParts } from './context.ts'
 import { declaresAgain, sameName } from './declarations.ts'
 import { readOf, runningOf } from './judge.ts'
 import { nodesOn } from '../volumes/nodes.ts'
 import { ownStackOn } from './survey.ts'
-import type { PruneItemView } from './views.ts'
+import type { PruneItemView } from './view-types.ts'
 
 /** `restore`, `prune-first`: what it waits for. `refuse`: a person must look. */
 export type BeforeApply = { kind: 'apply' } | { kind: 'restore' | 'prune-first' | 'refuse'; why: string }

@@ -1,5 +1,5 @@
 /** What the parts of a sweep work with. */
-import { defaultLimits, type LimitPolicy } from '../../model/sweep/limits.ts'
+import { defaultLimits } from '../../model/sweep/limits.ts'
 import { releaseKey, swarmScope, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
 import type { Place } from '../../model/prune/places.ts'
 import { heldBy } from '../../model/removal/index.ts'
@@ -7,22 +7,11 @@ import { defaultGraceMs } from '../../model/settings/sweep.ts'
 import type { Obstacles } from '../../store/obstacles.ts'
 import type { PrunePlace } from '../../store/prune/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import type { LoopContext } from '../loop/context.ts'
+import type { LoopContext, Pruning } from '../loop/context.ts'
 import type { Holder } from '../loop/holder.ts'
-import type { SwarmPlace, Swarms } from '../loop/swarms.ts'
+import type { SwarmPlace, Swarms } from '../loop/swarm-place.ts'
 import type { Reach } from '../volumes/reach.ts'
 import type { Declarations } from './declarations.ts'
-
-export interface Pruning {
-  /** The controller's opt-ins: for applications that left the app set, or the Swarm (prune R13, R44). */
-  prune: boolean
-  pruneVolumes: boolean
-  /** How long the quarantine lasts, and then how long services stay at zero before anything is deleted. */
-  graceMs: number
-  limits: LimitPolicy
-  /** The stack that the controller runs as; null: it is found by the container that this process runs in, if any (prune R27). */
-  ownStack: string | null
-}
 
 export const noPruning: Pruning = { prune: false, pruneVolumes: false, graceMs: defaultGraceMs, limits: defaultLimits, ownStack: null }
 

@@ -1,50 +1,12 @@
 /** What prune would do, does and did, as people see it. Times are ms. */
 import { iso } from '../../engine/views.ts'
 import type { Watched } from '../../model/prune/sweep/admit.ts'
-import type { Emptied } from '../../model/prune/sweep/emptied.ts'
-import type { GateHold } from '../../model/prune/sweep/gate.ts'
 import type { Place } from '../../model/prune/places.ts'
-import { releaseKey, type PruneRemoval, type PruneRule, type PruneState, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
+import { releaseKey, type PruneRemoval, type PruneRule, type Unit } from '../../model/prune/sweep/unit.ts'
 import { eligibleAt, isEligible } from '../../model/sweep/quarantine.ts'
 import { approveCommand, type Watch } from './watch.ts'
 import { counted } from '../../lib/counted.ts'
-
-/** One release, or what one release dropped. */
-export interface PruneItemView {
-  target: string
-  release: string
-  application: string | null
-  /** Null: it is not to go. */
-  rule: PruneRule | null
-  /** `reported`: it would go, and nobody opted in. `waiting`: for a person, a hold, an apply or its turn. */
-  stage: 'spared' | 'reported' | 'quarantine' | 'waiting' | PruneState
-  why: string
-  /** When its next step is expected; null: that depends on no clock. */
-  nextAt: number | null
-  objects: readonly (UnitObject & { gone: boolean })[]
-  /** Those that are to go with it, data and all. */
-  volumes: readonly string[]
-  notes: readonly string[]
-  proof: readonly string[]
-  finding: string | null
-  removal: string | null
-}
-
-/** The newest sweep of one Swarm. */
-export interface PruneSweepView extends Emptied {
-  swarm: string
-  clusterId: string
-  sweptAt: number
-  /** The controller's own opt-in. */
-  mode: 'report' | 'delete'
-  /** `unknown`: the Swarm could not be read. */
-  gate: 'open' | 'needs-approval' | 'held' | 'unknown'
-  why: string
-  heldBy: readonly GateHold[]
-  /** What waits for a person. */
-  plan: { id: string; why: string; command: string } | null
-  items: readonly PruneItemView[]
-}
+import type { PruneItemView, PruneSweepView } from './view-types.ts'
 
 export const sparedItem = (one: Place & { application: string | null; why: string }): PruneItemView => ({
   target: releaseKey(one),

@@ -8,7 +8,8 @@ import { saveOverride } from '../../store/prune/overrides.ts'
 import { pruneRemovalsNamed, recentPruneRemovals } from '../../store/prune/removals.ts'
 import type { Store } from '../../store/store.ts'
 import type { StatusView } from '../loop/service.ts'
-import { removalItem, sparedItem, type PruneItemView } from './views.ts'
+import { removalItem, sparedItem } from './views.ts'
+import type { PruneItemView } from './view-types.ts'
 
 /** Releases that no sweep has anything to say about. */
 const bystanders = ({ applications, leftovers }: StatusView): PruneItemView[] => [

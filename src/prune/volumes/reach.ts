@@ -2,17 +2,10 @@
 import { errorText, redact } from '../../lib/redact.ts'
 import type { SwarmNode } from '../../model/prune/sweep/facts.ts'
 import type { EngineCalls } from '../../providers/swarm/index.ts'
-import type { LoopContext } from '../loop/context.ts'
+import type { LoopContext, ReachOptions } from '../loop/context.ts'
 import type { RecordsContext } from '../records/write.ts'
 import { createJobs, type Jobs } from './job.ts'
 import { nodeIdAt, type NodePort, type NodeReply, type NodeRequest, runOnNode } from './on-node.ts'
-
-export interface ReachOptions {
-  /** Any image with Node.js; null: no job is run. */
-  image: string | null
-  /** By names that are for people only: each Engine is asked which node it is. */
-  engines: ReadonlyMap<string, EngineCalls>
-}
 
 /** @returns by node id; a node that there is no way to is missing. @throws the signal's reason (prune R48) */
 export type Ask = (nodes: readonly string[], request: NodeRequest) => Promise<Map<string, NodeReply>>

@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 const due = 'due_at bigint, lock_fence bigint not null default 0, lock_owner text, lock_until bigint'
 

@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** What the schedule of sweeps and the quarantine of findings need beside the first schema. */
 export const sweeps: Migration = {

@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** What sweeps remember from one listing to the next: how far each cell was proved, which accounts do not answer, and what a person let pass. */
 export const coverage: Migration = {

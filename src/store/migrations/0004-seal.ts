@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** The chain over the audit records, and what each removal stands on. */
 export const seal: Migration = {

@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** Plans of removals that a person looks through and approves, each with what it would take back and why. */
 export const plans: Migration = {

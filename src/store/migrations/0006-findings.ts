@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** What is about a resource is about it in its account, and told to its project: ids of two accounts may be the same, and two projects may share one. */
 export const findings: Migration = {

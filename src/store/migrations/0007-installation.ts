@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** What the database knows of itself: where it lived, how often it was started, the keys of its keyed tag, and what stops its removals. */
 export const installation: Migration = {

@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** Removals of whole groups: what they would take and what they bound, why they stand still, and what a person said of that (leases R76-R91). */
 export const groups: Migration = {

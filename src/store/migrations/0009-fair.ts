@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** Looks that would else read every row: what is due of one project, while others have much more due; and whichever lease had a slug. */
 export const fair: Migration = {

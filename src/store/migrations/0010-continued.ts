@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** Removals that were gone on with: when a sweep began them first stays, beside when one last did (leases R88). */
 export const continued: Migration = {

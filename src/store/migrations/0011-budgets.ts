@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** How many calls each account gets, shared by all replicas, and which rows wait for that. */
 export const budgets: Migration = {

@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** What has ended long since leaves the tables that are worked on; what is said of it for ever stands in a row of its own. */
 export const retention: Migration = {

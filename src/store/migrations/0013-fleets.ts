@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** Boxes that are kept ready: whose they are, how long each lives, and which are being wiped for their next holder. */
 export const fleets: Migration = {

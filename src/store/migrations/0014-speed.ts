@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** What beats and crowds of removals cost: where their rows find room, and which of their looks find nothing. */
 export const speed: Migration = {

@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** Who this installation is on the Swarms that it deploys to: the keys that sign its records there, and its leases. */
 export const controllers: Migration = {

@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** What is known of the applications that this installation deploys: written by the one process that works, and read by all. */
 export const applications: Migration = {

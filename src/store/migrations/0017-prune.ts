@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** Removals on Swarms, and holds of the gate that a person let pass. Findings, plans and audit of prune are in the tables that sweeps use. */
 export const prune: Migration = {

@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** On which nodes releases keep data, and which of these nodes a removal has covered. */
 export const volumes: Migration = {

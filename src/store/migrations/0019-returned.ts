@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** A fleet's box has many leases and outlives them: those that gave it back are compacted by themselves. */
 export const returned: Migration = {

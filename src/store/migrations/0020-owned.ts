@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** Which releases a controller has on each Swarm, so that one which leaves the settings is not forgotten (prune 7.2). */
 export const owned: Migration = {

@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** What each replica decides by, so that two which differ are noticed. */
 export const settings: Migration = {

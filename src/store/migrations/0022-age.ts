@@ -1,4 +1,4 @@
-import type { Migration } from './index.ts'
+import type { Migration } from './migration.ts'
 
 /** Attempts and removals stay for ever: what a sweep or a status asks of them reads only the few that it is about. */
 export const age: Migration = {

@@ -24,15 +24,7 @@ import { returned } from './0019-returned.ts'
 import { owned } from './0020-owned.ts'
 import { settings } from './0021-settings.ts'
 import { age } from './0022-age.ts'
-
-export interface Migration {
-  number: number
-  name: string
-  mark: 'expand' | 'contract'
-  statements: string[]
-  /** What only PostgreSQL has: how it stores things, never what is in them. */
-  postgresql?: string[]
-}
+import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
   first,

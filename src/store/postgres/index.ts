@@ -5,7 +5,7 @@ import { migrateWithin } from '../migrate.ts'
 import { postgresNews } from './news.ts'
 import { outdated, queryPrepared } from './prepared.ts'
 import { postgresClock } from '../time.ts'
-import type { Migration } from '../migrations/index.ts'
+import type { Migration } from '../migrations/migration.ts'
 import type { Db, News, Session, Store, Tx } from '../store.ts'
 import { readInteger, storable } from '../values.ts'
 

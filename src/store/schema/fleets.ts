@@ -1,7 +1,7 @@
 /** The tables of fleets, and of what was let go of; see `index.ts`. */
 import type { InstanceId, LeaseId, Ref } from '../../model/ids.ts'
 import type { LeaseState } from '../../model/wire/index.ts'
-import type { Due } from './index.ts'
+import type { Due } from './due.ts'
 
 /** Instances of a backend that are kept ready. `id` is `project/name`. */
 export interface FleetsTable extends Due {

@@ -3,7 +3,8 @@
  * 0 or 1, JSON is text: what both databases store alike. `null` means "does not apply (yet)".
  */
 import type { Generated } from 'kysely'
-import type { InstanceState, LeaseState, RemovalState, Role } from '../../model/wire/index.ts'
+import type { InstanceState, LeaseState, Role } from '../../model/wire/index.ts'
+import type { RemovalState } from '../../model/removal/state.ts'
 import type {
   BudgetsTable,
   CellsTable,
@@ -20,15 +21,7 @@ import type { ReplicasTable } from './replicas.ts'
 import type { StopCode } from '../../model/stop.ts'
 import type { AuditKind } from '../../model/wire/audit.ts'
 import type { AttemptId, InstallationId, InstanceId, LeaseId, Ref, RemovalId, ScopeId } from '../../model/ids.ts'
-
-/** Columns of a table that is also a queue. `due_at` alone carries the fetch; while a row is locked it is the lock's end. */
-export interface Due {
-  due_at: number | null
-  /** Grows by one with every lock and is never set back (I3). */
-  lock_fence: Generated<number>
-  lock_owner: string | null
-  lock_until: number | null
-}
+import type { Due } from './due.ts'
 
 export interface InstallationTable {
   id: 1

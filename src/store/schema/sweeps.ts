@@ -3,7 +3,7 @@ import type { Generated } from 'kysely'
 import type { BucketName } from '../../model/budget.ts'
 import type { AttemptId, Ref, ScopeId } from '../../model/ids.ts'
 import type { PlanState } from '../../model/sweep/plans.ts'
-import type { Due } from './index.ts'
+import type { Due } from './due.ts'
 
 /** Schedules the sweeps of one backend. */
 export interface CleanupsTable extends Due {

@@ -1,12 +1,6 @@
 /** Words for the tables: one owner with one bound attempt, the resource that it made, and a listing that is complete; each test says what differs. */
-import type {
-  AttemptEvidence,
-  InstanceEvidence,
-  RefEvidence,
-  SeenResource,
-  SweepClock,
-  SweepPolicy,
-} from '../../../src/model/sweep/evidence.ts'
+import type { AttemptEvidence, InstanceEvidence, RefEvidence, SweepClock, SweepPolicy } from '../../../src/model/sweep/evidence.ts'
+import type { SeenResource } from '../../../src/model/sweep/seen.ts'
 import { formGroups, type Group } from '../../../src/model/sweep/group.ts'
 import type { Own } from '../../../src/model/sweep/own.ts'
 import { cellKey, sealInventory, type CellState, type Expectation, type Inventory } from '../../../src/model/sweep/inventory.ts'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { SeenResource } from '../../../src/model/sweep/evidence.ts'
+import type { SeenResource } from '../../../src/model/sweep/seen.ts'
 import { formGroups, leader, type Group } from '../../../src/model/sweep/group.ts'
 import { internal, machine, ref, token } from './build.ts'
 

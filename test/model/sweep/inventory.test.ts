@@ -12,7 +12,7 @@ import {
   type CoverageReport,
   type ListingReport,
 } from '../../../src/model/sweep/inventory.ts'
-import type { SeenResource } from '../../../src/model/sweep/evidence.ts'
+import type { SeenResource } from '../../../src/model/sweep/seen.ts'
 import type { Coverage, ListedResource } from '../../../src/providers/contract.ts'
 import { complete, denied, inventory, location, partial, plausible, T } from './build.ts'
 

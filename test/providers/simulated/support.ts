@@ -9,7 +9,7 @@ import { createSimulatedProvider } from '../../../src/providers/simulated/index.
 import { states } from '../../../src/providers/simulated/words.ts'
 import { type Listing, listAll } from '../../conformance/listing.ts'
 import { context, createRequest, created } from '../../conformance/request.ts'
-import type { ConformanceWorld } from '../../conformance/suite.ts'
+import type { ConformanceWorld } from '../../conformance/world.ts'
 
 export interface Clock {
   now: number

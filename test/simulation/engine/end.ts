@@ -1,11 +1,13 @@
 /** The end of a world: it settles, and then everything that is left must be accounted for. */
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { root } from '../../support/engine.ts'
-import { providerName } from './cloud.ts'
-import { nextDueAt } from './database.ts'
-import { byHand } from './people.ts'
+import { providerName, type LyingCloud } from './cloud.ts'
+import { nextDueAt, type WorldDatabase } from './database.ts'
+import { byHand, type People } from './people.ts'
 import { worldScope, type Thing } from './things.ts'
-import type { World } from './world.ts'
+import type { SweepMode } from '../../../src/model/settings/sweep.ts'
+import type { Universe } from './universe.ts'
+import type { Watch } from './watch.ts'
 
 const mostLeaps = 3000
 const longestLeapMs = 600_000
@@ -181,4 +183,15 @@ export const judgeEnd = async (world: World): Promise<void> => {
   endsTold(world)
   await sealed(world)
   await receiptsWhole(world)
+}
+
+export interface World {
+  database: WorldDatabase
+  universe: Universe
+  cloud: LyingCloud
+  watch: Watch
+  people: People
+  settings: { mode: SweepMode }
+  startedAt: number
+  now: () => number
 }

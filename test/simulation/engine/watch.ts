@@ -3,7 +3,8 @@
  * only the cloud knows; it asks no engine.
  */
 import type { CreateRequest, Provider, ResourceIdentity } from '../../../src/providers/contract.ts'
-import { heldBy, resourceKey, type HoldFacts } from '../../../src/model/removal/index.ts'
+import { heldBy, resourceKey } from '../../../src/model/removal/index.ts'
+import type { HoldFacts } from '../../../src/model/removal/holds-index.ts'
 import { keepLabel } from '../../../src/model/keep.ts'
 import type { LyingCloud } from './cloud.ts'
 import type { Violation, WorldDatabase } from './database.ts'

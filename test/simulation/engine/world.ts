@@ -7,15 +7,15 @@ import { silentLog, type Log } from '../../../src/engine/context.ts'
 import type { SweepMode } from '../../../src/model/settings/sweep.ts'
 import { root } from '../../support/engine.ts'
 import { sweepsAs } from '../../support/sweep-settings.ts'
-import { lyingCloud, providerName, type LyingCloud, type Nature } from './cloud.ts'
+import { lyingCloud, providerName, type Nature } from './cloud.ts'
 import { makeCrew, type Mutant } from './crew.ts'
 import { nextDueAt, type Violation, type WorldDatabase } from './database.ts'
 import { judgeEnd } from './end.ts'
 import { chanceOf, type Chance } from './random.ts'
-import { openUniverse, type Universe } from './universe.ts'
-import { makePeople, type People } from './people.ts'
+import { openUniverse } from './universe.ts'
+import { makePeople } from './people.ts'
 import { makeUsers } from './users.ts'
-import { openWatch, type Watch } from './watch.ts'
+import { openWatch } from './watch.ts'
 
 const t0 = Date.UTC(2026, 5, 1, 12)
 /** No orphan of a small world waits for them. */
@@ -32,17 +32,6 @@ export interface Told {
   counts: Record<string, number>
   /** Its events, in their order. */
   story: string[]
-}
-
-export interface World {
-  database: WorldDatabase
-  universe: Universe
-  cloud: LyingCloud
-  watch: Watch
-  people: People
-  settings: { mode: SweepMode }
-  startedAt: number
-  now: () => number
 }
 
 const natureOf = (chance: Chance): Nature => ({

@@ -2,17 +2,12 @@
  * One ref, what its attempts truly made, what others made to look like it, and a listing that may fail in places. Everything listed carries the truth about
  * it, which no decision is shown: who made it, and for which attempt.
  */
-import type {
-  AttemptEvidence,
-  InstanceEvidence,
-  LeaseEvidence,
-  RefEvidence,
-  SeenResource,
-  SweepPolicy,
-} from '../../../src/model/sweep/evidence.ts'
+import type { AttemptEvidence, InstanceEvidence, LeaseEvidence, RefEvidence, SweepPolicy } from '../../../src/model/sweep/evidence.ts'
+import type { SeenResource } from '../../../src/model/sweep/seen.ts'
 import { identityKey } from '../../../src/model/sweep/group.ts'
 import { sealInventory, type CellState, type Inventory } from '../../../src/model/sweep/inventory.ts'
-import { resourceKey, type HoldFacts } from '../../../src/model/removal/index.ts'
+import { resourceKey } from '../../../src/model/removal/index.ts'
+import type { HoldFacts } from '../../../src/model/removal/holds-index.ts'
 import { location, margin, ours, plausible, policy as plain, ref, scope, T, hour } from '../../model/sweep/build.ts'
 import type { Tape } from './tape.ts'
 

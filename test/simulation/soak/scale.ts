@@ -1,8 +1,7 @@
 /** What must not grow out of hand with the size of an account: parts that a suite plays small and the soak large (cases M4, M6, M8). */
-import { holdAmong, type HoldTargets } from '../../../src/model/removal/holds-index.ts'
+import { holdAmong, type HoldTargets, type HoldFacts } from '../../../src/model/removal/holds-index.ts'
 import { judgeGroup, type BoundMember, type MemberRead } from '../../../src/model/removal/group.ts'
 import { mergeProgress } from '../../../src/model/removal/progress.ts'
-import type { HoldFacts } from '../../../src/model/removal/index.ts'
 
 const heldEvery = 10
 

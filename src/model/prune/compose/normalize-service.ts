@@ -2,12 +2,13 @@
 import { isMap, type Json, type JsonMap } from '../document.ts'
 import { normalizeDeploy } from './normalize-deploy.ts'
 import { parseMount } from './mounts.ts'
-import type { Surroundings } from './normalize.ts'
 import { parsePorts } from './ports.ts'
 import { byText, compact, pairs, said, stringList, textMap } from './shapes.ts'
 import { shellWords } from './shell-words.ts'
 import type { FileRef, HealthCheckDef, MountDef, Port, Problem, ServiceDef } from './types.ts'
 import { goDuration } from './units.ts'
+import type { Values } from '../interpolate.ts'
+import type { EnvLine } from './env-file.ts'
 
 type At = readonly (string | number)[]
 
@@ -176,4 +177,11 @@ const fileRefOf = (given: Json): FileRef => {
     gid: text('gid'),
     mode: typeof given['mode'] === 'number' ? given['mode'] : undefined,
   })
+}
+
+/** What a normalization needs from outside. */
+export interface Surroundings {
+  values: Values
+  /** The lines of a file of `env_file`, by the path as written. Undefined: it could not be read, which is said elsewhere. */
+  envFile: (path: string) => readonly EnvLine[] | undefined
 }

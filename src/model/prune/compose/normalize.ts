@@ -1,18 +1,9 @@
 /** One Compose file, valid by the schema, with every short form written out. */
 import { isMap, type Json, type JsonMap } from '../document.ts'
-import type { Values } from '../interpolate.ts'
 import { normalizeFileObject, normalizeNetwork, normalizeVolume } from './normalize-objects.ts'
-import { normalizeService } from './normalize-service.ts'
-import type { EnvLine } from './env-file.ts'
+import { normalizeService, type Surroundings } from './normalize-service.ts'
 import { said } from './shapes.ts'
 import type { Compose, Problem } from './types.ts'
-
-/** What a normalization needs from outside. */
-export interface Surroundings {
-  values: Values
-  /** The lines of a file of `env_file`, by the path as written. Undefined: it could not be read, which is said elsewhere. */
-  envFile: (path: string) => readonly EnvLine[] | undefined
-}
 
 export const normalizeCompose = (file: JsonMap, around: Surroundings): { compose: Compose; problems: Problem[] } => {
   const problems: Problem[] = []

@@ -1,0 +1,21 @@
+/** A resource as a provider lists it. `ListedResource` of the provider contract fits this type. */
+
+/** One resource as a listing shows it. */
+export interface SeenResource {
+  resource: { scope: string; location: string; kind: string; nativeId: string; immutableId: string }
+  /** Null: absent or unreadable. */
+  tags: { ref: string | null; installation: string | null; attempt: string | null; mac: string | null }
+  fixedAttemptToken: string | null
+  providerState: string
+  existence: 'exists' | 'going' | 'gone'
+  name: string
+  createdAt: number | null
+  /** Null: unreadable, which is not the same as none (case I2). */
+  labels: Readonly<Record<string, string>> | null
+  /** Native ids. */
+  attachedTo: readonly string[]
+  /** Why the provider's own rules forbid taking it back in this shape. */
+  reportOnly: string | null
+  /** Native ids of what the provider deletes with it. */
+  takesAlong?: readonly string[]
+}
