@@ -1,5 +1,5 @@
 /** The records that provision. A row is never deleted (decisions 5). */
-import { sql, type Selectable } from 'kysely'
+import type { Selectable } from 'kysely'
 import { rowsIn } from './bulk.ts'
 import { instanceCondition, type ReportConditions } from './report-conditions.ts'
 import type { InstanceId, Ref } from '../model/ids.ts'
@@ -53,13 +53,4 @@ export const listInstances = (session: Session, filter: InstanceFilter): Promise
     .orderBy('id', 'desc')
     .limit(filter.limit)
     .execute()
-}
-
-export const countInstances = async (session: Session): Promise<Record<string, number>> => {
-  const rows = await session.db
-    .selectFrom('instances')
-    .select(['state', sql<number>`count(*)`.as('n')])
-    .groupBy('state')
-    .execute()
-  return Object.fromEntries(rows.map((row) => [row.state, Number(row.n)]))
 }

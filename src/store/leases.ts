@@ -124,15 +124,6 @@ export const leasesWithDebt = (session: Session, filter: LeaseFilter, now: numbe
     .limit(filter.limit)
     .execute()
 
-export const countLeases = async (session: Session): Promise<Record<string, number>> => {
-  const rows = await session.db
-    .selectFrom('leases')
-    .select(['state', sql<number>`count(*)`.as('n')])
-    .groupBy('state')
-    .execute()
-  return Object.fromEntries(rows.map((row) => [row.state, Number(row.n)]))
-}
-
 /**
  * Downtime is not idleness (decisions 1): idle deadlines that fell between `from` and `to` move to `until`, never past
  * createdAt + ttl. `due_at` stays: the pipeline moves it when it finds the lease not expired.

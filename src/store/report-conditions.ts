@@ -15,7 +15,6 @@ export interface ReportConditions {
   label: Label | null
   createdUntil: number | null
 }
-export const anyReport: ReportConditions = { owner: null, kind: null, perhapsOf: [], label: null, createdUntil: null }
 
 /** Does a column with a JSON object of labels have this one? */
 export const hasLabel = (dialect: DialectName, column: RawBuilder<unknown>, { key, value }: Label): RawBuilder<boolean> =>

@@ -12,17 +12,7 @@ import type { FileSpec, SwarmObject } from '../../providers/swarm/index.ts'
 import { RecordTooLargeError, encode } from './envelope.ts'
 import { headLabels, revisionLabels } from './labels.ts'
 import { type HeadRecord, type ReleaseRecords, type RevisionRecord, claimsOf } from './read.ts'
-import {
-  type RecordsContext,
-  type Write,
-  type WriteFailure,
-  createRecord,
-  lost,
-  ownKey,
-  refused,
-  relabelRecord,
-  removeRecord,
-} from './write.ts'
+import { type RecordsContext, type Write, type WriteFailure, createRecord, lost, ownKey, refused, relabelRecord } from './write.ts'
 
 const placedAt = ({ id, name, version, spec }: SwarmObject<FileSpec>) => ({
   configId: id,
@@ -180,23 +170,4 @@ export const settleHead = async (
   const { head } = records
   const same = head.state.stamp === wanted.stamp && head.state.revision === wanted.revision && head.state.state === wanted.state
   return same ? { kind: 'done', value: head } : moveHead(context, head, wanted)
-}
-
-/**
- * The last step of a release's removal, when nothing of it is left (prune R31): revisions and claims first and the head last, so that a crash leaves a
- * head to go on from.
- */
-export const removeRecords = async (context: RecordsContext, records: ReleaseRecords): Promise<Write<null>> => {
-  if (records.head === null) return refused(`the release ${records.release} has no head`)
-  if (records.doubts.length > 0) return refused(records.doubts.map((doubt) => doubt.why).join('; '))
-  if (records.head.state.state !== 'removing') {
-    const moved = await moveHead(context, records.head, { state: 'removing' })
-    if (moved.kind !== 'done') return moved
-  }
-  const rest = [...records.revisions, ...(records.folded === null ? [] : [records.folded]), records.head]
-  for (const record of rest) {
-    const removed = await removeRecord(context, record)
-    if (removed.kind !== 'done') return removed
-  }
-  return { kind: 'done', value: null }
 }
