@@ -6,10 +6,10 @@
 const { mkdirSync, statSync } = require('node:fs')
 const { enableCompileCache } = require('node:module')
 const { homedir } = require('node:os')
-const { join } = require('node:path')
+const path = require('node:path')
 
 try {
-  const folder = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'leasehold', 'compiled')
+  const folder = path.join(process.env.XDG_CACHE_HOME || path.join(homedir(), '.cache'), 'leasehold', 'compiled')
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   const { uid, mode } = statSync(folder)
   if (uid === process.getuid() && (mode & 0o022) === 0) enableCompileCache(folder)

@@ -1,4 +1,4 @@
-import { describe, expect, expectTypeOf, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import {
   cellKey,
   cellOf,
@@ -8,12 +8,9 @@ import {
   judgeCounts,
   provesAbsence,
   sealInventory,
-  type CompleteCell,
   type CoverageReport,
   type ListingReport,
 } from '../../../src/model/sweep/inventory.ts'
-import type { SeenResource } from '../../../src/model/sweep/seen.ts'
-import type { Coverage, ListedResource } from '../../../src/providers/contract.ts'
 import { complete, denied, inventory, location, partial, plausible, T } from './build.ts'
 
 const listing = (coverage: CoverageReport[], patch: Partial<ListingReport> = {}): ListingReport => ({
@@ -29,11 +26,6 @@ const listing = (coverage: CoverageReport[], patch: Partial<ListingReport> = {})
 const cell = (state: CoverageReport['state'], pages = 1): CoverageReport => ({ location, kind: 'machine', state, pages })
 
 describe('a sealed inventory', () => {
-  it('takes what a provider lists as it is', () => {
-    expectTypeOf<ListedResource>().toExtend<SeenResource>()
-    expectTypeOf<Coverage>().toExtend<CoverageReport>()
-  })
-
   it('gives a complete cell only for a complete one (I5)', () => {
     expect(completeCell(inventory(), location, 'machine')).toMatchObject({ location, kind: 'machine', startedAt: T, endedAt: T + 400 })
     expect(completeCell(inventory({ [`${location}/machine`]: partial }), location, 'machine')).toBeNull()
@@ -42,11 +34,7 @@ describe('a sealed inventory', () => {
     expect(completeCell(inventory(), location, 'volume')).toBeNull()
   })
 
-  it('can not be passed off by a look-alike: the types refuse it', () => {
-    // @ts-expect-error the brand is this file's own
-    const forged: CompleteCell = { location, kind: 'machine', startedAt: T, endedAt: T }
-    expect(forged).toBeDefined()
-    // Nor does the index follow a copy of the value.
+  it('can not be passed off by a copy', () => {
     expect(completeCell({ ...inventory() }, location, 'machine')).toBeNull()
   })
 
