@@ -2,7 +2,10 @@ import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { decide } from '../support/services/skip.ts'
+import { isFullRun } from '../support/full-run.ts'
+import { processesWith } from '../support/boxes.ts'
+import { executable } from '../support/coordinator.ts'
+import { until } from '../support/until.ts'
 
 const root = join(import.meta.dirname, '..', '..')
 
@@ -42,7 +45,10 @@ describe('a run of the tests', { timeout: 120_000 }, () => {
 
   const suite = (body: string): string => `import { it, expect, describe, beforeAll } from 'vitest'\n${body}\n`
   const services = JSON.stringify(join(root, 'test', 'support', 'services', 'skip.ts'))
-  const needing = `import { serviceOr } from ${services}\nserviceOr('Frobnicator', false, 'apt-get install frob')('frobs', () => {})\n`
+  const needing = (available) =>
+    suite(
+      `import { serviceOr } from ${services}\nserviceOr('Frobnicator', ${available}, 'apt-get install frob')('frobs', () => it('b', () => {}))`,
+    )
 
   it('ends with its counts, alone on the last line', async () => {
     const { file, run } = runner(folder)
@@ -82,29 +88,57 @@ describe('a run of the tests', { timeout: 120_000 }, () => {
     expect(skipped.lines.at(-1)).toBe('0 passed, 0 failed, 1 skipped')
   })
 
-  it('skips a suite whose service is missing and names what to install; with CI=true it fails', async () => {
+  it('skips suites that need a service; with CI=true it runs them, or fails and names what to install', async () => {
     const { file, run } = runner(folder)
     file('a.test.ts', suite(`it('a', () => {})`))
-    file('b.test.ts', needing)
-    const skipped = await run()
-    expect(skipped).toMatchObject({ code: 0, stderr: expect.stringContaining('SKIPPED frobs: needs Frobnicator: apt-get install frob') })
-    expect(skipped.lines.at(-1)).toBe('1 passed, 0 failed, 1 skipped')
-    const failed = await run({ CI: 'true' })
-    expect(failed).toMatchObject({ code: 1, stderr: expect.stringContaining('FAILED frobs') })
-    expect(failed.lines.at(-1)).toBe('1 passed, 1 failed')
+    file('b.test.ts', needing(false))
+    file('c.test.ts', needing(true))
+    const quick = await run()
+    expect(quick).toMatchObject({ code: 0 })
+    expect(quick.lines.slice(-2)).toEqual([expect.stringContaining('CI=true'), '1 passed, 0 failed, 2 skipped'])
+    const full = await run({ CI: 'true' })
+    expect(full).toMatchObject({ code: 1 })
+    expect(full.lines.slice(-2)).toEqual([
+      expect.stringMatching(/^FAILED: test\/b.* frobs.*Frobnicator.*apt-get install frob$/),
+      '2 passed, 1 failed',
+    ])
+    expect(full.lines.slice(-6, -2)).toEqual(['Slowest files:', ...Array(3).fill(expect.stringMatching(/\d s {2}test\/[abc]\.test\.ts$/))])
+  })
+
+  it.runIf(process.platform === 'linux')('fails if a test leaves a box running, and kills the box', async () => {
+    const { file, run } = runner(folder)
+    const test = (commands) =>
+      suite(`import { execFileSync } from 'node:child_process'
+        import { writeFileSync } from 'node:fs'
+        import { tmpdir } from 'node:os'
+        it('a', { timeout: 100_000 }, () => {
+          const env = { ...process.env, LEASEHOLD_DATA: tmpdir() + '/data', LEASEHOLD_URL: 'none' }
+          const outputs = ${JSON.stringify(commands)}.map((words) => execFileSync(${JSON.stringify(executable)}, words.split(' '), { env }))
+          writeFileSync('lease.json', outputs[0])
+        })`)
+    file('a.test.ts', test(['warmup --slug box --json']))
+    const leaked = await run()
+    expect(leaked).toMatchObject({ code: 1 })
+    expect(leaked.lines).toContainEqual(expect.stringMatching(/^FAILED: process left running.*\/data\//))
+    expect(leaked.lines.at(-1)).toBe('1 passed, 1 failed')
+    const { ref } = JSON.parse(readFileSync(join(folder, 'lease.json'), 'utf8'))
+    expect(ref).toMatch(/^\w{12}$/)
+    await until(() => processesWith('LEASEHOLD_REF', ref).length === 0, 'the box is killed')
+
+    file('a.test.ts', test(['warmup --slug box --json', 'stop box']))
+    expect((await run()).lines.at(-1)).toBe('1 passed, 0 failed')
   })
 })
 
-describe('a missing service', () => {
+describe('the full run', () => {
   it.each([
-    [true, undefined, 'run'],
-    [true, 'true', 'run'],
-    [false, undefined, 'skip'],
-    [false, 'false', 'skip'],
-    [false, '', 'skip'],
-    [false, 'true', 'fail'],
-    [false, '1', 'fail'],
-  ] as const)('available %s with CI=%s: %s', (available, ci, expected) => {
-    expect(decide(available, ci)).toBe(expected)
+    [undefined, false],
+    ['', false],
+    ['0', false],
+    ['false', false],
+    ['true', true],
+    ['1', true],
+  ])('with CI=%s: %s', (ci, expected) => {
+    expect(isFullRun(ci)).toBe(expected)
   })
 })

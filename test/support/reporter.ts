@@ -1,10 +1,12 @@
 /**
- * The last lines of a run: what failed, a line each, then, alone, `12 passed, 0 failed`, with `, 3 skipped` when there are any. They are written when the process
- * ends, after everything else that reports. A file that could not be loaded and an error outside of tests count as
- * failures; a run in which no test ran fails. `LEASEHOLD_TEST_SUMMARY` names a file that gets the same line, for scripts.
+ * Prints the last lines of a run, on exit: the ten slowest files, a line for each failure, and `12 passed, 0 failed[, 3 skipped]`.
+ * A file that does not load, an error outside of tests and leftover processes count as failures. A run without tests fails.
+ * `LEASEHOLD_TEST_SUMMARY` names a file that also receives the last line.
  */
 import { writeFileSync, writeSync } from 'node:fs'
 import type { Reporter, TestModule } from 'vitest/node'
+import { fullRun } from './full-run.ts'
+import { watchForLeftovers } from './leftovers.ts'
 
 export interface Counts {
   passed: number
@@ -45,6 +47,13 @@ const failures = (modules: readonly TestModule[]): string[] =>
     return [...tests, ...whole].map((text) => `${module.relativeModuleId} > ${text}`)
   })
 
+const slowest = (modules: readonly TestModule[]): string[] =>
+  modules
+    .map((module) => ({ file: module.relativeModuleId, ms: module.diagnostic().duration }))
+    .toSorted((a, b) => b.ms - a.ms)
+    .slice(0, 10)
+    .map(({ file, ms }) => `${(ms / 1000).toFixed(1).padStart(7)} s  ${file}`)
+
 /** A pipe that is full answers EAGAIN; the line must come out whole all the same. */
 const writeAll = (text: string): void => {
   let rest = Buffer.from(text)
@@ -60,20 +69,31 @@ const writeAll = (text: string): void => {
 export default class SummaryReporter implements Reporter {
   #counts: Counts = { passed: 0, failed: 0, skipped: 0 }
   #failures: string[] = []
+  #slowest: string[] = []
 
   onInit(): void {
+    const endLeftovers = watchForLeftovers()
     process.once('exit', () => {
-      const { passed, failed } = this.#counts
-      if (failed > 0 || passed === 0) process.exitCode = Number(process.exitCode) || 1
-      const line = `${summary(this.#counts)}\n`
+      const left = endLeftovers().map((command) => `process left running, now killed: ${command}`)
+      const counts = { ...this.#counts, failed: this.#counts.failed + Math.min(left.length, 1) }
+      if (counts.failed > 0 || counts.passed === 0) process.exitCode = Number(process.exitCode) || 1
       const file = process.env.LEASEHOLD_TEST_SUMMARY
-      if (file !== undefined && file !== '') writeFileSync(file, line)
-      writeAll(`${this.#failures.map((text) => `FAILED: ${text}\n`).join('')}${line}`)
+      if (file !== undefined && file !== '') writeFileSync(file, `${summary(counts)}\n`)
+      const lines = [
+        ...(this.#slowest.length > 1 ? ['Slowest files:', ...this.#slowest] : []),
+        ...(counts.skipped > 0 && !fullRun
+          ? ['This was the quick run. Set CI=true to add PostgreSQL, Docker, Swarm and the slow suites.']
+          : []),
+        ...[...this.#failures, ...left].map((text) => `FAILED: ${text}`),
+        summary(counts),
+      ]
+      writeAll(`${lines.join('\n')}\n`)
     })
   }
 
   onTestRunEnd(modules: readonly TestModule[], errorsOutside: readonly unknown[]): void {
     this.#counts = count(modules, errorsOutside.length)
     this.#failures = failures(modules)
+    this.#slowest = slowest(modules)
   }
 }

@@ -60,5 +60,9 @@ describe.skipIf(!namespacesPossible)('a fleet of boxes on this machine', () => {
     expect(new Set([first[1], second[1]])).toEqual(new Set(leases.map((lease) => lease.id)))
     expect(first[2]).toMatch(/\S{20,}/)
     expect(second[2]).not.toBe(first[2])
+
+    expect(await cli('fleet', 'delete', 'ci')).toMatchObject({ status: 0 })
+    await until(() => boxFolders(data).length === 0, 'the idle box is deleted with its fleet')
+    expect(processesWith('LEASEHOLD_REF', first[0])).toEqual([])
   }, 150_000)
 })

@@ -117,6 +117,9 @@ describe.skipIf(process.platform !== 'linux')('a sweep of this machine in delete
         .toMatchObject({ whole: true, removals: [{ cause: 'orphan.owner-gone', state: 'gone' }] })
       const findings = await cli<FindingView[]>('orphans')
       expect(findings.filter((one) => one.code === 'contradiction').map((one) => one.target.id)).toContain(`process/local/pid:${copy}`)
+
+      await cli('stop', held.id)
+      expect(processesWith('LEASEHOLD_REF', held.ref).toSorted((a, b) => a - b)).toEqual([others, copy].toSorted((a, b) => a - b))
     },
   )
 })

@@ -1,11 +1,11 @@
 /**
- * Once per run: an Engine for whoever asks (`docker-on-demand.ts`), and one PostgreSQL for every suite that wants it. `LEASEHOLD_TEST_POSTGRES_URL` names one that is there already
- * (14 or newer, and a role that may create databases); then none is started. Suites take it with `inject('postgres')` and
- * `serviceOr`.
+ * Global setup of the full run: one PostgreSQL server, and one Docker Engine that starts on demand. `LEASEHOLD_TEST_POSTGRES_URL` names
+ * an existing server to use instead (14 or newer, with a role that may create databases).
  */
 import type { TestProject } from 'vitest/node'
 import { type DockerService, offerDocker } from './docker-on-demand.ts'
 import { postgresDatabase } from '../databases.ts'
+import { fullRun } from '../full-run.ts'
 import { type Postgres, postgresPrograms, startPostgres } from './postgres.ts'
 
 export interface PostgresService {
@@ -25,7 +25,13 @@ declare module 'vitest' {
 
 const variable = 'LEASEHOLD_TEST_POSTGRES_URL'
 
-export default async function setup(project: TestProject): Promise<() => Promise<void>> {
+export default async function setup(project: TestProject): Promise<(() => Promise<void>) | undefined> {
+  if (!fullRun) {
+    const problem = 'services start only with CI=true'
+    project.provide('docker', { socket: null, problem })
+    project.provide('postgres', { url: null, problem, ready: null })
+    return undefined
+  }
   const docker = await offerDocker()
   project.provide('docker', docker.service)
   const stopPostgres = await setupPostgres(project)

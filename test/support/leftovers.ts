@@ -1,0 +1,46 @@
+/**
+ * Finds the processes that a test run leaves behind, by giving the run its own temporary folder.
+ * Children inherit TMPDIR. A box inherits no environment, but its command line names its folder.
+ */
+import { spawnSync } from 'node:child_process'
+import { chmodSync, mkdtempSync, readFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { listPids } from '../../src/lib/host.ts'
+import { patience } from './until.ts'
+
+const procFile = (pid: number, name: string): string => {
+  try {
+    return readFileSync(`/proc/${pid}/${name}`, 'utf8').replaceAll('\0', ' ')
+  } catch {
+    // The process has exited, or belongs to another user.
+    return ''
+  }
+}
+
+const processesUsing = (folder: string): number[] =>
+  (listPids() ?? []).filter((pid) => pid !== process.pid && ['cmdline', 'environ'].some((name) => procFile(pid, name).includes(folder)))
+
+/** @returns a function that kills the processes still using the folder, deletes it, and returns their command lines */
+export const watchForLeftovers = (): (() => string[]) => {
+  // Short, because socket paths are limited to 108 bytes. PostgreSQL runs as another user and must be able to enter it.
+  const folder = mkdtempSync(join(tmpdir(), 'lh-'))
+  chmodSync(folder, 0o1777)
+  process.env.TMPDIR = folder
+  return () => {
+    // Synchronous, because it runs on exit. Processes that were just signalled get time to end.
+    for (let tries = 0; tries < 30 * patience && processesUsing(folder).length > 0; tries++)
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)
+    const left = processesUsing(folder).map((pid) => ({ pid, command: procFile(pid, 'cmdline').trim() }))
+    for (const { pid } of left) {
+      try {
+        process.kill(pid, 'SIGKILL')
+      } catch {
+        // It exited with its parent.
+      }
+    }
+    // `rm` reports what it cannot delete, and the run's summary is still printed.
+    spawnSync('rm', ['-rf', folder], { stdio: 'inherit' })
+    return left.map(({ command }) => command)
+  }
+}
