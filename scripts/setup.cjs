@@ -23,14 +23,15 @@ let lock = null
 let child = null
 let stopping = null
 
-/** Runs to its end with our output on stderr; throws if it fails. */
+/** Runs a command with its output on stderr; rejects if it fails. */
 const run = (command, args, folder) =>
   new Promise((resolve, reject) => {
     if (stopping !== null) return reject(new Error('stopped'))
     child = spawn(command, args, {
       cwd: folder,
       stdio: ['ignore', 2, 2],
-      env: { ...process.env, PATH: outsidePath.join(path.delimiter) },
+      // An outer `npm install --global` or `npm pack --dry-run` passes its flags down in the environment.
+      env: { ...process.env, PATH: outsidePath.join(path.delimiter), npm_config_global: 'false', npm_config_dry_run: 'false' },
     })
     if (child.pid !== undefined) lock.share(child.pid)
     child.on('error', reject)

@@ -201,6 +201,36 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     expect(stderr).toContain(version)
   })
 
+  it.each([
+    ['v20.0.0', 'private'],
+    ['v22.13.0', memory],
+  ])('uses the private Node only if the one in PATH (%s) is too old', async (version, first) => {
+    write(path('dist', 'main.js'), program)
+    write(path('runtime', 'bin', 'node'), '#!/bin/sh\necho private "$PATH"\n')
+    chmodSync(path('runtime', 'bin', 'node'), 0o755)
+    fakeNode(version)
+    const { stdout } = await run(path('bin', 'leasehold'), [])
+    expect(stdout.split(' ')[0]).toBe(first)
+    expect(stdout).not.toContain('runtime')
+  })
+
+  it('explains a package that was installed from git without its build', async () => {
+    const { code, stderr } = await run(path('bin', 'leasehold'), [])
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/dist\/main\.js was not built: .*scripts enabled.*tarball/)])
+  })
+
+  it.each([
+    ['22.13.0', 0, /^$/],
+    ['22.12.0', 1, /could not download Node\.js 24\.0\.0: .*Install Node\.js 22\.13 or newer/],
+  ])('downloads a private Node only for an old one (%s), and leaves nothing if that fails', async (version, code, message) => {
+    write(path('package.json'), '{ "devDependencies": { "node": "24.0.0" } }')
+    write(join(here, 'old.cjs'), `Object.defineProperty(process.versions, 'node', { value: '${version}' })`)
+    // This PATH has no npm.
+    const result = await run(process.execPath, ['--require', join(here, 'old.cjs'), path('bin', 'install-node.cjs')], { PATH: here })
+    expect(result).toMatchObject({ code, stderr: expect.stringMatching(message) })
+    expect(readdirSync(path())).toEqual(['bin', 'package.json'])
+  })
+
   it('says to install when a checkout has no dependencies yet', async () => {
     write(path('src', 'main.ts'), program)
     fakeNode('v24.0.0')

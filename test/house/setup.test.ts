@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { until } from './until.ts'
 
@@ -16,6 +16,7 @@ interface Ended {
 /** What npm does, as far as the set-up sees it: says that it ran, waits for `go`, installs, and writes its own lockfile last. */
 const npm = `#!/bin/sh
 echo "$*" >> "$HERE/runs"
+[ "$1" = run ] && exit
 echo $$ > "$HERE/npm.pid"
 rm -rf node_modules
 mkdir -p node_modules/a
@@ -34,10 +35,10 @@ describe('the set-up before npm start and npm test', () => {
   const lockfile = (version: string): void =>
     writeFileSync(path('package-lock.json'), JSON.stringify({ packages: { '': {}, 'node_modules/a': { version } } }))
 
-  const start = (): { pid: number; ended: Promise<Ended> } => {
-    const env = { ...process.env, HERE: here, PATH: `${join(here, 'bin')}:/usr/bin:/bin` }
+  const start = (script = 'setup.cjs', more = {}): { pid: number; ended: Promise<Ended> } => {
+    const env = { ...process.env, HERE: here, PATH: `${join(here, 'bin')}:${dirname(process.execPath)}:/usr/bin:/bin`, ...more }
     delete (env as Record<string, string | undefined>).npm_execpath
-    const child = spawn(process.execPath, [path('scripts', 'setup.cjs')], { cwd: here, env, stdio: ['ignore', 'ignore', 'pipe'] })
+    const child = spawn(process.execPath, [path('scripts', script)], { cwd: here, env, stdio: ['ignore', 'ignore', 'pipe'] })
     let stderr = ''
     child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
     const ended = new Promise<Ended>((resolve) => child.on('exit', (code, signal) => resolve({ code, signal, stderr })))
@@ -122,6 +123,23 @@ describe('the set-up before npm start and npm test', () => {
     writeFileSync(path('.tmp', 'setup.lock', 'holders.json'), JSON.stringify([{ pid: process.pid, start: '1', boot }]))
     expect((await start().ended).code).toBe(0)
     expect(existsSync(path('.tmp', 'setup.lock'))).toBe(false)
+  })
+
+  it('installs and then builds for npm pack in a fresh clone', async () => {
+    go()
+    expect((await start('prepare.cjs', { npm_command: 'pack', npm_config_local_prefix: root }).ended).code).toBe(0)
+    expect(readFileSync(join(here, 'runs'), 'utf8')).toMatch(/^ci .*\nrun build\n$/)
+  })
+
+  it.each(['ci', 'install'])('neither installs nor builds in the prepare hook of npm %s in the checkout', async (command) => {
+    expect((await start('prepare.cjs', { npm_command: command, npm_config_local_prefix: root }).ended).code).toBe(0)
+    expect(runs()).toBe(0)
+  })
+
+  it('asks for --install-links in a global install from a git URL', async () => {
+    const env = { npm_command: 'install', npm_config_local_prefix: root, npm_config_global: 'true', _PACOTE_NO_PREPARE_: 'git+file:///x' }
+    expect(await start('prepare.cjs', env).ended).toMatchObject({ code: 1, stderr: expect.stringContaining('--install-links') })
+    expect((await start('prepare.cjs', { ...env, npm_config_install_links: 'true' }).ended).code).toBe(0)
   })
 
   it('fails with one sentence when npm fails, and tries again the next time', async () => {

@@ -1,0 +1,115 @@
+/** Installs the working tree with npm, from a git URL and from a tarball, and uses it with the machine's own Node.js. */
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { delimiter, join, resolve } from 'node:path'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import manifest from '../../package.json' with { type: 'json' }
+import { running, uniqueSleep } from '../providers/process/support.ts'
+import { cleanEnvironment, freePort, request } from '../support/coordinator.ts'
+import { patience, until } from '../support/until.ts'
+
+const root = resolve(import.meta.dirname, '../..')
+const plainPath = (process.env.PATH ?? '').split(delimiter).filter((folder) => !folder.includes('node_modules'))
+let here = ''
+
+const environment = (more: Record<string, string> = {}) =>
+  cleanEnvironment({
+    PATH: plainPath.join(delimiter),
+    LEASEHOLD_DATA: join(here, 'data'),
+    XDG_CACHE_HOME: join(here, 'cache'),
+    npm_config_prefer_offline: 'true',
+    ...more,
+  })
+
+/** Rejects with `code`, `stdout` and `stderr` if the script fails. */
+const sh = async (cwd: string, script: string, more?: Record<string, string>): Promise<string> =>
+  (await promisify(execFile)('sh', ['-ec', script], { cwd, env: environment(more) })).stdout
+
+const install = async (source: string, spec: string): Promise<void> => {
+  mkdirSync(join(here, source))
+  await sh(join(here, source), 'npm install --prefix . --no-audit "$SPEC"', { SPEC: spec })
+}
+
+/** Commits the working tree, uncommitted files included, to a new repository. */
+const fromGit = async (): Promise<void> => {
+  const repository = join(here, 'repository')
+  await sh(
+    root,
+    `export GIT_DIR="$REPOSITORY" GIT_INDEX_FILE="$REPOSITORY/index"
+     git init -q --bare
+     export GIT_WORK_TREE=.
+     git add -A -- . ':!test'
+     git -c user.name=test -c user.email=test@example.invalid -c commit.gpgsign=false commit -qm snapshot`,
+    { REPOSITORY: repository },
+  )
+  await install('git', `git+file://${repository}`)
+}
+
+/** Packs the checkout itself, whose build tools are installed. test/house/setup.test.ts covers packing without them. */
+const fromTarball = async (): Promise<void> => {
+  await sh(root, 'npm pack --pack-destination "$HERE"; rm -rf dist', { HERE: here })
+  await install('tarball', join(here, `leasehold-${manifest.version}.tgz`))
+}
+
+beforeAll(async () => {
+  here = mkdtempSync(join(tmpdir(), 'leasehold-install-'))
+  for (const result of await Promise.allSettled([fromGit(), fromTarball()])) if (result.status === 'rejected') throw result.reason
+}, 300_000 * patience)
+afterAll(() => rmSync(here, { recursive: true, force: true }))
+
+describe.each(['git', 'tarball'])('the package installed from %s', (source) => {
+  const project = (...parts: string[]): string => join(here, source, ...parts)
+
+  const expectCleanRun = async (settings: Record<string, string>): Promise<void> => {
+    const seconds = uniqueSleep()
+    onTestFinished(() => running('sleep', seconds).forEach((pid) => process.kill(pid, 'SIGKILL')))
+    const run = sh(project(), `npx leasehold run -- sh -c 'setsid sleep ${seconds} >/dev/null 2>&1 & echo hi; exit 7'`, settings)
+    await expect(run).rejects.toMatchObject({ code: 7, stdout: 'hi\n', stderr: expect.not.stringContaining('warning') })
+    expect(running('sleep', seconds)).toEqual([])
+  }
+
+  it('runs a command in direct mode and leaves no process', async () => {
+    await expectCleanRun({ LEASEHOLD_DATA: project('direct-data') })
+    expect(existsSync(project('direct-data', 'direct'))).toBe(true)
+  })
+
+  it('runs a command against its own coordinator and leaves no process', async () => {
+    const settings = { LEASEHOLD_DATA: project('served-data'), LEASEHOLD_PORT: String(await freePort()) }
+    const serve = spawn(project('node_modules/.bin/leasehold'), ['serve'], { cwd: project(), env: environment(settings), stdio: 'ignore' })
+    const exited = once(serve, 'exit')
+    onTestFinished(async () => {
+      serve.kill()
+      await exited
+    })
+    const url = `http://127.0.0.1:${settings.LEASEHOLD_PORT}`
+    await until(async () => (await fetch(`${url}/v1/ready`).catch(() => null))?.ok, 'the coordinator is ready')
+    await expectCleanRun(settings)
+    const token = readFileSync(project('served-data', 'admin.token'), 'utf8').trim()
+    expect((await request({ url }, token, 'GET', '/v1/leases?state=released')).body).toMatchObject({
+      leases: [{ cleanup: { state: 'gone' } }],
+    })
+  })
+
+  it('has the files that it reads at run time, and the licences', async () => {
+    expect(await sh(project(), 'node_modules/.bin/leasehold --version')).toBe(`${manifest.version}\n`)
+    writeFileSync(project('releases.yaml'), 'releases:\n- name: web\n  compose: [compose.yaml]\n')
+    writeFileSync(project('compose.yaml'), 'services:\n  web:\n    image: nginx\n    portz: []\n')
+    await expect(sh(project(), 'node_modules/.bin/leasehold prune validate --file releases.yaml 2>&1')).rejects.toMatchObject({
+      code: 2,
+      stdout: expect.stringContaining('portz'),
+    })
+    const files = readdirSync(project('node_modules/leasehold'), { recursive: true, encoding: 'utf8' })
+    const schema = 'dist/prune/compose-schema'
+    expect(files).toEqual(
+      expect.arrayContaining(['dist/providers/docker/enter-main.js', 'LICENSE', `${schema}/LICENSE`, `${schema}/NOTICE`]),
+    )
+    expect(files.filter((file) => /^(src|test|scripts|dist\/.*\.ts)$/.test(file))).toEqual([])
+  })
+
+  it("does not shadow the user's Node.js", () => {
+    expect(readdirSync(project('node_modules/.bin'))).not.toContain('node')
+  })
+})
