@@ -9,6 +9,7 @@ import { boxFolders } from '../support/boxes.ts'
 import { cleanEnvironment, executable, freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
 import { patience, until } from '../support/until.ts'
 import { directWorld } from './direct-world.ts'
+import { skipPauses } from './skip-pauses.ts'
 
 const slow = { timeout: 60_000 * patience }
 const inBox = { door: () => import('../../src/providers/process/enter.ts') }
@@ -26,7 +27,9 @@ describe('a direct lease', slow, () => {
   it('is ended by its run at its maximum lifetime', async () => {
     const world = directWorld()
     const started = join(world.elsewhere, 'started')
-    const running = world.run(['run', '--ttl', '1h', '--idle', `${6 * patience}s`, '--', 'sh', '-c', `touch ${started}; sleep 600`], inBox)
+    // The heartbeat interval of this idle timeout.
+    skipPauses(33_000)
+    const running = world.run(['run', '--ttl', '1h', '--idle', '99s', '--', 'sh', '-c', `touch ${started}; sleep 600`], inBox)
     await until(() => existsSync(started), 'the command')
     world.sql('update clock set offset_ms = 3600000')
     expect((await running).err).toContain('maximum lifetime')

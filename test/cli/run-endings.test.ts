@@ -1,7 +1,8 @@
 /** What `run` and `stop` say when something else than the command decides: the lease's clocks, other hands, holds. */
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { CleanupView, EventView, LeaseView } from '../../src/model/wire/index.ts'
-import { patience } from '../support/until.ts'
 import { cleanup, startCoordinator, type FakeCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
 
@@ -75,36 +76,42 @@ describe('a lease that ends under its command', () => {
       if (path.endsWith('/heartbeat')) return { status: 409, body: { error: 'lease_expired', message: 'over' } }
       const lease = fake.leases.get(path.replace('/v1/leases/', ''))
       const held = cleanup('held', { heldBy: 'freeze' })
+      // The CLI reads the lease once it has seen the refusal; only then may the command exit.
+      if (fake.calls('POST', /heartbeat$/).length > 0) writeFileSync(join(box.root, 'flag'), '')
       return method === 'GET' && lease?.state === 'active' ? { status: 200, body: { lease: { ...lease, cleanup: held } } } : null
     }
-    const { err } = await box.run(['run', '-q', '--idle', '1s', '--', 'sleep', String(1.5 * patience)])
+    // A failing exit status would be a second occasion for the warning.
+    const script = 'while [ -d "$0" ] && [ ! -e "$0/flag" ]; do sleep 0.05; done; exit 3'
+    const { err } = await box.run(['run', '-q', '--idle', '1s', '--', 'sh', '-c', script, box.root])
+    expect(coordinator.calls('POST', /heartbeat$/)).toHaveLength(1)
     expect(err).toMatch(/ended after its idle time; its box is held back by freeze, so the command goes on until that is lifted\n/)
     expect(err.match(/ended after/g)).toHaveLength(1)
   })
 })
 
 describe('a box that is held back', () => {
-  const held: CleanupView['state'][] = Array.from({ length: 500 }, () => 'held')
-  const took = async (argv: string[]) => {
-    const start = performance.now()
-    const result = await box.run(argv)
-    return { ...result, ms: performance.now() - start }
-  }
+  // A command that kept waiting would reach `gone` and print no warning.
+  const held: CleanupView['state'][] = [...Array.from({ length: 8 }, () => 'held' as const), 'gone']
+
+  // The CLI's clock advances only with its requests, by 250 ms each.
+  beforeEach(() => {
+    vi.useFakeTimers({ toFake: ['performance'] })
+    coordinator.override = () => (vi.advanceTimersByTime(250), null)
+    return () => void vi.useRealTimers()
+  })
 
   it('ends the waiting of run at once, which says why', async () => {
     coordinator.removal = [...held]
-    const { status, err, ms } = await took(['run', '--', 'true'])
+    const { status, err } = await box.run(['run', '--', 'true'])
     expect(status).toBe(0)
     expect(err).toMatch(/warning: lease lh_\w+ is released, its box is held back by someone: it is removed once that is lifted/)
-    expect(ms).toBeLessThan(10_000)
   })
 
   it('ends the waiting of stop at once, with exit 7', async () => {
     await box.run(['warmup'])
     coordinator.removal = [...held]
-    const { status, err, ms } = await took(['stop', 'brave-otter'])
+    const { status, err } = await box.run(['stop', 'brave-otter'])
     expect([status, err]).toEqual([7, expect.stringContaining('its box is held back by someone')])
-    expect(ms).toBeLessThan(10_000)
   })
 
   it('is waited for when the hold was just lifted: that shows for a moment', async () => {

@@ -1,14 +1,14 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import type { Claim } from '../../src/model/direct/claim-file.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
 import { openClaims } from '../../src/store/claims.ts'
-import { patience } from '../support/until.ts'
+import { until } from '../support/until.ts'
 import { cleanup, leaseView, startCoordinator, type FakeCoordinator } from './coordinator.ts'
 import { openDoor, sandbox, type Sandbox } from './run-cli.ts'
+import { skipPauses } from './skip-pauses.ts'
 
 let coordinator: FakeCoordinator
 let box: Sandbox
@@ -24,10 +24,6 @@ afterEach(async () => {
 const claims = (): Claim[] => openClaims(box.data).list().claims
 const creates = (): unknown[] => coordinator.calls('POST', /^\/v1\/leases$/).map(({ body }) => body)
 const releases = (): unknown[] => coordinator.calls('POST', /\/release$/).map(({ body }) => body)
-const until = async (what: string, condition: () => boolean, limitMs = 10_000 * patience): Promise<void> => {
-  for (const deadline = performance.now() + limitMs; !condition(); await sleep(10))
-    if (performance.now() > deadline) throw new Error(`never: ${what}`)
-}
 
 const raiseFlag = (): void => writeFileSync(join(box.root, 'flag'), '')
 const awaitFlag = 'while [ -d "$0" ] && [ ! -e "$0/flag" ]; do sleep 0.05; done'
@@ -88,16 +84,14 @@ describe('run', () => {
   })
 
   it('beats while the command runs, at a third of the idle time (leases R26)', async () => {
-    const times: number[] = []
+    const pauses = skipPauses(30_000)
+    const pausesAtBeat: number[] = []
     coordinator.override = ({ path }) => {
-      if (path.endsWith('/heartbeat') && times.push(performance.now()) === 5) raiseFlag()
+      if (path.endsWith('/heartbeat') && pausesAtBeat.push(pauses()) === 3) raiseFlag()
       return null
     }
-    const startedAt = performance.now()
-    expect((await box.run(['run', '--idle', '1s', '--', ...untilFlag()])).status).toBe(0)
-    // A busy machine makes single beats late, and none early.
-    expect((performance.now() - startedAt) / times.length).toBeGreaterThan(300)
-    expect(Math.min(...times.map((at, i) => at - (times[i - 1] ?? startedAt)))).toBeLessThan(500)
+    expect((await box.run(['run', '--idle', '90s', '--', ...untilFlag()])).status).toBe(0)
+    expect(pausesAtBeat.slice(0, 3)).toEqual([1, 2, 3])
   })
 
   it('tolerates beats that fail, and warns once of that, and once when the lease has ended', async () => {
@@ -252,7 +246,7 @@ describe('signals to run', () => {
     '%s is passed to the command, whose own status stands, and the lease is released',
     async (signal) => {
       const run = start(['sh', '-c', `trap 'echo caught; exit 9' ${signal.slice(3)}; echo ready; while :; do sleep 0.05; done`])
-      await until('the command runs', () => run.out().includes('ready'))
+      await until(() => run.out().includes('ready'), 'the command runs')
       run.child.kill(signal)
       expect([await run.exit, run.out()]).toEqual([9, 'ready\ncaught\n'])
       expect(releases()).toEqual([{}])
@@ -263,7 +257,7 @@ describe('signals to run', () => {
 
   it('a command that a passed signal ends is 128 + n', async () => {
     const run = start(['sh', '-c', 'echo ready; exec sleep 30'])
-    await until('the command runs', () => run.out().includes('ready'))
+    await until(() => run.out().includes('ready'), 'the command runs')
     run.child.kill('SIGTERM')
     expect(await run.exit).toBe(143)
     expect(releases()).toEqual([{}])
@@ -271,15 +265,15 @@ describe('signals to run', () => {
 
   it('a second Ctrl-C does not wait for the command any more, and still releases', async () => {
     const run = start(['sh', '-c', `trap 'echo caught' INT; echo pid $$; while :; do sleep 0.05; done`])
-    await until('the command runs', () => /pid \d+\n/.test(run.out()))
+    await until(() => /pid \d+\n/.test(run.out()), 'the command runs')
     const pid = Number(/pid (\d+)/.exec(run.out())?.[1])
     onTestFinished(() => void process.kill(pid, 'SIGKILL'))
     run.child.kill('SIGINT')
-    await until('the first is passed on', () => run.out().includes('caught'))
+    await until(() => run.out().includes('caught'), 'the first is passed on')
     // The same wish twice within 200 ms counts as one, so it is repeated until it counts.
     const again = setInterval(() => releases().length === 0 && run.child.kill('SIGINT'), 100)
     onTestFinished(() => clearInterval(again))
-    await until('it is released', () => releases().length > 0)
+    await until(() => releases().length > 0, 'it is released')
     clearInterval(again)
     expect(await run.exit).toBe(130)
     expect(releases()).toEqual([{}])
@@ -288,9 +282,9 @@ describe('signals to run', () => {
   it('a first Ctrl-C does not end the wait for the proof, and says that a second one does', async () => {
     coordinator.removal = Array.from({ length: 500 }, () => 'removing' as const)
     const run = start(['true'])
-    await until('it is released', () => releases().length > 0)
+    await until(() => releases().length > 0, 'it is released')
     run.child.kill('SIGINT')
-    await until('it says what a second one does', () => /waiting for the proof .* a second Ctrl-C stops waiting/.test(run.err()))
+    await until(() => /waiting for the proof .* a second Ctrl-C stops waiting/.test(run.err()), 'it says what a second one does')
     coordinator.removal = ['gone']
     expect(await run.exit).toBe(0)
     expect(run.err()).not.toContain('warning')
@@ -300,22 +294,22 @@ describe('signals to run', () => {
   it('a second Ctrl-C ends the wait for the proof, and says what is left', async () => {
     coordinator.removal = Array.from({ length: 500 }, () => 'removing' as const)
     const run = start(['true'])
-    await until('it is released', () => releases().length > 0)
+    await until(() => releases().length > 0, 'it is released')
     run.child.kill('SIGINT')
-    await until('the first is heard', () => run.err().includes('waiting for the proof'))
-    const before = performance.now()
+    await until(() => run.err().includes('waiting for the proof'), 'the first is heard')
+    // A wait that continued would reach the proof and drop the claim.
+    coordinator.removal = [...Array.from({ length: 10 }, () => 'removing' as const), 'gone']
     run.child.kill('SIGINT')
     expect(await run.exit).toBe(0)
-    expect(performance.now() - before).toBeLessThan(10_000)
     expect(run.err()).toContain('its removal is not proved: the wait was interrupted')
     expect(claims()).toHaveLength(1)
   })
 
   it('a Ctrl-C that is passed on says, after a moment, that a second one does not wait', async () => {
     const run = start(['sh', '-c', `trap 'echo caught' INT; echo ready; ${awaitFlag}`, box.root])
-    await until('the command runs', () => run.out().includes('ready'))
+    await until(() => run.out().includes('ready'), 'the command runs')
     run.child.kill('SIGINT')
-    await until('it says so', () => /the command has got SIGINT, and is waited for; a second Ctrl-C does not wait/.test(run.err()))
+    await until(() => /the command has got SIGINT, and is waited for; a second Ctrl-C does not wait/.test(run.err()), 'it says so')
     raiseFlag()
     expect(await run.exit).toBe(0)
     expect(claims()).toEqual([])
@@ -324,7 +318,7 @@ describe('signals to run', () => {
   it('Ctrl-C during the create cancels it by its key, and exits 130 (leases R10)', async () => {
     coordinator.override = ({ method, path }) => (method === 'POST' && path === '/v1/leases' ? 'hang' : null)
     const run = start(['true'])
-    await until('the create is sent', () => coordinator.calls('POST', /^\/v1\/leases$/).length === 1)
+    await until(() => coordinator.calls('POST', /^\/v1\/leases$/).length === 1, 'the create is sent')
     run.child.kill('SIGINT')
     expect(await run.exit).toBe(130)
     const { leaseID, createAttemptID } = creates()[0] as Record<string, string>
@@ -341,7 +335,7 @@ describe('signals to run', () => {
     }
     coordinator.created = 'provisioning'
     const run = start(['true'])
-    await until('it is waited for', () => coordinator.calls('GET', /^\/v1\/leases\/lh_/).length > 0)
+    await until(() => coordinator.calls('GET', /^\/v1\/leases\/lh_/).length > 0, 'it is waited for')
     run.child.kill('SIGTERM')
     expect(await run.exit).toBe(143)
     expect(coordinator.calls('POST', /cancel-create$/)).toHaveLength(1)

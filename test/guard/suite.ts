@@ -1,4 +1,5 @@
 /** What the guard does in a real box of any provider. Nothing but the box itself runs meanwhile: the operator is gone. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { decideDirect } from '../../src/model/direct/table.ts'
 import type { Provider, ResourceIdentity } from '../../src/providers/contract.ts'
@@ -35,16 +36,20 @@ export const guardSuite = (world: () => GuardWorld): void => {
     await provider.rearm?.(spared[0], 1, config, rearming())
     const [idle, stale] = [await direct.make(), await direct.make()]
 
-    const began = performance.now()
+    // The decision table says `delete` from the third second on. A timer for that moment must fire before the box stops.
+    const dueMs = 3000
+    const due = sleep(dueMs, 'due')
     await direct.move(idle, { idleSeconds: 2 })
     await direct.move(stale, { state: 'running' }, expiryMs + hours12Ms)
-    const found = await stopped(direct, idle)
+    const stopping = stopped(direct, idle)
+    expect(await Promise.race([due, stopping])).toBe('due')
+    const found = await stopping
     // It has stopped, and shows the labels that it stopped by: by then the function says the same of them.
     expect(found).toMatchObject({
       labels: { expires_at: '1500000002' },
       guard: { kind: 'ended', why: 'its guard ended it: it has expired' },
     })
-    expect(decideDirect(found.labels ?? null, bornMs + performance.now() - began).action).toBe('delete')
+    expect(decideDirect(found.labels ?? null, bornMs + dueMs).action).toBe('delete')
     expect((await stopped(direct, stale)).guard).toMatchObject({ why: expect.stringContaining('more than 12 hours ago') })
     for (const one of spared) expect((await direct.read(one)).providerState).toBe('running')
 

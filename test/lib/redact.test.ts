@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
 import { errorText, redact } from '../../src/lib/redact.ts'
 
@@ -68,16 +69,17 @@ describe('secrets in texts', () => {
   })
 
   it.each([
-    ['one word', 'a'.repeat(300_000)],
-    ['dots', 'a.'.repeat(150_000)],
-    ['colons', 'a:'.repeat(150_000)],
-    ['addresses', 'a://b:'.repeat(50_000)],
-    ['quotes', 'token="'.repeat(50_000)],
-    ['keys', '-----BEGIN PRIVATE KEY-----'.repeat(10_000)],
-  ])('a huge text of %s costs little: an answer of a provider can not stall the process', (_what, text) => {
-    const start = performance.now()
-    redact(text)
-    expect(performance.now() - start).toBeLessThan(500)
+    ['one word', 'a'],
+    ['dots', 'a.'],
+    ['colons', 'a:'],
+    ['addresses', 'a://b:'],
+    ['quotes', 'token="'],
+    ['keys', '-----BEGIN PRIVATE KEY-----'],
+  ])('redacts megabytes of %s without stalling the process', (_what, unit) => {
+    // At this size a quadratic pattern runs for many minutes. Unlike the test's timeout, the one of `vm` can interrupt it.
+    const text = unit.repeat(6_000_000 / unit.length)
+    const clean = runInNewContext('redact(text)', { redact, text }, { timeout: 60_000 }) as string
+    expect(clean.length).toBeLessThanOrEqual(2001)
   })
 
   it('errorText takes whatever was thrown', () => {

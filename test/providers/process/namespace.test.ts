@@ -3,10 +3,13 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { pidNamespaceInode, processAlive, processStart, processStat } from '../../../src/lib/host.ts'
+import { pidNamespaceInode, processAlive, processStart, processStat, uptimeSeconds } from '../../../src/lib/host.ts'
 import type { ResourceIdentity } from '../../../src/providers/contract.ts'
 import { BoxUnreachableError, signalInBox, spawnInBox } from '../../../src/providers/process/enter.ts'
+import { locate } from '../../../src/providers/process/locate.ts'
+import { removeBox } from '../../../src/providers/process/remove.ts'
 import { context, rearming } from '../../conformance/request.ts'
 import { type Boxes, argumentsOf, initAlive, initOf, openBoxes, pids, running, uniqueSleep, until } from './support.ts'
 
@@ -59,9 +62,10 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     const script = `trap 'echo bye > "$1"; exit 0' TERM; echo up; while :; do sleep 0.05; done`
     const child = boxes.run(resource, ['sh', '-c', script, 'sh', join(boxes.dataFolder, 'bye')])
     await once(child.stdout as NodeJS.ReadableStream, 'data')
-    const start = performance.now()
-    expect((await remove(resource, 20)).kind).toBe('gone')
-    expect(performance.now() - start).toBeLessThan(5000)
+    const located = await locate(boxes.dataFolder, { scope: resource.scope }, resource)
+    if (located.kind !== 'box') throw new Error(`the box is ${located.kind}`)
+    // Longer than a backend may configure: waiting out this grace period would abort the call.
+    expect((await removeBox(boxes.dataFolder, located.box, 3600, context().signal)).kind).toBe('gone')
     expect(readFileSync(join(boxes.dataFolder, 'bye'), 'utf8')).toBe('bye\n')
     expect(boxes.folders()).toEqual([])
   })
@@ -72,22 +76,29 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     const child = boxes.run(resource, ['sh', '-c', `trap '' TERM HUP INT; echo up; exec sleep ${seconds}`])
     await once(child.stdout as NodeJS.ReadableStream, 'data')
     await until('it runs', () => running('sleep', seconds).length === 1)
-    const start = performance.now()
-    expect((await remove(resource, 1)).kind).toBe('gone')
-    expect(performance.now() - start).toBeGreaterThan(950)
+    // This timer is due before the grace period ends, so it fires first however slow the machine is.
+    const withinGrace = sleep(950, 'still waiting')
+    const removal = remove(resource, 1)
+    expect(await Promise.race([withinGrace, removal])).toBe('still waiting')
+    expect((await removal).kind).toBe('gone')
     expect(running('sleep', seconds)).toEqual([])
     expect(await until('its door is closed', () => child.signalCode)).toBe('SIGKILL')
   })
 
   it('ends at its maximum lifetime with nobody left to end it, and its folder is then taken back', async () => {
+    // The unit of the deadline file: hundredths of a second since boot.
+    const now = (): number => Math.round((uptimeSeconds() ?? 0) * 100)
+    const requestedAt = now()
     const { resource, folder, request } = await boxes.make({ maximumLifetimeSeconds: 1 })
-    const begin = performance.now()
+    const deadline = Number(readFileSync(join(folder, 'deadline'), 'utf8'))
+    expect(deadline).toBeGreaterThanOrEqual(requestedAt + 100)
     const [soft, hard] = [uniqueSleep(), uniqueSleep()]
     boxes.run(resource, ['sleep', soft])
     boxes.run(resource, ['sh', '-c', `trap '' TERM; exec sleep ${hard}`])
     await until('both run', () => running('sleep', soft).length + running('sleep', hard).length === 2)
+    await until('the box sends TERM', () => running('sleep', soft).length === 0)
+    expect(now(), 'TERM comes after the recorded deadline').toBeGreaterThanOrEqual(deadline)
     await until('the clock has ended the box', () => !initAlive(folder))
-    expect(performance.now() - begin).toBeGreaterThan(900)
     expect([...running('sleep', soft), ...running('sleep', hard)]).toEqual([])
     expect(await read(resource)).toMatchObject({ kind: 'present', found: { existence: 'going', providerState: 'ended' } })
     expect(await boxes.provider.find(request.ref, {}, context())).toMatchObject({ found: [{ resource, existence: 'going' }] })
