@@ -1,0 +1,95 @@
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { sealAll } from '../../src/engine/background/seal.ts'
+import type { LeaseView } from '../../src/model/wire/index.ts'
+import { migrations } from '../../src/store/migrations/index.ts'
+import { openStore } from '../../src/store/open.ts'
+import { openSqliteStore } from '../../src/store/sqlite/index.ts'
+import type { Store } from '../../src/store/store.ts'
+import { eachStore, sqliteDatabase } from '../support/stores.ts'
+import { jsonOf } from './cli.ts'
+import { losses } from './compare.ts'
+import type { Coordinator } from './coordinator.ts'
+import { readJson, releases, restoreDatabase, withUpgraded } from './fixtures.ts'
+import { execute, rowsOf } from './sql.ts'
+
+/** A migration that moves or converts values on purpose needs the same change applied to `before` here. */
+const lostRows = async (release: string, target: string, open: () => Promise<Store>): Promise<string[]> => {
+  await restoreDatabase(release, target)
+  const before = await rowsOf(target)
+  await (await open()).close()
+  return losses(before, await rowsOf(target))
+}
+
+const lostAnswers = async (release: string, { store, get }: Coordinator): Promise<string[]> => {
+  const lost: string[] = []
+  for (const [url, answer] of Object.entries(readJson<object>(release, `${store.dialect}/reads.json`)))
+    lost.push(...losses(answer, await get(url), url))
+  return lost
+}
+
+/** The cleanup state of each lease by slug, once retries and absence checks have had time to run. */
+const cleanupStates = async ({ advance, get }: Coordinator): Promise<Record<string, string | undefined>> => {
+  for (let step = 0; step < 3; step++) await advance(150_000)
+  const { leases } = await get<{ leases: LeaseView[] }>('/v1/leases')
+  return Object.fromEntries(leases.map(({ slug, cleanup }) => [slug, cleanup?.state]))
+}
+
+describe.each(releases)('release %s', (release) => {
+  eachStore(
+    'its database',
+    (_open, database) => {
+      it('keeps every row and value through the migrations', async () => {
+        const empty = await database()
+        expect(await lostRows(release, empty.target, () => openStore(empty.target))).toEqual([])
+      })
+
+      it('gives the same API answers, and its leases and removals continue', async () => {
+        await withUpgraded(release, await database(), async (coordinator) => {
+          const run = <T>(line: string) => jsonOf<T>(coordinator.cli(`${line} --json`))
+          expect(await lostAnswers(release, coordinator)).toEqual([])
+          await coordinator.start()
+
+          const { expiresAt } = await run<LeaseView>('status active')
+          await coordinator.advance(1000)
+          expect(Date.parse((await run<LeaseView>('heartbeat active')).expiresAt)).toBeGreaterThan(Date.parse(expiresAt))
+          await run('lease release active --delete')
+          const states = { active: 'gone', deleting: 'gone', retained: 'none', held: 'held', frozen: 'held' }
+          expect(await cleanupStates(coordinator)).toMatchObject(states)
+
+          const [freeze] = await run<{ scope: string }[]>('freeze --list')
+          const [hold] = await run<{ id: string }[]>('hold list')
+          await run(`unfreeze --scope ${freeze?.scope}`)
+          await run(`hold remove ${hold?.id}`)
+          expect(await cleanupStates(coordinator)).toMatchObject({ ...states, held: 'gone', frozen: 'gone' })
+          expect(await run(`simulate list --path ${coordinator.data}/frozen.db`)).toEqual([])
+          await sealAll(coordinator.store, coordinator.replicaId)
+          await run('audit verify')
+        })
+      })
+    },
+    'none',
+  )
+
+  it.each([
+    ['alter table leases add column added text', []],
+    ["update holds set reason = 'other'", [expect.stringContaining('.holds[0].reason')]],
+    ['alter table holds drop column reason', [expect.stringContaining('.holds[0].reason')]],
+    ['delete from freezes', [expect.stringContaining('.freezes[0]')]],
+  ])('reports exactly what the migration "%s" loses', async (statement, lost) => {
+    const empty = sqliteDatabase()
+    onTestFinished(() => empty.drop())
+    const planted = { number: migrations.length + 1, name: 'planted', mark: 'expand' as const, statements: [statement] }
+    expect(await lostRows(release, empty.target, () => openSqliteStore(empty.target, [...migrations, planted]))).toEqual(lost)
+  })
+
+  it('reports a changed answer, a broken audit chain and blocked deletions in a damaged copy', async () => {
+    const prepare = (target: string) => execute(target, "update holds set reason = 'other'; delete from audit where seq = 2")
+    await withUpgraded(release, { prepare }, async (coordinator) => {
+      expect(await lostAnswers(release, coordinator)).toContainEqual(expect.stringContaining('/v1/holds.holds[0].reason'))
+      expect((await coordinator.cli('audit verify')).exit).not.toBe(0)
+      await coordinator.start()
+      await jsonOf(coordinator.cli('lease release active --delete --json'))
+      expect(await cleanupStates(coordinator)).toMatchObject({ active: 'held' })
+    })
+  })
+})

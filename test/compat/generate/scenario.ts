@@ -1,0 +1,187 @@
+/** What the released version is made to do. Only the generator runs this, so changes here leave existing fixtures alone. */
+import { jsonOf } from '../cli.ts'
+import { setCloudClock } from '../clock.ts'
+import { pruneIntervalMs, type Coordinator } from '../coordinator.ts'
+import { repoURL } from '../swarm.ts'
+
+const compose = (image: string): string =>
+  JSON.stringify({
+    services: { app: { image, deploy: { replicas: 2 }, configs: ['conf'], secrets: ['key'] } },
+    configs: { conf: { file: 'conf.txt' } },
+    secrets: { key: { file: 'key.txt' } },
+  })
+
+const application = (name: string, yaml = JSON.stringify({ services: { app: { image: 'app:1' } } })) => ({
+  [`${name}.releases.yaml`]: JSON.stringify({ releases: [{ name, compose: [`${name}.yml`] }] }),
+  [`${name}.yml`]: yaml,
+})
+
+const appSet = (...names: string[]) => ({
+  'applications.yaml': JSON.stringify({
+    applications: names.map((name) => ({
+      name,
+      source: { repoURL, revision: 'main', releaseFile: `${name}.releases.yaml` },
+      syncPolicy: { automated: true, interval: '3m' },
+    })),
+  }),
+})
+
+/** Leaves `web` at its second revision, `pruned` deleted, and `leaving` scaled to zero on its way to deletion. */
+const deploy = async ({ swarm, advance, reconcile }: Coordinator): Promise<void> => {
+  const pass = async (times: number): Promise<void> => {
+    for (let time = 0; time < times; time++) await advance(pruneIntervalMs).then(reconcile)
+  }
+  const files = { 'conf.txt': 'example', 'key.txt': 'dummy' }
+  const applications = { ...application('web', compose('app:1')), ...application('pruned'), ...application('leaving') }
+  swarm.commit({ ...files, ...applications, ...appSet('web', 'pruned', 'leaving') })
+  await pass(1)
+  swarm.commit({ 'web.yml': compose('app:2'), ...appSet('web', 'leaving') })
+  await pass(3)
+  swarm.commit(appSet('web'))
+  await pass(2)
+}
+
+/** The id of the item with this name, or of the first item. */
+const idOf = async ({ get }: Coordinator, list: string, name?: string) =>
+  (await get<Record<string, { id: string; name: string }[]>>(`/v1/${list}`))[list.replace(/\?.*/, '')]?.find(
+    (one) => name === undefined || one.name === name,
+  )?.id
+
+/** The tests refer to these leases by slug. */
+export const populate = async (coordinator: Coordinator, data: string): Promise<void> => {
+  const run = async <T>(line: string): Promise<T> => {
+    await coordinator.idle()
+    if (line.startsWith('simulate')) setCloudClock(data, await coordinator.store.now())
+    return jsonOf<T>(coordinator.cli(`${line} --json`))
+  }
+  const wait = async (times: number, ms: number): Promise<void> => {
+    for (let time = 0; time < times; time++) await coordinator.advance(ms)
+  }
+  const warmup = (slug: string, flags = '--ttl 12h --idle 6h') => run<{ id: string }>(`warmup --slug ${slug} ${flags}`)
+
+  await run('backend remove local')
+  await run('backend add sim --provider simulated --set group=machine --set locations=["sim-a"] --default')
+  const frozen = await run<{ scope: string }>('backend add frozen --provider simulated --set locations=["sim-a"] --set path=frozen.db')
+  await run('project create team')
+  await run('token create reader --role user --project team')
+  await run('token create revoked --role admin')
+  await run(`token revoke ${await idOf(coordinator, 'tokens', 'revoked')}`)
+  await warmup('active', '--ttl 12h --idle 6h --label team=web')
+  await run('installation rotate-key --reason example')
+  await warmup('expired', '--ttl 1m')
+  for (const slug of ['released', 'retained', 'held', 'deleting']) await warmup(slug)
+  await warmup('frozen', '--ttl 12h --idle 6h --backend frozen')
+  await run('fleet create pool --size 1 --backend sim')
+  await run('lease release released --delete')
+  await run('lease release retained --no-delete')
+  await run('hold add held --reason example')
+  await run('lease release held --delete')
+  await run(`freeze --scope ${frozen.scope} --reason example`)
+  await run('lease release frozen --delete')
+  await run('simulate copy i-00000001')
+  // The create reports an error and its machine stays unlisted until the lease has failed, which leaves an orphan.
+  await run('simulate fault add --op create --effect error-after --count 1')
+  await run('simulate fault add --op list --effect lag --for 1h')
+  await coordinator.send({ method: 'POST', url: '/v1/leases', headers: { prefer: 'respond-async' }, body: '{"slug":"failed"}' })
+  await wait(6, 30_000)
+  await run('simulate fault clear')
+  await run('sweep --backend sim')
+  await deploy(coordinator)
+  await run('sweep --backend sim')
+  await run('sweep --backend sim --plan')
+  await run('heartbeat active')
+  await run('simulate fault add --op delete --effect error-before --count 1')
+  await run('lease release deleting --delete')
+  await coordinator.idle()
+}
+
+/** API reads whose answers are saved. */
+export const reads = [
+  'leases',
+  'instances',
+  'fleets',
+  'holds',
+  'freezes',
+  'tokens',
+  'projects',
+  'backends',
+  'findings',
+  'sweeps',
+  'plans',
+  'removals',
+  'installation',
+  'events?limit=20',
+  'admin/audit?limit=5',
+  'admin/audit/verify',
+  'receipts/released',
+  'receipts/pruned',
+].map((path) => `/v1/${path}`)
+
+/** Commands whose requests are recorded. They name only things that exist in the saved database or whose id the client chooses. */
+export const commands = async (coordinator: Coordinator): Promise<string[]> => {
+  const [hold, removal, sweep, plan] = await Promise.all(['holds', 'removals', 'sweeps', 'plans'].map((list) => idOf(coordinator, list)))
+  const token = await idOf(coordinator, 'tokens', 'reader')
+  return `
+    status
+    list --all --label team=web --limit 10
+    status active
+    status missing
+    heartbeat active --idle 5h
+    heartbeat ${await idOf(coordinator, 'leases?state=expired')}
+    warmup --slug fresh --ttl 1h --idle 10m --label a=b --keep
+    warmup --id lh_0123456789ab --slug fixed --backend sim
+    warmup --slug pooled --fleet pool
+    warmup --backend missing
+    lease get fixed
+    lease release active --no-delete
+    stop fresh --no-wait
+    admin leases --all
+    admin lease-audit
+    admin release ${await idOf(coordinator, 'leases?state=active')} --delete
+    instances --limit 5
+    events --after 3 --limit 5
+    findings
+    orphans --all
+    explain held
+    receipt released
+    removals
+    removal show ${removal}
+    sweeps
+    sweeps ${sweep}
+    plans ${plan}
+    approve ${plan} --reason example
+    sweep --backend sim --dry-run
+    sweep --backend sim
+    sweep --backend sim --plan
+    plans
+    hold add fixed --reason example --for 1h
+    hold list --all
+    hold remove ${hold}
+    freeze --reason example
+    freeze --list
+    unfreeze
+    project create other
+    project list
+    project delete other
+    backend add more --provider simulated --project team
+    backend list --project team
+    backend remove more --project team
+    fleet create second --size 0 --backend sim --ttl 1h
+    fleet scale second 1
+    fleet list
+    fleet delete second
+    token create ci --role user --project team --expires 1h
+    token list
+    installation
+    installation rotate-key --reason example
+    audit list --limit 5
+    audit verify
+    prune status
+    prune list
+    prune history web
+    prune volumes
+    token revoke ${token}`
+    .trim()
+    .split(/\n\s*/)
+    .map((line) => `${line} --json`)
+}
