@@ -9,7 +9,7 @@ import { postgresDatabase, sqliteDatabase, type TestDatabase } from '../support/
 // An Engine takes its time where others work beside it.
 vi.setConfig({ hookTimeout: 180_000 })
 
-const rounds = Number(process.env['LEASEHOLD_KILL_ROUNDS'] ?? (process.env['CI'] === 'true' ? 5 : 3))
+const rounds = Number(process.env['LEASEHOLD_KILL_ROUNDS'] ?? 3)
 const seed = Number(process.env['LEASEHOLD_SEED'] ?? 20261130)
 const timeout = 300_000 + rounds * 15_000
 
@@ -51,13 +51,9 @@ withDocker(`kill -9 of the coordinator, ${rounds} times under load, with boxes o
 
   it(`loses and leaves nothing on SQLite (seed ${seed})`, { timeout }, () => play(sqliteDatabase(), false))
 
-  it.skipIf(inject('postgres').url === null && process.env['CI'] !== 'true')(
-    `loses and leaves nothing on PostgreSQL (seed ${seed})`,
-    { timeout },
-    async () => {
-      const database = await postgresDatabase(inject('postgres').url as string)
-      await play(database, true)
-      await database.drop()
-    },
-  )
+  it(`loses and leaves nothing on PostgreSQL (seed ${seed})`, { timeout }, async () => {
+    const database = await postgresDatabase(inject('postgres').url as string)
+    await play(database, true)
+    await database.drop()
+  })
 })

@@ -3,12 +3,13 @@ import { afterEach, describe, expect, inject, it } from 'vitest'
 import { processEnvironment } from '../../src/lib/host.ts'
 import { boxFolders, processesWith } from '../support/boxes.ts'
 import { killCoordinators } from '../support/coordinator.ts'
+import { fullRun } from '../support/full-run.ts'
 import { playKills, type Ground } from '../support/kill-play.ts'
 import { serviceOr } from '../support/services/skip.ts'
 import { postgresDatabase, sqliteDatabase, type TestDatabase } from '../support/stores.ts'
 import { patience } from '../support/until.ts'
 
-const rounds = Number(process.env['LEASEHOLD_KILL_ROUNDS'] ?? (process.env['CI'] === 'true' ? 50 : 8))
+const rounds = Number(process.env['LEASEHOLD_KILL_ROUNDS'] ?? 10)
 
 const ground: Ground = {
   boxes: (data) => boxFolders(data),
@@ -24,7 +25,7 @@ const ground: Ground = {
 const play = (database: TestDatabase, postgres: boolean, seed: number): Promise<void> =>
   playKills({ database, postgres, seed, rounds, ground })
 
-describe(`kill -9 of the coordinator, ${rounds} times under load`, () => {
+describe.runIf(fullRun)(`kill -9 of the coordinator, ${rounds} times under load`, () => {
   afterEach(killCoordinators)
   const timeout = (120_000 + rounds * 8_000) * patience
   const seed = Number(process.env['LEASEHOLD_SEED'] ?? 20261130)

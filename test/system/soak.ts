@@ -4,9 +4,9 @@
  * `LEASEHOLD_SOAK_PROCESSES` on how many processes. After them come real coordinators: `LEASEHOLD_SOAK_LEASES` leases and `LEASEHOLD_SOAK_CRASHES` crashes at random
  * moments (10,000 and 200; 0 leases: none), after which nothing may be left (case M11).
  * Before them it plays what is about size: a listing of `LEASEHOLD_SOAK_LARGE` (1,000,000; 0: none); and a controller that dies at every call of an apply on a
- * real Swarm of three nodes (`LEASEHOLD_SOAK_SWARM=0`: not).
+ * real Swarm of three nodes (`LEASEHOLD_SOAK_SWARM=0`: not). The kill tests also run first, with `LEASEHOLD_SOAK_KILLS` rounds (50; 0 skips them).
  */
-import { fork, spawn, type ChildProcess } from 'node:child_process'
+import { fork, spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { properties } from '../simulation/pure/properties.ts'
@@ -111,6 +111,15 @@ const died = number('LEASEHOLD_SOAK_SWARM', 1) === 0 ? null : await playDeaths()
 if (died !== null) {
   process.stdout.write(`${died}\n`)
   process.exit(1)
+}
+const kills = number('LEASEHOLD_SOAK_KILLS', 50)
+if (kills > 0) {
+  const { status } = spawnSync('npm', ['test', '--', 'test/system/kill.test.ts', 'test/system/docker-kill.test.ts'], {
+    cwd: fileURLToPath(new URL('../..', import.meta.url)),
+    env: { ...process.env, CI: 'true', LEASEHOLD_KILL_ROUNDS: String(kills), LEASEHOLD_SEED: String(amounts.seed) },
+    stdio: ['ignore', 2, 2],
+  })
+  if (status !== 0) process.exit(1)
 }
 process.stderr.write(`seed ${amounts.seed}, ${processes} processes\n`)
 for (let i = 0; i < processes; i++) employ()

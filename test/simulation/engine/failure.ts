@@ -7,5 +7,5 @@ export const failureOf = ({ seed, violations }: Told): string =>
   [
     `world ${seed}:`,
     ...violations.slice(0, 10).map(({ invariant, what }) => `  ${invariant}: ${what}`),
-    `Again: LEASEHOLD_WORLD_SEED=${seed} npx vitest run test/simulation/engine/worlds-1.test.ts`,
+    `Again: LEASEHOLD_WORLD_SEED=${seed} npx vitest run test/simulation/engine/worlds.test.ts`,
   ].join('\n')

@@ -1,4 +1,4 @@
-/** A world that lets a broken engine pass proves nothing: each is found out within 1,000 worlds. */
+/** Each mutant must be caught: by its recorded seed or, if an engine change has altered that world, within the first 1,000. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openWorldDatabase, type WorldDatabase } from './database.ts'
 import { mutants } from './mutants.ts'
@@ -12,12 +12,12 @@ beforeAll(async () => {
 afterAll(() => database.close())
 
 describe('generated worlds find out who', () => {
-  for (const { breaks, who, mutant, from = 1 } of mutants)
+  for (const { breaks, who, mutant, seed: recorded } of mutants)
     it(`${who} (${breaks})`, { timeout: 600_000 }, async () => {
-      for (let seed = from; seed < from + mutantDiesWithin; seed++) {
-        const told = await playWorld(database, seed, mutant)
-        if (told.violations.some(({ invariant }) => invariant === breaks)) return
-      }
+      const catches = async (seed) => (await playWorld(database, seed, mutant)).violations.some(({ invariant }) => invariant === breaks)
+      if (await catches(recorded)) return
+      for (let seed = 1; seed <= mutantDiesWithin; seed++)
+        if (await catches(seed)) return console.warn(`Seed ${recorded} no longer catches this mutant. Record seed ${seed} in mutants.ts.`)
       expect.fail(`it lived through ${mutantDiesWithin} worlds`)
     })
 })

@@ -72,17 +72,18 @@ const taggedIsMade = <R extends FoundResource | ListedResource>(one: R): R => ({
 export interface Named {
   breaks: string
   who: string
-  /** Where to begin: worlds before it let it pass when it was written. */
-  from?: number
+  /** A world that is known to catch this mutant. */
+  seed: number
   mutant: Mutant
 }
 
 export const mutants: readonly Named[] = [
-  { breaks: 'I1', who: 'reserves a ref without its ledger entry', mutant: leavesOut(/^insert into "ledger"/) },
-  { breaks: 'I1', who: 'calls before it has said so', mutant: leavesOut(/^update "attempts" set "called_at"/) },
+  { breaks: 'I1', who: 'reserves a ref without its ledger entry', seed: 1, mutant: leavesOut(/^insert into "ledger"/) },
+  { breaks: 'I1', who: 'calls before it has said so', seed: 1, mutant: leavesOut(/^update "attempts" set "called_at"/) },
   {
     breaks: 'I2',
     who: 'tidies the ledger of what is closed',
+    seed: 1,
     mutant: {
       store: between(
         (query, go) => go(query),
@@ -93,12 +94,13 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I3',
     who: 'does not compare the fence',
-    from: 46,
+    seed: 97,
     mutant: { store: between(withoutFence) },
   },
   {
     breaks: 'I3',
     who: 'stood still, and takes its lock for its own all the same, without asking once more before a call',
+    seed: 69,
     mutant: {
       monotonic: 'stands',
       // It asks in vain, and its renewals tell it nothing; what is written at the end is still compared.
@@ -108,6 +110,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I4',
     who: 'writes by the wall clock',
+    seed: 1,
     mutant: {
       store: (store) => ({
         dialect: store.dialect,
@@ -119,11 +122,12 @@ export const mutants: readonly Named[] = [
       }),
     },
   },
-  { breaks: 'I6', who: 'takes a tag for a fact fixed at creation', mutant: { provider: trusting } },
-  { breaks: 'I7', who: 'writes no intents', mutant: leavesOut(/^insert into "?audit/) },
+  { breaks: 'I6', who: 'takes a tag for a fact fixed at creation', seed: 7, mutant: { provider: trusting } },
+  { breaks: 'I7', who: 'writes no intents', seed: 1, mutant: leavesOut(/^insert into "?audit/) },
   {
     breaks: 'I9',
     who: 'takes a lease that has ended for one that waits',
+    seed: 1,
     mutant: rowsAs(/from "?leases"?/, (row) =>
       'request_key' in row && (row['state'] === 'failed' || row['state'] === 'released')
         ? { ...row, state: 'provisioning', cancelled_at: null }
@@ -133,19 +137,21 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I10',
     who: 'does not ask for holds',
+    seed: 18,
     mutant: overlooks('hold'),
   },
   {
     breaks: 'I10',
     who: 'does not ask for freezes',
+    seed: 12,
     mutant: overlooks('freeze'),
   },
-  { breaks: 'I8', who: 'knows no limits', mutant: { limits: { perSweep: 100, sharePercent: 100, perDay: 10_000 } } },
-  { breaks: 'I10', who: 'does not look at keep labels', mutant: { provider: unlabelled } },
+  { breaks: 'I8', who: 'knows no limits', seed: 84, mutant: { limits: { perSweep: 100, sharePercent: 100, perDay: 10_000 } } },
+  { breaks: 'I10', who: 'does not look at keep labels', seed: 9, mutant: { provider: unlabelled } },
   {
     breaks: 'leak',
     who: 'takes a lost answer for a refusal',
-    from: 64,
+    seed: 64,
     mutant: {
       provider: (provider) => ({
         ...provider,
@@ -160,7 +166,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I8',
     who: 'takes a plan that waits for one that was approved',
-    from: 90,
+    seed: 94,
     mutant: {
       store: between(async (query, go) => {
         if (!/^select .* from "plans" where .*"state" = /.test(query.sql)) return go(query)
@@ -173,7 +179,7 @@ export const mutants: readonly Named[] = [
       }),
     },
   },
-  { breaks: 'I8', who: 'begins by an approval what has changed since', mutant: { store: between(asItIsNow) } },
+  { breaks: 'I8', who: 'begins by an approval what has changed since', seed: 68, mutant: { store: between(asItIsNow) } },
 ]
 
 const bare = <R extends FoundResource | ListedResource>(one: R): R => ({ ...one, labels: {} })

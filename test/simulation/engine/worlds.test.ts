@@ -1,0 +1,46 @@
+/** The first generated worlds. `npm run soak` runs many more. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { Log } from '../../../src/engine/context.ts'
+import { fullRun } from '../../support/full-run.ts'
+import { openWorldDatabase, type WorldDatabase } from './database.ts'
+import { failureOf, isSound } from './failure.ts'
+import { playWorld } from './world.ts'
+
+const worlds = Number(process.env['LEASEHOLD_WORLDS'] ?? (fullRun ? 600 : 100))
+/** One world alone, with all that its engines say. */
+const replayed = process.env['LEASEHOLD_WORLD_SEED']
+/** Of a test, in ms a world; the machine may be busy with others. */
+const patienceMs = 3_000
+
+const tell = (fields: object, message: string): void => console.log(message, JSON.stringify(fields))
+const aloud: Log = { debug: tell, info: tell, warn: tell, error: tell }
+
+let database: WorldDatabase
+beforeAll(async () => {
+  database = await openWorldDatabase()
+})
+afterAll(() => database.close())
+
+if (replayed !== undefined) {
+  it(`world ${replayed}, again`, { timeout: 60_000 }, async () => {
+    const told = await playWorld(database, Number(replayed), {}, aloud)
+    expect(told.violations, failureOf(told)).toEqual([])
+  })
+} else {
+  describe('engines that die and stand still, a cloud that lies (I1, I2, I3, I4, I6, I7, I8, I9, I10; no leak)', () => {
+    it(`hold in ${worlds} worlds`, { timeout: 60_000 + worlds * patienceMs }, async () => {
+      const totals: Record<string, number> = {}
+      for (let seed = 1; seed <= worlds; seed++) {
+        const told = await playWorld(database, seed)
+        if (!isSound(told)) throw new Error(failureOf(told))
+        for (const [what, count] of Object.entries(told.counts)) totals[what] = (totals[what] ?? 0) + count
+      }
+      // Nothing above is true for want of cases.
+      for (const what of ['created', 'kills', 'stalls', 'holds', 'meddled', 'removed', 'swept', 'mode off', 'mode report', 'mode delete'])
+        expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 20)
+      for (const what of ['kept', 'abandoned', 'bounded', 'found']) expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 10)
+      // They need an orphan past its quarantine, in a cloud that lies.
+      for (const what of ['planned', 'approved']) expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 100)
+    })
+  })
+}
