@@ -51,14 +51,17 @@ describe('the clock of a SQLite file (I4)', () => {
 
   it('does not see a wall clock that is set back or forward while we run', async () => {
     const store = await file().open()
+    const start = performance.now()
     const before = await inside(store)
     vi.useFakeTimers({ toFake: ['Date'] })
     for (const offset of [-3_600_000, 86_400_000]) {
       vi.setSystemTime(before + offset)
       const now = await inside(store)
+      const outside = await store.now()
       expect(now).toBeGreaterThanOrEqual(before)
-      expect(now - before).toBeLessThan(30_000)
-      expect(Math.abs((await store.now()) - now)).toBeLessThan(30_000)
+      expect(outside).toBeGreaterThanOrEqual(now)
+      // It advanced no further than the monotonic clock, apart from rounding.
+      expect(outside - before).toBeLessThanOrEqual(performance.now() - start + 2)
     }
   })
 
@@ -76,13 +79,14 @@ describe('the clock of a SQLite file (I4)', () => {
   it('several processes on one file agree, whatever their wall clocks say', async () => {
     const database = file()
     const store = await database.open()
+    const start = performance.now()
     let last = await inside(store)
     for (const offset of [600_000, -86_400_000]) {
       const other = elsewhere(database.target, offset)
       expect(other.inside).toBeGreaterThanOrEqual(last)
       const here = await inside(store)
       expect(here).toBeGreaterThanOrEqual(other.inside)
-      expect(here - other.inside).toBeLessThan(30_000)
+      expect(here - other.inside).toBeLessThanOrEqual(performance.now() - start + 2)
       last = here
     }
   })

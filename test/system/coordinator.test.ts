@@ -109,12 +109,13 @@ const suite = (make: () => Promise<TestDatabase>, postgres: boolean) => () => {
     await request(first, token, 'POST', `/v1/leases/${beating.id}/heartbeat`, {})
     await first.kill()
     await moveClock(target, hourMs)
+    const restartedAt = Date.now() + hourMs
     const second = await startCoordinator(options)
     const kept = await leaseOf(second, beating.id)
     expect(kept.state).toBe('active')
-    const left = Date.parse(kept.expiresAt) - (Date.now() + hourMs)
-    expect(left).toBeGreaterThan(90_000)
-    expect(left).toBeLessThanOrEqual(121_000)
+    // The deadline is 120 s after a moment during the restart, give or take a second between the clocks.
+    expect(Date.parse(kept.expiresAt)).toBeGreaterThanOrEqual(restartedAt + 119_000)
+    expect(Date.parse(kept.expiresAt)).toBeLessThanOrEqual(Date.now() + hourMs + 121_000)
     expect((await request(second, token, 'POST', `/v1/leases/${beating.id}/heartbeat`, {})).status).toBe(200)
     // The twin: the same hour with a coordinator that watched it pass without a beat ends the lease.
     await second.kill()
