@@ -21,13 +21,13 @@ const procFile = (pid: number, name: string): string => {
 const processesUsing = (folder: string): number[] =>
   (listPids() ?? []).filter((pid) => pid !== process.pid && ['cmdline', 'environ'].some((name) => procFile(pid, name).includes(folder)))
 
-/** @returns a function that kills the processes still using the folder, deletes it, and returns their command lines */
-export const watchForLeftovers = (): (() => string[]) => {
+/** @returns a function that kills the processes still using the folder and returns their command lines. A failed run keeps its files. */
+export const watchForLeftovers = (): ((outcome: 'passed' | 'failed') => string[]) => {
   // Short, because socket paths are limited to 108 bytes. PostgreSQL runs as another user and must be able to enter it.
   const folder = mkdtempSync(join(tmpdir(), 'lh-'))
   chmodSync(folder, 0o1777)
   process.env.TMPDIR = folder
-  return () => {
+  return (outcome) => {
     // Synchronous, because it runs on exit. Processes that were just signalled get time to end.
     for (let tries = 0; tries < 30 * patience && processesUsing(folder).length > 0; tries++)
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)
@@ -40,7 +40,7 @@ export const watchForLeftovers = (): (() => string[]) => {
       }
     }
     // `rm` reports what it cannot delete, and the run's summary is still printed.
-    spawnSync('rm', ['-rf', folder], { stdio: 'inherit' })
+    if (outcome === 'passed') spawnSync('rm', ['-rf', folder], { stdio: 'inherit' })
     return left.map(({ command }) => command)
   }
 }

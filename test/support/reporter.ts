@@ -74,7 +74,9 @@ export default class SummaryReporter implements Reporter {
   onInit(): void {
     const endLeftovers = watchForLeftovers()
     process.once('exit', () => {
-      const left = endLeftovers().map((command) => `process left running, now killed: ${command}`)
+      const left = endLeftovers(this.#counts.failed > 0 ? 'failed' : 'passed').map(
+        (command) => `process left running, now killed: ${command}`,
+      )
       const counts = { ...this.#counts, failed: this.#counts.failed + Math.min(left.length, 1) }
       if (counts.failed > 0 || counts.passed === 0) process.exitCode = Number(process.exitCode) || 1
       const file = process.env.LEASEHOLD_TEST_SUMMARY
