@@ -1,13 +1,34 @@
-import { patience } from './test/support/until.ts'
 import { defineConfig } from 'vitest/config'
+import { BaseSequencer, type TestSpecification } from 'vitest/node'
+import { fullRun } from './test/support/full-run.ts'
+import { patience } from './test/support/until.ts'
+
+/** Need no service, but are too slow for the quick run. */
+const fullRunOnly = ['test/system/{demo,direct-crowd,direct-kill,install,kill,soak}.test.ts']
+
+/** Starts the long files first, so that no worker is left to finish one alone. */
+class LongFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const isLong = ({ moduleId }: TestSpecification): number =>
+      Number(/\/test\/(system|chaos|conformance)\/|real-swarm|worlds/.test(moduleId))
+    return (await super.sort(files)).toSorted((a, b) => isLong(b) - isLong(a))
+  }
+}
+
+const lag = Boolean(process.env.LEASEHOLD_TEST_LAG)
 
 export default defineConfig({
   test: {
     include: ['test/**/*.test.ts'],
+    exclude: fullRun ? [] : fullRunOnly,
     globalSetup: ['test/support/services/global.ts'],
-    setupFiles: process.env.LEASEHOLD_TEST_LAG ? ['test/support/lag.ts'] : [],
+    setupFiles: lag ? ['test/support/lag.ts'] : [],
     reporters: ['default', './test/support/reporter.ts'],
     pool: 'forks',
+    // A worker loads each module once for all its files. The lag setup mocks modules, which needs isolation.
+    isolate: lag,
+    unstubEnvs: true,
+    sequence: { sequencer: LongFirst },
     // Three on two cores gain nothing: what waits for an Engine or a database then waits for a core.
     maxWorkers: 2,
     testTimeout: 90_000 * patience,

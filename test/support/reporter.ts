@@ -83,7 +83,7 @@ export default class SummaryReporter implements Reporter {
       if (file !== undefined && file !== '') writeFileSync(file, `${summary(counts)}\n`)
       const lines = [
         ...(this.#slowest.length > 1 ? ['Slowest files:', ...this.#slowest] : []),
-        ...(counts.skipped > 0 && !fullRun
+        ...(!fullRun && (counts.skipped > 0 || counts.passed === 0)
           ? ['This was the quick run. Set CI=true to add PostgreSQL, Docker, Swarm and the slow suites.']
           : []),
         ...[...this.#failures, ...left].map((text) => `FAILED: ${text}`),

@@ -3,7 +3,6 @@ import { afterEach, describe, expect, inject, it } from 'vitest'
 import { processEnvironment } from '../../src/lib/host.ts'
 import { boxFolders, processesWith } from '../support/boxes.ts'
 import { killCoordinators } from '../support/coordinator.ts'
-import { fullRun } from '../support/full-run.ts'
 import { playKills, type Ground } from '../support/kill-play.ts'
 import { serviceOr } from '../support/services/skip.ts'
 import { postgresDatabase, sqliteDatabase, type TestDatabase } from '../support/stores.ts'
@@ -25,7 +24,7 @@ const ground: Ground = {
 const play = (database: TestDatabase, postgres: boolean, seed: number): Promise<void> =>
   playKills({ database, postgres, seed, rounds, ground })
 
-describe.runIf(fullRun)(`kill -9 of the coordinator, ${rounds} times under load`, () => {
+describe(`kill -9 of the coordinator, ${rounds} times under load`, () => {
   afterEach(killCoordinators)
   const timeout = (120_000 + rounds * 8_000) * patience
   const seed = Number(process.env['LEASEHOLD_SEED'] ?? 20261130)
