@@ -66,8 +66,17 @@ export interface Engine {
   context: EngineContext
   self: Self
   awake: Awake
-  /** Forgives the downtime, then runs the pipelines. */
-  start(): Promise<void>
+  /**
+   * Extends idle deadlines by the downtime, checks the database's location, and starts the background loops.
+   * @param mode `manual` starts no loops: a test calls `runDue` instead
+   */
+  start(mode?: 'background' | 'manual'): Promise<void>
+  /**
+   * Runs one iteration of each pipeline, in order.
+   * @returns false if there was nothing to do
+   * @throws if processing a row threw
+   */
+  runDue(): Promise<boolean>
   /** Lets calls in flight finish and records their results, `graceMs` at most. The store stays open. */
   stop(graceMs?: number): Promise<void>
   ready(): boolean
@@ -127,12 +136,13 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     context,
     self,
     awake,
-    async start() {
+    async start(mode = 'background') {
       await awake.start()
-      await newsroom.start()
-      // Before anything is taken back.
+      if (mode === 'background') await newsroom.start()
+      // A database that was moved or restored must be detected before anything is deleted.
       await whereabouts.start()
       await store.write(lookAtIdle)
+      if (mode === 'manual') return
       if (context.work === 'all') {
         await enrolment.start()
         for (const pipeline of pipelines) pipeline.start()
@@ -140,6 +150,11 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
       retention.start()
       sealer.start()
       running = true
+    },
+    async runDue() {
+      let worked = false
+      if (context.work === 'all') for (const pipeline of pipelines) if (await pipeline.runDue()) worked = true
+      return worked
     },
     async stop(graceMs = 10_000) {
       running = false

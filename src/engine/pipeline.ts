@@ -62,6 +62,12 @@ export interface PipelineSpec {
 
 export interface Pipeline {
   start(): void
+  /**
+   * Runs one iteration of the loop and waits for the rows it fetched. For tests that do not call `start`.
+   * @returns false if there was nothing to do
+   * @throws if processing a row threw
+   */
+  runDue(): Promise<boolean>
   /** Takes no new rows, and waits until those in work are done, `ms` at most. */
   stop(ms: number): Promise<void>
 }
@@ -79,9 +85,11 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   let lastServed = ''
   let roused = false
   let emptyFetches = 0
+  /** Collects processing errors for `runDue`. The background loop only logs them. */
+  let thrown: Error[] | undefined
 
   const work = (lock: Locked, standsUntil: number, process = (one: Held): Promise<void> => spec.process(one)): void => {
-    // Our own lock on it had ended before it could be renewed: who still works under that one has lost it.
+    // If this row is already in progress here, its earlier lock expired before renewal, so abort that worker.
     inWork.get(lock.id)?.abort.abort(new Error('the lock on this row was lost'))
     const abort = new AbortController()
     const held: Held = { ...lock, signal: abort.signal, standsUntil }
@@ -91,7 +99,10 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
         const { table } = spec
         return store.write((tx) => putOffForRate(tx, table, held, error.until))
       })
-      .catch((error: unknown) => log.error({ pipeline: spec.name, id: lock.id, error: errorText(error) }, 'a row could not be processed'))
+      .catch((error: unknown) => {
+        log.error({ pipeline: spec.name, id: lock.id, error: errorText(error) }, 'a row could not be processed')
+        thrown?.push(new Error(`the ${spec.name} pipeline failed on ${lock.id}: ${errorText(error)}`, { cause: error }))
+      })
       .finally(() => {
         if (inWork.get(lock.id)?.held === held) inWork.delete(lock.id)
         rouse()
@@ -238,6 +249,13 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
         renewMs,
       )
       loop = run()
+    },
+    async runDue() {
+      thrown = []
+      const worked = !stopping && (await look()) === 0
+      await Promise.all([...inWork.values()].map((entry) => entry.done))
+      if (thrown[0]) throw thrown[0]
+      return worked
     },
     async stop(ms) {
       stopping = true

@@ -8,8 +8,8 @@ import { insertProject } from '../../src/store/projects.ts'
 import type { SweepSettings } from '../../src/model/settings/sweep.ts'
 import type { Store } from '../../src/store/store.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
-import { createLease, getLease, settledLease, type CreateInput } from '../../src/engine/leases/index.ts'
-import { until } from './until.ts'
+import { createLease, getLease, type CreateInput } from '../../src/engine/leases/index.ts'
+import { eventually, startEngine } from './drain.ts'
 
 export const ann: Actor = { name: 'ann', role: 'user', project: 'default', onlyLease: null }
 export const root: Actor = { name: 'root', role: 'admin', project: null, onlyLease: null }
@@ -35,15 +35,26 @@ export const makeEngine = async (
   return engine
 }
 
-/** Creates a lease and waits until it is settled. */
-export const leaseOn = async (engine: Engine, input: CreateInput = {}, actor: Actor = ann): Promise<LeaseView> => {
-  const { lease } = await createLease(engine.context, actor, input)
-  return settledLease(engine.context, lease.id, 20_000)
+/** An engine that works only inside `drain`. It needs no cleanup. */
+export const manualEngine = async (...given: Parameters<typeof makeEngine>): Promise<Engine> => {
+  const engine = await makeEngine(...given)
+  await startEngine(engine)
+  return engine
 }
 
-/** Polls the lease until `ready` says so. */
+/** Creates a lease and returns it once provisioning has ended. */
+export const leaseOn = async (engine: Engine, input: CreateInput = {}, actor: Actor = ann): Promise<LeaseView> => {
+  const { lease } = await createLease(engine.context, actor, input)
+  return leaseSettled(engine, lease.id)
+}
+
+/** Returns the lease once provisioning has ended. */
+export const leaseSettled = (engine: Engine, id: string): Promise<LeaseView> =>
+  leaseWhen(engine, id, (view) => view.state !== 'provisioning')
+
+/** Returns the lease once it satisfies `ready`. */
 export const leaseWhen = (engine: Engine, id: string, ready: (lease: LeaseView) => boolean): Promise<LeaseView> =>
-  until(async () => {
+  eventually(engine, `lease ${id} reaches the expected state`, async () => {
     const lease = await getLease(engine.context, root, id)
     return ready(lease) ? lease : undefined
-  }, `lease ${id} gets there`)
+  })

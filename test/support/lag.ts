@@ -52,7 +52,7 @@ vi.mock('../../src/engine/engine.ts', async (original): Promise<typeof engines> 
   return {
     async createEngine(options) {
       const engine = await real.createEngine(options)
-      return { ...engine, start: () => side.run('engine', () => engine.start()) }
+      return { ...engine, start: (mode) => side.run('engine', () => engine.start(mode)) }
     },
   }
 })
