@@ -1,4 +1,4 @@
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { hex } from '../../src/lib/ids.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
 import { gate } from '../support/scripted-provider.ts'
@@ -242,13 +242,18 @@ eachStore('leases over HTTP', (open) => {
       await hanging.promise
       return undefined
     }
+    // Neither wait can run out: the monotonic clock moves by 5 s in all, and timers of 5 s or more never fire.
+    const schedule = setTimeout
+    const start = performance.now()
+    const clock = vi.spyOn(performance, 'now').mockReturnValue(start)
+    vi.spyOn(globalThis, 'setTimeout').mockImplementation((run, ms = 0, ...rest) => schedule(ms < 5_000 ? run : () => {}, ms, ...rest))
+    onTestFinished(() => void vi.restoreAllMocks())
     const waiting = bench.call('POST', '/v1/leases', {})
     const polling = bench.call('GET', '/v1/events?after=999999&waitSeconds=50')
     await called.promise
-    const from = performance.now()
     await bench.api.close()
+    clock.mockReturnValue(start + 5_000)
     expect([(await waiting).status, (await polling).status]).toEqual([202, 200])
-    expect(performance.now() - from).toBeLessThan(5_000)
     hanging.open()
   })
 })

@@ -122,17 +122,18 @@ eachStore('a coordinator that starts with many expired leases', (_open, database
         ).n,
       )
     let beats = 0
-    let slowest = 0
+    let mostDeletedDuringBeat = 0
     while ((await proved()) < count) {
-      const before = performance.now()
+      const before = provider.count('remove')
       await beat(ann, model.id, {})
-      slowest = Math.max(slowest, performance.now() - before)
+      mostDeletedDuringBeat = Math.max(mostDeletedDuringBeat, provider.count('remove') - before)
       beats++
       await new Promise((resolve) => setTimeout(resolve, 20))
     }
     expect(provider.boxes.size).toBe(1)
     expect(beats).toBeGreaterThan(3)
-    expect(slowest).toBeLessThan(2_000)
+    // No heartbeat waits behind the backlog.
+    expect(mostDeletedDuringBeat).toBeLessThan(count / 2)
     expect(most).toBeLessThanOrEqual(500)
     expect((await getLease(engine.context, ann, model.id)).state).toBe('active')
     expect(

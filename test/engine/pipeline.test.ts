@@ -23,6 +23,7 @@ eachStore('a pipeline', (open, database) => {
   afterEach(async () => {
     for (const pipeline of pipelines.splice(0)) await pipeline.stop(0)
     vi.useRealTimers()
+    vi.restoreAllMocks()
   })
   const renewal = (): Promise<unknown> => vi.advanceTimersByTimeAsync(10_000)
 
@@ -170,12 +171,11 @@ eachStore('a pipeline', (open, database) => {
     const held = await until(() => works[0], 'the work begins')
     expect(stillStands(held)).toBe(true)
     const begun = performance.now()
-    const clock = vi.spyOn(performance, 'now').mockImplementation(() => begun + 30_000)
+    vi.spyOn(performance, 'now').mockImplementation(() => begun + 30_000)
     expect(stillStands(held)).toBe(false)
     expect(held.signal.aborted).toBe(false)
     await renewal()
     await until(() => stillStands(held), 'the lock is renewed')
-    clock.mockRestore()
     slow.open()
   })
 
