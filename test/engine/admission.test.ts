@@ -4,6 +4,7 @@ import { createLease, putLease, releaseLease } from '../../src/engine/leases/ind
 import { hex } from '../../src/lib/ids.ts'
 import { noCaps, type AdmissionCaps } from '../../src/model/admission.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
+import { startEngine } from '../support/drain.ts'
 import { ann, leaseOn, makeEngine } from '../support/engine.ts'
 import { scriptedProvider } from '../support/scripted-provider.ts'
 import { eachStore } from '../support/stores.ts'
@@ -19,7 +20,7 @@ eachStore('caps on leases', (open) => {
     const engine = await makeEngine(await open(), scriptedProvider())
     engine.context.caps = { ...noCaps, ...caps }
     engines.push(engine)
-    await engine.start()
+    await startEngine(engine)
     return engine
   }
   const codeOf = async (promise: Promise<unknown>): Promise<string> =>

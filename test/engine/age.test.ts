@@ -13,7 +13,6 @@ import { root } from '../support/engine.ts'
 import { statementsOf } from '../support/statements.ts'
 import { eachStore } from '../support/stores.ts'
 import { engines, sweepRounds, t0 } from '../support/sweep-rounds.ts'
-import { until } from '../support/until.ts'
 
 const old = 5_000
 const longAgo = t0 - 365 * 86_400_000
@@ -81,7 +80,7 @@ eachStore('a database with a long past', (open) => {
       await w.round()
       await w.round()
       expect((await w.certificates()).at(-1)?.plan).toMatchObject({ kind: 'begin' })
-      await until(() => w.provider.boxes.size === 0, 'an orphan is taken back')
+      expect(w.provider.boxes.size, 'an orphan is taken back').toBe(0)
       for (const actor of [root, { ...root, project: 'default' }]) {
         await readStatus(context, actor, { version: 'test', expiryPaused: null })
         await runDoctor(context, actor, null)

@@ -4,11 +4,12 @@ import { countTroubles } from '../../src/engine/admin/attention.ts'
 import { auditLeases, getRemoval } from '../../src/engine/admin/index.ts'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
 import type { ScopeId } from '../../src/model/ids.ts'
+import { drain, eventually } from '../support/drain.ts'
+import { elapseUntil } from '../support/elapse.ts'
 import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
 import { testScope } from '../support/scripted-provider.ts'
-import { advance, eachStore } from '../support/stores.ts'
+import { eachStore } from '../support/stores.ts'
 import { sweepSuite } from '../support/sweep-suite.ts'
-import { until } from '../support/until.ts'
 
 const long = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
 
@@ -31,24 +32,17 @@ eachStore('another account behind a backend', (open) => {
   const removal = (w: World) => w.store.read(({ db }) => db.selectFrom('removals').selectAll().executeTakeFirst())
   const attempt = (w: World) =>
     w.store.read(({ db }) => db.selectFrom('attempts').selectAll().orderBy('opened_at', 'desc').executeTakeFirstOrThrow())
-  /** Until it holds, while the clock moves on. */
-  const later = (w: World, what: string, holds: () => Promise<boolean>) =>
-    until(async () => {
-      if (await holds()) return true
-      await advance(w.store, 2_000)
-      for (const name of ['provision', 'expire', 'remove'] as const) w.engine.context.signals.wake(name)
-      return false
-    }, what)
+  const later = (w: World, what: string, holds: () => Promise<boolean>) => elapseUntil(w.engine, 2_000, what, holds)
 
   it('a removal of the old one is stuck with the account that is missing, in mode off too, calls nothing, and goes on by itself once that is reached (orphans U16, R100, case leases 19)', async () => {
     const w = await suite.world('off')
     const lease = await leaseOn(w.engine, long)
     const back = swap(w)
     await releaseLease(w.engine.context, ann, lease.id, { delete: true })
-    const row = await until(async () => {
+    const row = await eventually(w.engine, 'it is out of reach', async () => {
       const now = await removal(w)
       return now?.stopped === null || now?.lock_owner !== null ? undefined : now
-    }, 'it is out of reach')
+    })
     expect(await getRemoval(w.engine.context, root, row.id)).toMatchObject({
       state: 'preparing',
       stuck: true,
@@ -73,7 +67,8 @@ eachStore('another account behind a backend', (open) => {
     const first = await leaseOn(w.engine, long)
     const second = await leaseOn(w.engine, long)
     await releaseLease(w.engine.context, ann, first.id, { delete: true })
-    await until(async () => (await removal(w))?.state === 'gone', 'the first is gone')
+    await drain(w.engine)
+    expect((await removal(w))?.state, 'the first is gone').toBe('gone')
     const back = swap(w)
     await releaseLease(w.engine.context, ann, second.id, { delete: true })
     const of = () =>
@@ -97,7 +92,8 @@ eachStore('another account behind a backend', (open) => {
     const w = await suite.world('off')
     const lease = await leaseOn(w.engine, long)
     await releaseLease(w.engine.context, ann, lease.id, { delete: true })
-    await until(async () => (await removal(w))?.state === 'gone', 'it is gone')
+    await drain(w.engine)
+    expect((await removal(w))?.state, 'it is gone').toBe('gone')
     expect(await codes(w)).toEqual([])
   })
 
@@ -120,7 +116,8 @@ eachStore('another account behind a backend', (open) => {
     }
     w.provider.onFind = () => ({ kind: 'incomplete', why: 'HTTP 500' })
     const { lease } = await createLease(w.engine.context, ann, { ttlSeconds: 60, idleTimeoutSeconds: 60 })
-    await until(async () => (await attempt(w)).error !== null, 'its answer was lost')
+    await drain(w.engine)
+    expect((await attempt(w)).error, 'its answer was lost').not.toBeNull()
     const back = swap(w)
     w.provider.onFind = undefined
     await later(w, 'it has ended', async () => (await leaseWhen(w.engine, lease.id, () => true)).state !== 'provisioning')
@@ -151,7 +148,8 @@ eachStore('another account behind a backend', (open) => {
     swap(w)
     const { engine } = w
     const { lease } = await createLease(engine.context, ann, { backend: 'local', ttlSeconds: 60, idleTimeoutSeconds: 60 })
-    await until(async () => (await codes(w)).includes('scope-stranded'), 'it is told of')
+    await drain(w.engine)
+    expect((await codes(w)).includes('scope-stranded'), 'it is told of').toBe(true)
     await later(w, 'it has ended', async () => (await leaseWhen(engine, lease.id, () => true)).state === 'failed')
     expect(await leaseWhen(engine, lease.id, () => true)).toMatchObject({
       failureCode: 'lease_expired',

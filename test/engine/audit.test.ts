@@ -3,6 +3,7 @@ import type { Engine } from '../../src/engine/engine.ts'
 import { getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { auditOfRemoval, type AuditRecord } from '../../src/store/audit.ts'
 import type { Store } from '../../src/store/store.ts'
+import { drain, startEngine } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen, makeEngine } from '../support/engine.ts'
 import { gate, scriptedProvider, type Scripted } from '../support/scripted-provider.ts'
 import { eachStore, setClock, type TestDatabase } from '../support/stores.ts'
@@ -15,17 +16,17 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
   afterEach(async () => {
     for (const engine of engines.splice(0)) await engine.stop(0)
   })
-  const on = async (store: Store, provider: Scripted): Promise<Engine> => {
+  const on = async (store: Store, provider: Scripted, options: { live?: boolean } = {}): Promise<Engine> => {
     const engine = await makeEngine(store, provider)
     engines.push(engine)
-    await engine.start()
+    await startEngine(engine, options)
     return engine
   }
-  const started = async (provider: Scripted, wrap: (store: Store) => Store = (store) => store) => {
+  const started = async (provider: Scripted, { wrap = (store: Store) => store, live = false } = {}) => {
     const db: TestDatabase = await database()
     const store = await db.open()
     await setClock(store, t0)
-    return { engine: await on(wrap(store), provider), store, db }
+    return { engine: await on(wrap(store), provider, { live }), store, db }
   }
   const records = async (store: Store): Promise<AuditRecord[]> => {
     const ids = await store.read(({ db }) => db.selectFrom('removals').select('id').execute())
@@ -61,34 +62,32 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
   it('an intent that can not be written stops the call', async () => {
     const provider = scriptedProvider()
     let full = false
-    const refusedAt = new Set<number>()
-    const { engine, store } = await started(provider, (inner) => ({
-      dialect: inner.dialect,
-      description: inner.description,
-      now: () => inner.now(),
-      read: (body) => inner.read(body),
-      close: () => inner.close(),
-      write: async (body) =>
-        inner.write(async (tx) => {
-          const value = await body(tx)
-          const intents = await tx.db.selectFrom('audit').select('id').where('kind', '=', 'intent').execute()
-          if (!full || intents.length === 0) return value
-          refusedAt.add(tx.now)
-          throw new Error('disk full')
-        }),
-    }))
+    const { engine, store } = await started(provider, {
+      wrap: (inner) => ({
+        dialect: inner.dialect,
+        description: inner.description,
+        now: () => inner.now(),
+        read: (body) => inner.read(body),
+        close: () => inner.close(),
+        write: async (body) =>
+          inner.write(async (tx) => {
+            const value = await body(tx)
+            const intents = await tx.db.selectFrom('audit').select('id').where('kind', '=', 'intent').execute()
+            if (!full || intents.length === 0) return value
+            throw new Error('disk full')
+          }),
+      }),
+    })
     const lease = await leaseOn(engine)
     full = true
     await releaseLease(engine.context, ann, lease.id, {})
-    await until(() => refusedAt.has(t0), 'its intent is refused')
+    await expect(drain(engine)).rejects.toThrow('disk full')
     // The row comes back when its lock ends, and it is tried again in vain.
     await setClock(store, t0 + 30_000)
-    engine.context.signals.wake('remove')
-    await until(() => refusedAt.has(t0 + 30_000), 'it is refused again')
+    await expect(drain(engine)).rejects.toThrow('disk full')
     expect(provider.count('remove')).toBe(0)
     full = false
     await setClock(store, t0 + 60_000)
-    engine.context.signals.wake('remove')
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')
     expect(provider.count('remove')).toBe(1)
     expect((await records(store)).map((row) => row.kind)).toEqual(['intent', 'outcome'])
@@ -96,7 +95,7 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
 
   it('a worker that stalls in the middle of its call is overtaken: nothing is deleted twice, and both calls have their records (I3)', async () => {
     const provider = scriptedProvider()
-    const { engine: slow, db } = await started(provider)
+    const { engine: slow, db } = await started(provider, { live: true })
     const lease = await leaseOn(slow)
     // A neighbour with the same name is made in the very gap: what the stalled call then finds is not what was bound.
     const deleted: string[] = []
@@ -139,7 +138,7 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
 
   it('after a crash between the call and its outcome the intent stays, and the absence that is found explains it', async () => {
     const provider = scriptedProvider()
-    const { engine: dead, db } = await started(provider)
+    const { engine: dead, db } = await started(provider, { live: true })
     const lease = await leaseOn(dead)
     provider.onRemove = (resource) => {
       provider.boxes.delete(resource.nativeId)
@@ -174,7 +173,8 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
     const leases = await Promise.all(answers.map(() => leaseOn(engine)))
     provider.onRemove = (resource) => answers[leases.findIndex((lease) => lease.cloudID === resource.nativeId)]
     for (const lease of leases) await releaseLease(engine.context, ann, lease.id, {})
-    await until(async () => (await records(store)).length === 2 * answers.length, 'all are recorded')
+    await drain(engine)
+    expect(await records(store), 'all are recorded').toHaveLength(2 * answers.length)
     const rows = await records(store)
     const byIntent = new Map(rows.filter((row) => row.kind === 'outcome').map((row) => [row.intent_id, row]))
     const told = rows.filter((row) => row.kind === 'intent').map((row) => bodies([byIntent.get(row.id) as AuditRecord])[0])

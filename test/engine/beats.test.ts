@@ -4,7 +4,7 @@ import { leaseById, type LeaseRow } from '../../src/store/leases.ts'
 import type { Tx } from '../../src/store/store.ts'
 import { createHeartbeat, createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
-import { gate } from '../support/scripted-provider.ts'
+import { gate, scriptedProvider } from '../support/scripted-provider.ts'
 import { startedEngines } from '../support/lease-suite.ts'
 import type { Actor } from '../../src/engine/actor.ts'
 import { statementsOf } from '../support/statements.ts'
@@ -15,7 +15,7 @@ eachStore('the beats of a lease', (open) => {
 
   it('what is wrong with the way into its box is a warning that the next read shows, and no beat fails of it (leases R25)', async () => {
     const hold = gate()
-    const { engine, provider } = await started()
+    const { engine, provider } = await started(scriptedProvider(), { live: true })
     let warning: string | null = 'the door sticks'
     provider.refreshAccess = async () => {
       await hold.promise
@@ -37,7 +37,7 @@ eachStore('the beats of a lease', (open) => {
 
   it('a warning about the way in is not written on a lease that ended meanwhile (leases R25)', async () => {
     const [called, hold] = [gate(), gate()]
-    const { engine, provider } = await started()
+    const { engine, provider } = await started(scriptedProvider(), { live: true })
     provider.refreshAccess = async () => {
       called.open()
       await hold.promise
@@ -60,8 +60,6 @@ eachStore('the beats of a lease', (open) => {
     const { store } = engine.context
     const beat = createHeartbeat(engine.context)
     const lease = await leaseOn(engine)
-    // No pipeline runs, so every statement is the beat's own.
-    await engine.stop()
     const beaten = (): Promise<string[]> => statementsOf(store, () => beat(ann, lease.id, {}))
     const calls = provider.calls.length
     // What never changes of a lease is read with its first beat, and known after.
@@ -95,7 +93,6 @@ eachStore('the beats of a lease', (open) => {
     const bob: Actor = { ...ann, name: 'bob' }
     const both = await Promise.allSettled([beat(bob, lease.id, {}), beat(ann, lease.id, {}), beat(ann, lease.id, {})])
     expect(both.map((one) => one.status)).toEqual(['rejected', 'fulfilled', 'fulfilled'])
-    await engine.stop(0)
     await advance(engine.context.store, 600_000)
     await expect(beat(ann, lease.id, {})).rejects.toMatchObject({ code: 'lease_expired' })
   })
@@ -113,7 +110,6 @@ eachStore('the beats of a lease', (open) => {
     const before = await row()
     provider.remove = async () => ({ kind: 'unknown', error: 'HTTP 503' })
     await advance(store, 700_000)
-    engine.context.signals.wake('expire')
     await leaseWhen(engine, lease.id, (view) => view.cleanup.attempts === 1)
     expect(await row()).toMatchObject({ state: 'active', updated_at: before.updated_at, expires_at: before.expires_at })
     expect((await begunAt(before.expires_at - 1, before)).size).toBe(0)

@@ -2,11 +2,11 @@ import { expect, it } from 'vitest'
 import { openRemovals } from '../../src/engine/remove/open.ts'
 import { hex } from '../../src/lib/ids.ts'
 import { wakeRow } from '../../src/store/due.ts'
+import { drain } from '../support/drain.ts'
 import { leaseOn, leaseWhen } from '../support/engine.ts'
 import { eventsOf, instancesOf } from '../support/fleets.ts'
 import { startedEngines } from '../support/lease-suite.ts'
 import { eachStore } from '../support/stores.ts'
-import { until } from '../support/until.ts'
 
 eachStore('a create between two attempts', (open) => {
   const started = startedEngines(open)
@@ -25,7 +25,8 @@ eachStore('a create between two attempts', (open) => {
       const attempt = await tx.db.selectFrom('attempts').selectAll().executeTakeFirstOrThrow()
       await openRemovals(tx, [{ instance, lease: null, attempt, cause: 'leftover' }])
     })
-    await until(async () => (await eventsOf(store, 'removal.gone')).length > 0, 'the leftover is gone')
+    await drain(engine)
+    expect((await eventsOf(store, 'removal.gone')).length, 'the leftover is gone').toBeGreaterThan(0)
     expect(await instancesOf(store)).toMatchObject([{ state: 'pending' }])
     await store.write((tx) => wakeRow(tx, 'instances', lease.instanceID))
     await leaseWhen(engine, lease.id, (view) => view.state === 'active' && view.cloudID !== lease.cloudID)

@@ -1,5 +1,5 @@
 /** What a throttled account costs: time, and nothing else. On the scripted provider, with a clock that stands still. */
-import { afterEach, expect, it } from 'vitest'
+import { expect, it } from 'vitest'
 import { getRemoval, readStatus } from '../../src/engine/admin/index.ts'
 import { createBudgets } from '../../src/engine/budget/budgets.ts'
 import { WaitsForBudget } from '../../src/engine/budget/waits.ts'
@@ -8,12 +8,13 @@ import { explainKey } from '../../src/engine/explain/index.ts'
 import { createHeartbeat, createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import type { RateReport } from '../../src/model/budget.ts'
 import type { Store } from '../../src/store/store.ts'
-import { ann, leaseOn, leaseWhen, makeEngine, root } from '../support/engine.ts'
+import { drain, eventually } from '../support/drain.ts'
+import { elapse } from '../support/elapse.ts'
+import { ann, leaseOn, leaseWhen, manualEngine, root } from '../support/engine.ts'
 import { fleetOf, instancesOf } from '../support/fleets.ts'
 import { scriptedProvider, testScope, wipingProvider, type Scripted } from '../support/scripted-provider.ts'
 import { statementsOf } from '../support/statements.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
-import { until } from '../support/until.ts'
 
 const t0 = Date.UTC(2026, 5, 1, 12)
 const throttled = (retryAfterMs: number | null): RateReport => ({
@@ -26,16 +27,10 @@ const throttled = (retryAfterMs: number | null): RateReport => ({
 const account = { provider: 'scripted', scope: testScope }
 
 eachStore('a throttled account', (open, database) => {
-  const engines: Engine[] = []
-  afterEach(async () => {
-    for (const engine of engines.splice(0)) await engine.stop(0)
-  })
   const begin = async (provider = scriptedProvider()): Promise<{ store: Store; provider: Scripted; engine: Engine }> => {
     const store = await open()
     await setClock(store, t0)
-    const engine = await makeEngine(store, provider)
-    engines.push(engine)
-    await engine.start()
+    const engine = await manualEngine(store, provider)
     return { store, provider, engine }
   }
   const status = (engine: Engine) => readStatus(engine.context, root, { version: 'test', expiryPaused: null })
@@ -54,7 +49,8 @@ eachStore('a throttled account', (open, database) => {
     const { store, provider, engine } = await begin()
     provider.onCreate = () => ({ kind: 'rejected', code: 'throttled', message: 'too many requests', rate: throttled(30_000) })
     const { lease } = await createLease(engine.context, ann, {})
-    await until(async () => (await status(engine)).waiting.creates === 1, 'it waits')
+    await drain(engine)
+    expect((await status(engine)).waiting.creates, 'it waits').toBe(1)
     expect(provider.count('create')).toBe(1)
     const told = await explainKey(engine.context, ann, lease.id, new AbortController().signal)
     expect(told.heldBack[0]?.what).toMatch(/^waits for the account's rate budget until 2026-06-01T12:00:3[01]\.\d{3}Z$/)
@@ -64,13 +60,12 @@ eachStore('a throttled account', (open, database) => {
       { scope: testScope, operation: 'create', callsPerSecond: 5, blockedUntil: '2026-06-01T12:00:30.000Z', throttles: 1 },
     ])
     provider.onCreate = undefined
-    await advance(store, 31_500)
-    engine.context.signals.wake('provision')
+    await elapse(store, 31_500)
     expect((await leaseWhen(engine, lease.id, (one) => one.state === 'active')).waitsUntil).toBeUndefined()
     expect([provider.count('create'), provider.boxes.size]).toEqual([2, 1])
     // The twin: refused for another reason, the lease fails at once.
     provider.onCreate = () => ({ kind: 'rejected', code: 'denied', message: 'no' })
-    await advance(store, 60_000)
+    await elapse(store, 60_000)
     expect(await leaseOn(engine)).toMatchObject({ state: 'failed', failureCode: 'denied' })
   })
 
@@ -79,10 +74,10 @@ eachStore('a throttled account', (open, database) => {
     const lease = await leaseOn(engine)
     provider.onRemove = () => ({ kind: 'retryLater', why: 'too many requests', afterSeconds: null, rate: throttled(20_000) })
     await releaseLease(engine.context, ann, lease.id, {})
-    const waiting = await until(async () => {
+    const waiting = await eventually(engine, 'the removal waits', async () => {
       const row = await removalOf(store, lease.id)
       return row?.waits_until == null || row.waits_until !== row.due_at ? undefined : row
-    }, 'the removal waits')
+    })
     expect(waiting).toMatchObject({ failures: 0, error: null })
     expect(provider.count('remove')).toBe(1)
     expect(await getRemoval(engine.context, root, waiting.id)).toMatchObject({
@@ -95,8 +90,7 @@ eachStore('a throttled account', (open, database) => {
     )
     expect(audit.map((row) => row.kind)).toEqual(['intent', 'outcome'])
     provider.onRemove = undefined
-    await advance(store, 25_000)
-    engine.context.signals.wake('remove')
+    await elapse(store, 25_000)
     await leaseWhen(engine, lease.id, (one) => one.cleanup.state === 'gone')
     expect(provider.count('remove')).toBe(2)
   })
@@ -106,14 +100,14 @@ eachStore('a throttled account', (open, database) => {
     const lease = await leaseOn(engine)
     provider.onRead = () => ({ kind: 'unknown', error: 'too many requests', rate: throttled(10_000) })
     await releaseLease(engine.context, ann, lease.id, {})
-    await until(async () => (await status(engine)).waiting.removals === 1, 'the removal waits')
+    await drain(engine)
+    expect((await status(engine)).waiting.removals, 'the removal waits').toBe(1)
     expect(await removalOf(store, lease.id)).toMatchObject({ failures: 0, error: null, state: 'preparing' })
     expect(provider.count('remove')).toBe(0)
     // Creates have a budget of their own: a new lease is made meanwhile.
     expect(await leaseOn(engine)).toMatchObject({ state: 'active' })
     provider.onRead = undefined
-    await advance(store, 15_000)
-    engine.context.signals.wake('remove')
+    await elapse(store, 15_000)
     await leaseWhen(engine, lease.id, (one) => one.cleanup.state === 'gone')
   })
 
@@ -129,7 +123,7 @@ eachStore('a throttled account', (open, database) => {
     }
     const { lease } = await createLease(engine.context, ann, {})
     await leaseWhen(engine, lease.id, (one) => one.waitsUntil !== undefined)
-    await advance(store, 31_500)
+    await elapse(store, 31_500)
     await leaseWhen(engine, lease.id, (one) => one.state === 'active')
     expect([provider.count('create'), provider.count('find')]).toEqual([1, 0])
   })
@@ -159,9 +153,13 @@ eachStore('a throttled account', (open, database) => {
       return undefined
     }
     await releaseLease(engine.context, ann, lease.id, {})
-    await until(async () => (await instancesOf(store)).some((row) => row.id === lease.instanceID && row.waits_until !== null), 'it waits')
+    await drain(engine)
+    expect(
+      (await instancesOf(store)).some((row) => row.id === lease.instanceID && row.waits_until !== null),
+      'it waits',
+    ).toBe(true)
     provider[hook] = undefined
-    await advance(store, 60_000)
+    await elapse(store, 60_000)
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'returned')
     expect(provider.count('clear')).toBe(clears)
   })
@@ -169,7 +167,7 @@ eachStore('a throttled account', (open, database) => {
   it('has the boxes of a fleet read no faster than its rate, and all of them in the end', async () => {
     const { store, provider, engine } = await begin()
     await fleetOf(engine, 6)
-    await advance(store, 299_999)
+    await elapse(store, 299_999)
     await engine.context.budgets.heard(account, 'read', {
       throttled: false,
       retryAfterMs: null,
@@ -177,14 +175,19 @@ eachStore('a throttled account', (open, database) => {
       remaining: 10,
       resetMs: 10_000,
     })
-    const now = await advance(store, 1)
-    await until(
-      async () => (await instancesOf(store)).every((row) => row.lock_owner === null && (row.due_at ?? 0) > now),
+    const now = await elapse(store, 1)
+    await drain(engine)
+    expect(
+      (await instancesOf(store)).every((row) => row.lock_owner === null && (row.due_at ?? 0) > now),
       'each had its turn',
-    )
+    ).toBe(true)
     expect(provider.count('read')).toBe(0)
-    await advance(store, 250_000)
-    await until(async () => (await instancesOf(store)).every((row) => (row.checked_at ?? 0) > now), 'all are read')
+    await elapse(store, 250_000)
+    await drain(engine)
+    expect(
+      (await instancesOf(store)).every((row) => (row.checked_at ?? 0) > now),
+      'all are read',
+    ).toBe(true)
   })
 
   it('is known to the other replicas too, which ask for nothing meanwhile', async () => {
@@ -227,8 +230,6 @@ eachStore('a throttled account', (open, database) => {
   it('where nothing limits an account, a call writes nothing, and a beat asks for nothing', async () => {
     const { engine, store } = await begin()
     const lease = await leaseOn(engine)
-    // Or what its pipelines send meanwhile would be counted.
-    await engine.stop()
     const budgets = createBudgets(store, () => null)
     await budgets.admit(account, 'read')
     const statements = await statementsOf(store, async () => {

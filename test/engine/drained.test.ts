@@ -2,6 +2,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import type { ScopeId } from '../../src/model/ids.ts'
+import { drain } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
 import { gate } from '../support/scripted-provider.ts'
 import { eachStore } from '../support/stores.ts'
@@ -13,8 +14,8 @@ eachStore('a backend', (open) => {
   afterEach(async () => {
     for (const world of worlds.splice(0)) await world.engine.stop(0)
   })
-  const world = async (): Promise<SweepWorld> => {
-    const made = await sweepWorld(await open())
+  const world = async (options = {}): Promise<SweepWorld> => {
+    const made = await sweepWorld(await open(), options)
     worlds.push(made)
     return made
   }
@@ -24,7 +25,7 @@ eachStore('a backend', (open) => {
     w.store.write((tx) => tx.db.updateTable('backends').set({ deleted_at: tx.now, is_default: 0 }).execute())
 
   it('that was deleted is kept while an attempt of it is under way, and for as long as what it made may surface late', async () => {
-    const w = await world()
+    const w = await world({ live: true })
     await leaseOn(w.engine, long)
     w.provider.boxes.clear()
     await w.store.write((tx) => tx.db.updateTable('instances').set({ state: 'terminated', terminated_at: tx.now }).execute())
@@ -74,7 +75,7 @@ eachStore('a backend', (open) => {
     await releaseLease(w.engine.context, ann, lease.id, {})
     await leaseWhen(w.engine, lease.id, (view) => view.cleanup.state === 'preparing')
     await w.advance(400)
-    w.engine.context.signals.wake('remove')
+    await drain(w.engine)
     await w.sweep(60)
     expect(w.provider.count('remove')).toBe(calls)
     expect((await getLease(w.engine.context, ann, lease.id)).cleanup.state).not.toBe('gone')

@@ -6,11 +6,11 @@ import { createHeartbeat, createLease, releaseLease } from '../../src/engine/lea
 import { addStop } from '../../src/store/stops.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
 import { openCases, type Case } from '../simulation/cases/support.ts'
+import { drain, eventually, startEngine } from '../support/drain.ts'
 import { copyDatabase } from '../support/copies.ts'
 import { ann, root } from '../support/engine.ts'
-import { boxesAtRest, eventsOf, instancesOf } from '../support/fleets.ts'
+import { eventsOf, instancesOf } from '../support/fleets.ts'
 import { eachStore } from '../support/stores.ts'
-import { until } from '../support/until.ts'
 
 const hourSeconds = 3600
 /** Two engines, and clocks that are moved step by step. */
@@ -21,9 +21,8 @@ const makeDefault = (one: Case) =>
 const adopt = (one: Case) => adoptInstallation(one.engine.context, root, { reason: 'the original is gone', original: 'stopped' })
 const taken = (one: Case) => one.lease({ fleet: 'ci', ttlSeconds: hourSeconds, idleTimeoutSeconds: 600 })
 const readyBox = async (one: Case): Promise<string> => {
-  const row = await until(
-    async () => (await instancesOf(one.store)).find((each) => each.state === 'idle' && each.dead_at !== null && each.lock_owner === null),
-    'a box is ready',
+  const row = await eventually(one.engine, 'a box is ready', async () =>
+    (await instancesOf(one.store)).find((each) => each.state === 'idle' && each.dead_at !== null && each.lock_owner === null),
   )
   return row.id
 }
@@ -51,8 +50,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     const { path } = before.cloud
     const original = await cases.open(await db.open(), { path })
     await makeDefault(original)
-    // A box that is being looked at this very moment is passed over on PostgreSQL.
-    await boxesAtRest(original.store)
+    await drain(original.engine)
     const startCopy = async (): Promise<Case> => {
       const store = await copy.open()
       undo.push(() => store.close())
@@ -61,7 +59,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
       await makeDefault(one)
       // The clock stands still: what it made at once would be of the very millisecond of its stop.
       await store.write((tx) => tx.db.updateTable('fleets').set({ paused_at: tx.now }).execute())
-      await one.engine.start()
+      await startEngine(one.engine)
       return one
     }
     return { original, startCopy, box }
@@ -76,14 +74,14 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
       const { original, startCopy, box } = await twins()
       const { lease } = await createLease(original.engine.context, ann, { fleet: 'ci', ttlSeconds: 3600, idleTimeoutSeconds: 3600 })
       expect(lease.instanceID).toBe(box)
-      await boxesAtRest(original.store)
+      await drain(original.engine)
       const id = lease.cloudID as string
       const then = deadlineOf(original, lease)
       const copy = await startCopy()
       await copy.advance(60)
       await scaleFleet(copy.engine.context, root, 'ci', { paused: false })
-      await until(async () => (await fleetIn(copy))?.ready === 1, 'the copy has a fresh box ready instead', patience / 2)
-      await boxesAtRest(copy.store)
+      await drain(copy.engine)
+      expect((await fleetIn(copy))?.ready, 'the copy has a fresh box ready instead').toBe(1)
       expect(await fleetIn(copy)).toMatchObject({
         ready: 1,
         setAside: 1,
@@ -100,7 +98,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
       }
       expect(deadlineOf(original, lease)).toBe(then)
       for (const each of [copy, original]) await each.advance(120)
-      await boxesAtRest(copy.store)
+      await drain(copy.engine)
       expect([original.isRunning(id), (await original.leaseView(lease.id)).state]).toEqual([true, 'active'])
     },
   )
@@ -111,15 +109,15 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     const copy = await startCopy()
     await copy.advance(60)
     await createFleet(copy.engine.context, root, { name: 'fresh', size: 1, ttlSeconds: hourSeconds })
-    const made = await until(
-      async () => (await instancesOf(copy.store)).find((row) => row.fleet === 'fresh' && row.state === 'idle' && row.lock_owner === null),
-      'it made one',
+    const made = await eventually(copy.engine, 'it made one', async () =>
+      (await instancesOf(copy.store)).find((row) => row.fleet === 'fresh' && row.state === 'idle' && row.lock_owner === null),
     )
     expect(made.id).not.toBe(box)
     const { lease } = await createLease(copy.engine.context, ann, { fleet: 'fresh', ttlSeconds: 60, idleTimeoutSeconds: 60 })
     expect(lease).toMatchObject({ state: 'active', instanceID: made.id })
     const armed = Date.parse(lease.createdAt) + 61_000
-    await until(() => deadlineOf(copy, lease) === armed, 'its clock is that of the lease')
+    await drain(copy.engine)
+    expect(deadlineOf(copy, lease), 'its clock is that of the lease').toBe(armed)
   })
 
   it('leaves the clock of what a release retained as it is, while it may be a copy', { timeout: patience }, async () => {
@@ -128,28 +126,29 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     await releaseLease(one.engine.context, ann, lease.id, { delete: false })
     const lookedAt = async (seconds: number): Promise<number | undefined> => {
       await one.advance(seconds)
-      await until(async () => {
-        const row = await one.store.read(({ db }) =>
-          db
-            .selectFrom('leases')
-            .selectAll()
-            .where('id', '=', lease.id as never)
-            .executeTakeFirst(),
-        )
-        return row?.lock_owner === null && (row.due_at ?? 0) > (await one.store.now())
-      }, 'it was looked at')
+      const row = await one.store.read(({ db }) =>
+        db
+          .selectFrom('leases')
+          .selectAll()
+          .where('id', '=', lease.id as never)
+          .executeTakeFirst(),
+      )
+      expect(row?.lock_owner).toBeNull()
+      expect(row?.due_at).toBeGreaterThan(await one.store.now())
       return deadlineOf(one, lease)
     }
     await lookedAt(3600)
     const then = (await one.store.now()) + 24 * hourSeconds * 1000
-    await until(() => deadlineOf(one, lease) === then, 'its clock is moved while nothing stops it')
+    await drain(one.engine)
+    expect(deadlineOf(one, lease), 'its clock is moved while nothing stops it').toBe(then)
     await one.store.write((tx) => addStop(tx, { scope: '*', code: 'elsewhere', why: 'a test says so', evidence: '{}', epoch: null }))
     await lookedAt(7200)
     expect(await lookedAt(7200)).toBe(then)
     // The twin: once a person has said that this one goes on, it is moved again.
     await adopt(one)
     await lookedAt(7200)
-    await until(() => (deadlineOf(one, lease) ?? 0) > then, 'its clock is moved')
+    await drain(one.engine)
+    expect(deadlineOf(one, lease) ?? 0, 'its clock is moved').toBeGreaterThan(then)
   })
 
   it('adopted it gives nobody a box from before the stop that it has not wiped (decisions 6)', { timeout: patience }, async () => {
@@ -158,16 +157,21 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     expect(lease.instanceID).toBe(box)
     const id = lease.cloudID as string
     original.cloud.leave(id, 'of a holder that only the original knows')
-    await boxesAtRest(original.store)
+    await drain(original.engine)
     await original.stop()
     const copy = await startCopy()
     await adopt(copy)
     const next = await createLease(copy.engine.context, ann, { fleet: 'ci', ttlSeconds: 600 })
     expect(next.lease.instanceID === box ? copy.cloud.contents(id) : []).toEqual([])
-    await until(async () => (await instancesOf(copy.store)).some((row) => row.id === box && row.state === 'idle'), 'it is wiped')
+    await drain(copy.engine)
+    expect(
+      (await instancesOf(copy.store)).some((row) => row.id === box && row.state === 'idle'),
+      'it is wiped',
+    ).toBe(true)
     expect(copy.cloud.contents(id)).toEqual([])
     expect((await eventsOf(copy.store, 'fleet.box-returned')).map((one) => one['cloudId'])).toContain(id)
-    await until(async () => (await fleetIn(copy))?.setAside === 0, 'nothing is set aside any more')
+    await drain(copy.engine)
+    expect((await fleetIn(copy))?.setAside, 'nothing is set aside any more').toBe(0)
   })
 
   it(
@@ -189,10 +193,10 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
       // Both are over: one goes, the other stays with what is in it.
       await copy.advance(900)
       await copy.gone(heard.cloudID)
-      const held = await until(async () => {
+      const held = await eventually(copy.engine, 'its removal is held', async () => {
         const { cleanup } = await copy.leaseView(silent.id)
         return cleanup.state === 'held' ? cleanup : undefined
-      }, 'its removal is held')
+      })
       expect([held.heldBy, copy.isRunning(silent.cloudID)]).toEqual([`hold ${holds[0]?.id}`, true])
       await copy.advanceUntil(() => !copy.isRunning(silent.cloudID), 'it goes when its hold has ended', 6 * hourSeconds)
     },

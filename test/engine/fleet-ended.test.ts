@@ -2,10 +2,11 @@
 import { expect, it } from 'vitest'
 import { scaleFleet } from '../../src/engine/admin/index.ts'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
+import { drain } from '../support/drain.ts'
 import { fleetOf, fleetWhen, instancesOf } from '../support/fleets.ts'
 import { ann, root } from '../support/engine.ts'
 import { startedEngines, t0 } from '../support/lease-suite.ts'
-import { gate, wipingProvider } from '../support/scripted-provider.ts'
+import { gate, scriptedProvider, wipingProvider } from '../support/scripted-provider.ts'
 import { advance, eachStore } from '../support/stores.ts'
 import { until } from '../support/until.ts'
 
@@ -15,7 +16,7 @@ eachStore('a box of a fleet that has ended', (open) => {
   const started = startedEngines(open)
 
   it('is not made again by the look at it that was under way when it was given up (I9)', async () => {
-    const { engine, provider } = await started()
+    const { engine, provider } = await started(scriptedProvider(), { live: true })
     const { store } = engine.context
     await fleetOf(engine, 1)
     const [box] = await instancesOf(store)
@@ -50,11 +51,12 @@ eachStore('a box of a fleet that has ended', (open) => {
     await fleetOf(engine, 1)
     await advance(store, 6 * minute)
     await scaleFleet(engine.context, root, 'ci', { size: 0 })
-    await until(async () => (await instancesOf(store))[0]?.state === 'terminated', 'it is gone')
+    await drain(engine)
+    expect((await instancesOf(store))[0]?.state, 'it is gone').toBe('terminated')
     const created = provider.count('create')
     await store.write((tx) => tx.db.updateTable('instances').set({ due_at: tx.now }).execute())
-    engine.context.signals.wake('provision')
-    await until(async () => (await instancesOf(store))[0]?.due_at === null, 'it is looked at')
+    await drain(engine)
+    expect((await instancesOf(store))[0]?.due_at, 'it is looked at').toBeNull()
     expect((await instancesOf(store))[0]).toMatchObject({ state: 'terminated' })
     expect(provider.count('create')).toBe(created)
   })

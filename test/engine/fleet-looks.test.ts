@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import { addHold, createFleet, listFindings, removeHold } from '../../src/engine/admin/index.ts'
 import { createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import type { RearmContext } from '../../src/providers/contract.ts'
+import { drain, eventually } from '../support/drain.ts'
 import { ann, leaseWhen, root } from '../support/engine.ts'
 import { fleetNamed, fleetOf, fleetWhen, instancesOf } from '../support/fleets.ts'
 import { startedEngines } from '../support/lease-suite.ts'
@@ -32,13 +33,14 @@ eachStore('a look at a fleet’s box', (open) => {
     const before = retag(provider, box, theirs)
     provider.contents.set(box, ['their data'])
     await releaseLease(context, ann, lease.id, {})
-    const [finding] = await until(async () => {
+    const [finding] = await eventually(engine, 'it is told', async () => {
       const open = await listFindings(context, root, { code: ['contradiction'], state: 'open', limit: 10 })
       return open.length > 0 ? open : undefined
-    }, 'it is told')
+    })
     expect(JSON.stringify(finding)).toContain(`scripted/here/${box}`)
     await fleetWhen(engine, 'another one is there instead', (fleet) => fleet.ready === 1 && fleet.setAside === 1)
     await advance(context.store, 120_000)
+    await drain(engine)
     expect([provider.contents.get(box), provider.count('clear'), provider.boxes.has(box)]).toEqual([['their data'], 0, true])
     expect((await fleetNamed(engine))?.setAsideWhy).toMatch(/not, or not provably, what was made/)
     expect((await getLease(context, ann, lease.id)).cleanup.state).toBe('wiping')
@@ -64,10 +66,11 @@ eachStore('a look at a fleet’s box', (open) => {
     const moved = provider.count('rearm')
     change(provider, `${row?.ref}-1`)
     await advance(context.store, 300_000)
-    await until(
-      async () => (await instancesOf(context.store)).some((one) => one.id === row?.id && one.checked_at === null),
+    await drain(engine)
+    expect(
+      (await instancesOf(context.store)).some((one) => one.id === row?.id && one.checked_at === null),
       'it is looked at',
-    )
+    ).toBe(true)
     const { lease, warnings } = await createLease(context, ann, { fleet: 'ci', ttlSeconds: 600 })
     expect(lease.instanceID).not.toBe(row?.id)
     if (lease.state === 'provisioning') expect(warnings.join()).toMatch(/not, or not provably, what was made/)
@@ -85,10 +88,10 @@ eachStore('a look at a fleet’s box', (open) => {
     const { lease } = await createLease(context, ann, { fleet: 'ci', ttlSeconds: 3600 })
     provider.onRead = () => ({ kind: 'unknown', error: 'HTTP 503' })
     await releaseLease(context, ann, lease.id, {})
-    await until(async () => {
+    await eventually(engine, 'it is put off', async () => {
       const row = (await instancesOf(context.store)).find((one) => one.id === lease.instanceID)
       return row?.lock_owner === null && (row.due_at ?? 0) > (await context.store.now())
-    }, 'it is put off')
+    })
     expect([provider.count('clear'), (await getLease(context, ann, lease.id)).cleanup.state]).toEqual([0, 'wiping'])
     provider.onRead = undefined
     await advance(context.store, 60_000)
@@ -106,7 +109,7 @@ eachStore('a look at a fleet’s box', (open) => {
       const row = (await instancesOf(context.store)).find((one) => one.id === lease.instanceID)
       return row?.lock_owner === null && (row.due_at ?? 0) > (await context.store.now())
     }
-    await until(isPutOff, 'it is put off')
+    await eventually(engine, 'it is put off', isPutOff)
     expect([provider.count('clear'), (await getLease(context, ann, lease.id)).cleanup.state]).toEqual([0, 'wiping'])
     // The twin: still not found when that counts, it has ended, and its removal proves it.
     await advance(context.store, 121_000)
@@ -137,7 +140,7 @@ eachStore('a look at a fleet’s box', (open) => {
   )
 
   it('a clock that was moved late for the last holder does not stay that of the next (I3)', async () => {
-    const { engine, provider } = await started(wipingProvider())
+    const { engine, provider } = await started(wipingProvider(), { live: true })
     const { context } = engine
     await fleetOf(engine, 1)
     const slow = gate()

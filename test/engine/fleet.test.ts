@@ -2,7 +2,8 @@ import { expect, it } from 'vitest'
 import { addHold, createFleet, deleteFleet, listFindings, removeHold, scaleFleet } from '../../src/engine/admin/index.ts'
 import { accessTo, createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { hex } from '../../src/lib/ids.ts'
-import { ann, leaseOn, leaseWhen, makeEngine, root } from '../support/engine.ts'
+import { drain, eventually, startEngine } from '../support/drain.ts'
+import { ann, leaseOn, leaseWhen, makeEngine, manualEngine, root } from '../support/engine.ts'
 import { eventsOf, fleetNamed, fleetOf, fleetWhen, instancesOf } from '../support/fleets.ts'
 import { startedEngines, t0 } from '../support/lease-suite.ts'
 import { gate, scriptedProvider, wipingProvider } from '../support/scripted-provider.ts'
@@ -69,7 +70,8 @@ eachStore('a fleet', (open, database) => {
     await fleetOf(engine, 1, { ttlSeconds: 3600 })
     const [ready] = await instancesOf(engine.context.store)
     await setClock(engine.context.store, t0 + 23 * hour)
-    await until(async () => ((await instancesOf(engine.context.store))[0]?.checked_at ?? 0) > t0, 'it is looked at again')
+    await drain(engine)
+    expect((await instancesOf(engine.context.store))[0]?.checked_at ?? 0, 'it is looked at again').toBeGreaterThan(t0)
     const long = await leaseOn(engine, { fleet: 'ci', ttlSeconds: 3601 })
     expect(long.instanceID).not.toBe(ready?.id)
     const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 3600 })
@@ -90,10 +92,14 @@ eachStore('a fleet', (open, database) => {
     const { engine, provider } = await started(wipingProvider())
     await fleetOf(engine, 1)
     const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 600 })
-    await until(() => provider.rearmed.some((one) => one.id === lease.cloudID && one.seconds === 601), 'its clock is that of the lease')
+    await drain(engine)
+    expect(
+      provider.rearmed.some((one) => one.id === lease.cloudID && one.seconds === 601),
+      'its clock is that of the lease',
+    ).toBe(true)
     await releaseLease(engine.context, ann, lease.id, {})
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'returned')
-    await until(async () => (await instancesOf(engine.context.store))[0]?.dead_at === t0 + 24 * hour, 'its clock is moved')
+    expect((await instancesOf(engine.context.store))[0]?.dead_at, 'its clock is moved').toBe(t0 + 24 * hour)
     expect(provider.rearmed.at(-1)).toMatchObject({ seconds: 86_400 })
   })
 
@@ -105,16 +111,12 @@ eachStore('a fleet', (open, database) => {
     const [first, second] = await instancesOf(engine.context.store)
     await setClock(engine.context.store, t0 + hour)
     provider.boxes.delete(`${first?.ref}-1`)
-    await until(
-      async () => (await instancesOf(engine.context.store)).find((row) => row.id === first?.id)?.state === 'terminated',
-      'it ended',
-    )
+    await drain(engine)
+    expect((await instancesOf(engine.context.store)).find((row) => row.id === first?.id)?.state, 'it ended').toBe('terminated')
     await fleetWhen(engine, 'it was replaced', (fleet) => fleet.ready === 2 && fleet.ending === 0)
     await setClock(engine.context.store, t0 + 23 * hour)
-    await until(
-      async () => (await instancesOf(engine.context.store)).find((row) => row.id === second?.id)?.state === 'terminated',
-      'too old',
-    )
+    await drain(engine)
+    expect((await instancesOf(engine.context.store)).find((row) => row.id === second?.id)?.state, 'too old').toBe('terminated')
     await fleetWhen(engine, 'all are ready', (fleet) => fleet.ready === 2 && fleet.ending === 0)
     expect((await eventsOf(engine.context.store, 'removal.opened')).map((one) => one['cause'])).toEqual(['fleet-died', 'fleet-old'])
   })
@@ -135,7 +137,7 @@ eachStore('a fleet', (open, database) => {
 
   it('deleted it is drained: what waits or is under way goes, leases go on and their boxes go with them', async () => {
     const provider = wipingProvider()
-    const { engine } = await started(provider)
+    const { engine } = await started(provider, { live: true })
     await fleetOf(engine, 2)
     const { lease } = await createLease(engine.context, ann, { fleet: 'ci' })
     await fleetWhen(engine, 'all are there', (fleet) => fleet.ready === 2 && fleet.taken === 1)
@@ -170,9 +172,10 @@ eachStore('a fleet', (open, database) => {
     for (const tries of [1, 2]) {
       const failed = async (): Promise<boolean> =>
         provider.count('create') === tries && (await instancesOf(store)).every((row) => row.state === 'terminated')
-      await until(failed, `try ${tries} failed`)
+      await eventually(engine, `try ${tries} failed`, failed)
       await advance(store, tries * 60_000)
-      await until(() => provider.count('create') === tries + 1, 'the next one is tried')
+      await drain(engine)
+      expect(provider.count('create'), 'the next one is tried').toBe(tries + 1)
     }
     const held = await fleetWhen(engine, 'it is held', (fleet) => fleet.state === 'held')
     expect(held).toMatchObject({ ready: 0, coming: 0, heldWhy: expect.stringContaining('3 of its boxes') as string })
@@ -204,18 +207,16 @@ eachStore('a fleet', (open, database) => {
     }
     const dying = await makeEngine(first, provider)
     await dying.start()
-    void fleetOf(dying, 1).catch(() => {})
+    await createFleet(dying.context, root, { name: 'ci', size: 1 })
     await called.promise
     await dying.stop(0)
     provider.onCreate = undefined
     // As another replica finds it: the lock of the dead one has run out.
     await advance(second, 31_000)
-    const engine = await makeEngine(second, provider)
-    await engine.start()
+    const engine = await manualEngine(second, provider)
     await fleetWhen(engine, 'it is ready', (fleet) => fleet.ready === 1)
     expect(provider.boxes.size).toBe(1)
     expect(await eventsOf(second, 'fleet.box-ready')).toMatchObject([{ adopted: true }])
-    await engine.stop(0)
   })
 
   it('of two replicas that ask for the one ready box at the same moment exactly one gets it', async () => {
@@ -226,10 +227,8 @@ eachStore('a fleet', (open, database) => {
     const engines = []
     for (const store of stores) engines.push(await makeEngine(store, provider))
     const [one, other] = engines as [(typeof engines)[number], (typeof engines)[number]]
-    await one.start()
+    await startEngine(one)
     await fleetOf(one, 1, { backend: 'local' })
-    // From here on nothing but the leases works on the box.
-    await one.stop(0)
     const [ready] = await instancesOf(one.context.store)
     for (let round = 0; round < 5; round++) {
       const made = await Promise.all([one, other, one, other].map((engine) => createLease(engine.context, ann, { fleet: 'ci' })))
@@ -249,8 +248,8 @@ eachStore('a fleet', (open, database) => {
 
 eachStore('a box of a fleet that is given back', (open) => {
   const started = startedEngines(open)
-  const leased = async (provider = wipingProvider(), input: { keep?: boolean } = {}) => {
-    const { engine } = await started(provider)
+  const leased = async (provider = wipingProvider(), { live = false, ...input }: { keep?: boolean; live?: boolean } = {}) => {
+    const { engine } = await started(provider, { live })
     await fleetOf(engine, 1)
     const { lease, leaseToken } = await createLease(engine.context, ann, { fleet: 'ci', ...input })
     provider.contents.set(lease.cloudID as string, ['process 4711', 'home/secret.txt'])
@@ -369,7 +368,7 @@ eachStore('a box of a fleet that is given back', (open) => {
       await hold.promise
       return undefined
     }
-    const { engine, lease } = await leased(provider)
+    const { engine, lease } = await leased(provider, { live: true })
     await releaseLease(engine.context, ann, lease.id, {})
     await called.promise
     await releaseLease(engine.context, ann, lease.id, { delete: true })
@@ -383,7 +382,8 @@ eachStore('a box of a fleet that is given back', (open) => {
     const { engine, provider, lease } = await leased()
     const hold = await addHold(engine.context, root, { targetType: 'lease', targetID: lease.id, reason: 'looking' })
     await releaseLease(engine.context, ann, lease.id, {})
-    await until(() => provider.rearmed.at(-1)?.seconds === 86_400 && provider.rearmed.at(-1)?.id === lease.cloudID, 'its clock is moved')
+    await drain(engine)
+    expect(provider.rearmed.at(-1)).toEqual({ id: lease.cloudID, seconds: 86_400 })
     expect(await getLease(engine.context, ann, lease.id)).toMatchObject({ cleanup: { state: 'wiping' } })
     expect(provider.count('clear')).toBe(0)
     expect(provider.contents.get(lease.cloudID as string)).toHaveLength(2)

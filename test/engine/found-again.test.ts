@@ -3,10 +3,10 @@ import { afterEach, expect, it } from 'vitest'
 import { addHold } from '../../src/engine/admin/index.ts'
 import { reportFinding, resolveAbout } from '../../src/engine/record.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
+import { drain, eventually } from '../support/drain.ts'
 import { root } from '../support/engine.ts'
 import { eachStore } from '../support/stores.ts'
 import { sweepWorld, type SweepWorld } from '../support/sweep-world.ts'
-import { until } from '../support/until.ts'
 
 eachStore('what a sweep found', (open) => {
   const worlds: SweepWorld[] = []
@@ -26,13 +26,13 @@ eachStore('what a sweep found', (open) => {
     w.provider.onRead = () => ({ kind: 'unknown', error: 'HTTP 500' })
     await w.sweep(700)
     await w.sweep(700)
-    await until(async () => (await removal(w))[0]?.failures === 1, 'its removal is open, and failed once')
+    await eventually(w.engine, 'its removal is open, and failed once', async () => (await removal(w))[0]?.failures === 1)
     return orphan
   }
   const tryAgain = async (w: SweepWorld): Promise<void> => {
     w.provider.onRead = undefined
     await w.advance(301)
-    w.engine.context.signals.wake('remove')
+    await drain(w.engine)
   }
   const events = (w: SweepWorld, code: string) =>
     w.store.read(({ db }) => db.selectFrom('events').selectAll().where('code', '=', code).execute())
@@ -49,7 +49,7 @@ eachStore('what a sweep found', (open) => {
       const calls = w.provider.count('remove')
       w.provider.boxes.set(box.resource.nativeId, { ...box, ...change(box) })
       await tryAgain(w)
-      await until(async () => (await events(w, 'removal.dropped')).length === 1, 'it is dropped')
+      expect(await events(w, 'removal.dropped'), 'it is dropped').toHaveLength(1)
       await w.sweep(301)
       expect(w.provider.count('remove')).toBe(calls)
       expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
@@ -58,7 +58,7 @@ eachStore('what a sweep found', (open) => {
       await w.sweep(700)
       expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
       await w.sweep(700)
-      await until(() => !w.provider.boxes.has(box.resource.nativeId), 'it goes when it has stood again')
+      expect(w.provider.boxes.has(box.resource.nativeId), 'it goes when it has stood again').toBe(false)
     },
   )
 
@@ -68,7 +68,7 @@ eachStore('what a sweep found', (open) => {
     w.provider.boxes.set(box.resource.nativeId, { ...box, reportOnly: 'deleting it deletes disk d-9 (cascade option)' })
     const calls = w.provider.count('remove')
     await tryAgain(w)
-    await until(async () => (await removal(w))[0]?.held_by !== null, 'it is held back')
+    expect((await removal(w))[0]?.held_by, 'it is held back').not.toBeNull()
     expect((await removal(w))[0]?.held_by).toContain('cascade option')
     expect(w.provider.count('remove')).toBe(calls)
   })
@@ -87,7 +87,7 @@ eachStore('what a sweep found', (open) => {
     await addHold(w.engine.context, root, { targetType: 'resource', targetID: key, reason: 'mine' })
     const calls = w.provider.count('remove')
     await tryAgain(w)
-    await until(async () => (await removal(w))[0]?.held_by !== null, 'it is held')
+    expect((await removal(w))[0]?.held_by, 'it is held').not.toBeNull()
     expect(w.provider.count('remove')).toBe(calls)
   })
 

@@ -7,11 +7,11 @@ import { explainKey } from '../../src/engine/explain/index.ts'
 import { createLease, getLease, releaseLease, type CreateInput } from '../../src/engine/leases/index.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
 import type { ListedResource, Provider, RemoveOutcome } from '../../src/providers/contract.ts'
+import { drain, eventually } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
 import type { Scripted } from '../support/scripted-provider.ts'
 import { eachStore } from '../support/stores.ts'
 import { long, sweepWorld, type SweepWorld } from '../support/sweep-world.ts'
-import { until } from '../support/until.ts'
 
 const denied: RemoveOutcome = { kind: 'denied', permission: 'box.delete' }
 
@@ -42,14 +42,10 @@ eachStore('giving up on what no lease holds', (open) => {
     w.store.read(({ db }) => db.selectFrom('events').selectAll().where('code', 'like', `${prefix}%`).orderBy('id').execute())
   const findings = (w: SweepWorld) => w.store.read(({ db }) => db.selectFrom('findings').selectAll().where('state', '=', 'open').execute())
 
-  /** Moves the clock, and waits until every removal that is due has been worked on. */
+  /** Moves the clock and runs the work that comes due. */
   const tick = async (w: SweepWorld, seconds: number): Promise<void> => {
-    const now = await w.advance(seconds)
-    w.engine.context.signals.wake('remove')
-    await until(
-      async () => (await removals(w)).every((row) => row.lock_owner === null && (row.due_at === null || row.due_at > now)),
-      'all that was due was done',
-    )
+    await w.advance(seconds)
+    await drain(w.engine)
   }
 
   /** A create whose answer is lost and of which nobody can learn: it is rolled back. */
@@ -59,14 +55,12 @@ eachStore('giving up on what no lease holds', (open) => {
       throw new Error('socket closed')
     }
     const { lease } = await createLease(w.engine.context, ann, { ...long, ...input })
-    await until(async () => (await events(w, 'attempt.uncertain')).length > 0, 'the answer is lost')
+    await eventually(w.engine, 'the answer is lost', async () => (await events(w, 'attempt.uncertain')).length > 0)
     w.provider.onCreate = undefined
     await w.advance(30)
-    w.engine.context.signals.wake('provision')
     const failed = await leaseWhen(w.engine, lease.id, (view) => view.state === 'failed')
-    await until(
-      async () => (await removals(w)).every((row) => row.lock_owner === null && (row.failures > 0 || row.accepted_at !== null)),
-      'the first try is over',
+    await eventually(w.engine, 'the first try is over', async () =>
+      (await removals(w)).every((row) => row.lock_owner === null && (row.failures > 0 || row.accepted_at !== null)),
     )
     return failed
   }
@@ -244,7 +238,7 @@ eachStore('giving up on what no lease holds', (open) => {
     expect((await w.sweep(5)).verdicts).toEqual({ 'settling.changed': 1 })
     expect((await w.sweep(1)).verdicts).toEqual({ 'orphan.gave-up': 1 })
     expect((await w.sweep(60)).plan?.removals).toEqual([key])
-    await until(async () => (await removal(w)).failures === 1, 'its removal is tried')
+    expect((await removal(w)).failures, 'its removal is tried').toBe(1)
     const [given] = before
     expect((await removals(w)).map((row) => [row.id, row.cause, row.state])).toEqual([[given?.id, 'orphan.gave-up', 'removing']])
     expect(await events(w, 'removal.continued')).toHaveLength(1)
@@ -321,7 +315,6 @@ eachStore('giving up on what no lease holds', (open) => {
     w.settings.mode = 'delete'
     await w.sweep(3600)
     await w.sweep(3600)
-    await until(async () => (await removals(w)).length === 2 && (await removals(w))[1]?.state === 'gone', 'it is taken back')
     expect((await removals(w)).map((row) => row.state)).toEqual(['closed', 'gone'])
     expect((await getLease(context, root, lease.id)).cleanup).toMatchObject({ state: 'closed', mayBeLeft: null })
   })
@@ -379,12 +372,12 @@ eachStore('giving up on what no lease holds', (open) => {
       throw new Error('socket closed')
     }
     const { lease } = await createLease(w.engine.context, ann, { ...long, createAttemptID: `cat_${'0'.repeat(32)}` })
-    await until(async () => (await events(w, 'attempt.uncertain')).length > 0, 'the answer is lost')
+    await drain(w.engine)
+    expect((await events(w, 'attempt.uncertain')).length, 'the answer is lost').toBeGreaterThan(0)
     await w.advance(30)
-    w.engine.context.signals.wake('provision')
     await leaseWhen(w.engine, lease.id, (view) => view.state === 'failed')
     expect((await removals(w)).map((row) => [row.cause, row.lease_id])).toEqual([['leftover', null]])
-    await until(async () => (await removal(w)).failures === 1, 'the first try is over')
+    expect((await removal(w)).failures, 'the first try is over').toBe(1)
     expect(await instance(w)).toMatchObject({ state: 'terminating', gave_up_at: null })
     await tick(w, 3600)
     expect(await instance(w)).toMatchObject({ state: 'terminating', gave_up_at: await w.store.now() })

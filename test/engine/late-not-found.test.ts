@@ -1,12 +1,12 @@
 /** A not-found says something of the time when it was asked for, however late it is heard. */
 import { expect, it } from 'vitest'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
+import { drain } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
 import { instancesOf } from '../support/fleets.ts'
 import { startedEngines } from '../support/lease-suite.ts'
 import { scriptedProvider } from '../support/scripted-provider.ts'
 import { advance, eachStore } from '../support/stores.ts'
-import { until } from '../support/until.ts'
 
 eachStore('a not-found that was asked for before it counts, and is heard after (I5)', (open) => {
   const started = startedEngines(open)
@@ -42,7 +42,8 @@ eachStore('a not-found that was asked for before it counts, and is heard after (
     const { lease } = await createLease(engine.context, ann, {})
     for (let look = 1; look <= 2; look++) {
       const next = (await store.now()) + 1_000
-      await until(async () => (await instancesOf(store))[0]?.due_at === next, 'it waits for its next look')
+      await drain(engine)
+      expect((await instancesOf(store))[0]?.due_at, 'it waits for its next look').toBe(next)
       await advance(store, 1_000)
     }
     await leaseWhen(engine, lease.id, (view) => view.state === 'failed')

@@ -10,7 +10,8 @@ import {
 } from '../../src/engine/leases/index.ts'
 import { hex } from '../../src/lib/ids.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
-import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
+import { drain, eventually } from '../support/drain.ts'
+import { ann, leaseOn, leaseSettled, leaseWhen, root } from '../support/engine.ts'
 import { gate, scriptedProvider } from '../support/scripted-provider.ts'
 import { startedEngines, t0 } from '../support/lease-suite.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
@@ -48,7 +49,7 @@ eachStore('a lease', (open) => {
       await hold.promise
       return undefined
     }
-    const { engine } = await started(provider)
+    const { engine } = await started(provider, { live: true })
     const { lease } = await createLease(engine.context, ann, {})
     await until(() => provider.count('create') === 1, 'the provider is called')
     const rows = await engine.context.store.read(async ({ db }) => ({
@@ -67,6 +68,7 @@ eachStore('a lease', (open) => {
     const beat = createHeartbeat(engine.context)
     const lease = await leaseOn(engine, { idleTimeoutSeconds: 100 })
     await setClock(engine.context.store, t0 + 99_999)
+    await drain(engine)
     const beaten = await beat(ann, lease.id, {})
     expect(beaten.expiresAt).toBe(new Date(t0 + 199_999).toISOString())
     await setClock(engine.context.store, t0 + 199_999)
@@ -82,6 +84,7 @@ eachStore('a lease', (open) => {
     const lease = await leaseOn(engine, { ttlSeconds: 10, idleTimeoutSeconds: 4 })
     for (let second = 1; second <= 9; second++) {
       await setClock(engine.context.store, t0 + second * 1000)
+      await drain(engine)
       const view = await beat(ann, lease.id, { idleTimeoutSeconds: 86_400 })
       expect(Date.parse(view.expiresAt)).toBeLessThanOrEqual(t0 + 10_000)
     }
@@ -137,14 +140,13 @@ eachStore('a lease', (open) => {
       retainedAt: new Date(t0).toISOString(),
       retainUntil: new Date(t0 + 86_400_000).toISOString(),
     })
-    await until(() => provider.count('rearm') > 0, 'the dead-man clock is re-armed')
+    await drain(engine)
+    expect(provider.count('rearm'), 'the dead-man clock is re-armed').toBeGreaterThan(0)
     await advance(engine.context.store, 86_400_000)
-    const overdue = await until(
-      () =>
-        engine.context.store.read(({ db }) =>
-          db.selectFrom('findings').selectAll().where('code', '=', 'retained-overdue').executeTakeFirst(),
-        ),
-      'the reminder opens',
+    const overdue = await eventually(engine, 'the reminder opens', () =>
+      engine.context.store.read(({ db }) =>
+        db.selectFrom('findings').selectAll().where('code', '=', 'retained-overdue').executeTakeFirst(),
+      ),
     )
     expect(overdue).toMatchObject({ target_id: lease.id, state: 'open' })
     expect(provider.boxes.size).toBe(1)
@@ -182,7 +184,7 @@ eachStore('a lease', (open) => {
     expect(await code(beat(ann, lease.id, {}))).toBe('lease_expired')
     expect(await getLease(engine.context, ann, lease.id)).toMatchObject({ cleanupAttempts: 1, cleanupRetryAt: failed.cleanupRetryAt })
     await setClock(engine.context.store, t0 + 309_999)
-    engine.context.signals.wake('remove')
+    await drain(engine)
     expect(provider.count('remove')).toBe(1)
     provider.onRemove = () => undefined
     await setClock(engine.context.store, t0 + 310_000)
@@ -195,7 +197,7 @@ eachStore('a lease', (open) => {
   it('one hung removal delays no other lease', async () => {
     const provider = scriptedProvider()
     const never = gate<undefined>()
-    const { engine } = await started(provider)
+    const { engine } = await started(provider, { live: true })
     const stuck = await leaseOn(engine)
     provider.onRemove = (resource) => (resource.nativeId === stuck.cloudID ? never.promise : undefined)
     const others = await Promise.all(Array.from({ length: 5 }, () => leaseOn(engine)))
@@ -212,7 +214,7 @@ eachStore('a lease', (open) => {
     const { engine, provider } = await started()
     const createAttemptID = requestKey()
     const first = await createLease(engine.context, ann, { createAttemptID, ttlSeconds: 60 })
-    await settledLease(engine.context, first.lease.id, 5_000)
+    await leaseSettled(engine, first.lease.id)
     const again = await createLease(engine.context, ann, { createAttemptID, ttlSeconds: 60 })
     expect(again).toMatchObject({ replayed: true, leaseToken: first.leaseToken, lease: { id: first.lease.id, state: 'active' } })
     expect(await code(createLease(engine.context, ann, { createAttemptID, ttlSeconds: 61 }))).toBe('lease_id_conflict')
@@ -226,7 +228,7 @@ eachStore('a lease', (open) => {
     const { engine, provider } = await started()
     const id = `lh_${hex(6)}`
     await putLease(engine.context, ann, id, { slug: 'web' })
-    await settledLease(engine.context, id, 5_000)
+    await leaseSettled(engine, id)
     expect(await putLease(engine.context, ann, id, { slug: 'web' })).toMatchObject({ replayed: true, lease: { id, state: 'active' } })
     expect(await code(putLease(engine.context, ann, id, { slug: 'other' }))).toBe('lease_id_conflict')
     await releaseLease(engine.context, ann, id, {})
@@ -251,7 +253,7 @@ eachStore('a lease', (open) => {
       await hold.promise
       return undefined
     }
-    const { engine } = await started(provider)
+    const { engine } = await started(provider, { live: true })
     const leaseID = `lh_${hex(6)}`
     const createAttemptID = requestKey()
     await createLease(engine.context, ann, { leaseID, createAttemptID })
@@ -270,7 +272,7 @@ eachStore('a lease', (open) => {
     const leaseID = `lh_${hex(6)}`
     const createAttemptID = requestKey()
     await createLease(engine.context, ann, { leaseID, createAttemptID })
-    await settledLease(engine.context, leaseID, 5_000)
+    await leaseSettled(engine, leaseID)
     await releaseLease(engine.context, ann, leaseID, { delete: false })
     expect(provider.boxes.size).toBe(1)
     await cancelCreate(engine.context, ann, leaseID, createAttemptID)
@@ -285,7 +287,7 @@ eachStore('a lease', (open) => {
       await hold.promise
       return undefined
     }
-    const { engine } = await started(provider)
+    const { engine } = await started(provider, { live: true })
     const { lease } = await createLease(engine.context, ann, {})
     await until(() => provider.count('create') === 1, 'the provider is called')
     await releaseLease(engine.context, ann, lease.id, { delete: false })
@@ -302,7 +304,7 @@ eachStore('a lease', (open) => {
       await hold.promise
       return { kind: 'rejected', code: 'quota', message: 'no room' }
     }
-    const { engine } = await started(provider)
+    const { engine } = await started(provider, { live: true })
     const { lease } = await createLease(engine.context, ann, {})
     await until(() => provider.count('create') === 1, 'the provider is called')
     expect((await releaseLease(engine.context, ann, lease.id, { delete: false })).retainUntil).not.toBeNull()
@@ -320,7 +322,7 @@ eachStore('a lease', (open) => {
     const { engine, provider } = await started()
     const leaseID = `lh_${hex(6)}`
     await createLease(engine.context, ann, { leaseID, createAttemptID: requestKey() })
-    await settledLease(engine.context, leaseID, 5_000)
+    await leaseSettled(engine, leaseID)
     const eve = { ...ann, name: 'eve', project: 'elsewhere' }
     const mine = requestKey()
     expect(await code(cancelCreate(engine.context, eve, leaseID, mine))).toBe('not_found')

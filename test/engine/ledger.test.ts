@@ -1,5 +1,6 @@
 import { afterEach, expect, it } from 'vitest'
 import type { Engine } from '../../src/engine/engine.ts'
+import { startEngine } from '../support/drain.ts'
 import { leaseOn, leaseWhen, makeEngine } from '../support/engine.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import { ann } from '../support/engine.ts'
@@ -24,7 +25,7 @@ eachStore('the ledger', (open) => {
     }
     const engine = await makeEngine(store, provider, { sweeps: sweepsAs({ mode }) })
     engines.push(engine)
-    await engine.start()
+    await startEngine(engine)
     return { store, engine, asked, rows: () => store.read(({ db }) => db.selectFrom('ledger').selectAll().orderBy('issued_at').execute()) }
   }
 

@@ -4,10 +4,10 @@ import { auditLeases, getRemoval } from '../../src/engine/admin/index.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
+import { drain, eventually, startEngine } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen, makeEngine, root } from '../support/engine.ts'
 import { scriptedProvider } from '../support/scripted-provider.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
-import { until } from '../support/until.ts'
 
 const t0 = Date.UTC(2026, 5, 1, 12)
 const long = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
@@ -26,7 +26,7 @@ eachStore('what was made just now', (open) => {
     const provider = scriptedProvider('scripted', { visibilitySeconds: seconds })
     const engine = await makeEngine(store, provider)
     engines.push(engine)
-    await engine.start()
+    await startEngine(engine)
     /** Of the last look that was waited for. */
     let seenFence = 0
     const removal = () => store.read(({ db }) => db.selectFrom('removals').selectAll().executeTakeFirst())
@@ -44,11 +44,10 @@ eachStore('what was made just now', (open) => {
       /** Once it was looked at after the last time, some seconds later. */
       lookedAt: async (seconds_: number) => {
         await advance(store, seconds_ * 1000)
-        engine.context.signals.wake('remove')
-        const row = await until(async () => {
+        const row = await eventually(engine, 'it was looked at', async () => {
           const now = await removal()
           return now && now.lock_fence > seenFence && now.lock_owner === null ? now : undefined
-        }, 'it was looked at')
+        })
         seenFence = row.lock_fence
         return row
       },
@@ -68,8 +67,8 @@ eachStore('what was made just now', (open) => {
     expect(w.provider.count('remove')).toBe(0)
     show()
     await advance(w.store, 15_000)
-    w.engine.context.signals.wake('remove')
-    await until(async () => (await w.removal())?.state === 'gone', 'it is gone')
+    await drain(w.engine)
+    expect((await w.removal())?.state, 'it is gone').toBe('gone')
     expect(w.provider.count('remove')).toBe(1)
     expect(w.provider.boxes.size).toBe(0)
   })
@@ -87,7 +86,8 @@ eachStore('what was made just now', (open) => {
     const second = await leaseOn(other.engine, long)
     other.provider.boxes.clear()
     await other.release(second)
-    await until(async () => (await other.removal())?.state === 'gone', 'it is gone')
+    await drain(other.engine)
+    expect((await other.removal())?.state, 'it is gone').toBe('gone')
   })
 
   it('and went by a call of ours is gone by that, however young it is (leases R46)', async () => {
@@ -115,8 +115,8 @@ eachStore('what was made just now', (open) => {
     show()
     w.provider.onRemove = undefined
     await advance(w.store, 15_000)
-    w.engine.context.signals.wake('remove')
-    await until(async () => (await w.removal())?.state === 'gone', 'it is gone')
+    await drain(w.engine)
+    expect((await w.removal())?.state, 'it is gone').toBe('gone')
     expect(w.provider.boxes.size).toBe(0)
   })
 

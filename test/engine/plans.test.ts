@@ -1,25 +1,14 @@
-import { afterEach, expect, it } from 'vitest'
-import {
-  addFreeze,
-  addHold,
-  approvePlan,
-  dropPlan,
-  getPlan,
-  listPlans,
-  makePlans,
-  removeFreeze,
-  requestSweep,
-} from '../../src/engine/admin/index.ts'
+import { expect, it } from 'vitest'
+import { addFreeze, addHold, approvePlan, dropPlan, getPlan, listPlans, makePlans, removeFreeze } from '../../src/engine/admin/index.ts'
 import { receiptText } from '../../src/cli/support/receipt-text.ts'
 import { readReceipt } from '../../src/engine/receipt/index.ts'
 import type { Actor } from '../../src/engine/actor.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
 import type { Store } from '../../src/store/store.ts'
-import { ann, makeEngine, root } from '../support/engine.ts'
+import { drain, runSweep } from '../support/drain.ts'
+import { ann, root } from '../support/engine.ts'
 import { eachStore } from '../support/stores.ts'
-import { sweepsAs } from '../support/sweep-settings.ts'
 import { sweepWorld, type SweepWorld } from '../support/sweep-world.ts'
-import { until } from '../support/until.ts'
 
 const bea: Actor = { name: 'bea', role: 'approver', project: 'default', onlyLease: null }
 const opal: Actor = { name: 'opal', role: 'operator', project: 'default', onlyLease: null }
@@ -35,15 +24,7 @@ const refusal = async (promise: Promise<unknown>): Promise<string> => {
 }
 
 eachStore('a plan', (open) => {
-  const worlds: SweepWorld[] = []
-  afterEach(async () => {
-    for (const world of worlds.splice(0)) await world.engine.stop(0)
-  })
-  const world = async (mode: 'report' | 'delete' = 'delete'): Promise<SweepWorld> => {
-    const made = await sweepWorld(await open(), { mode, graceMs: 60_000 })
-    worlds.push(made)
-    return made
-  }
+  const world = async (mode: 'report' | 'delete' = 'delete'): Promise<SweepWorld> => sweepWorld(await open(), { mode, graceMs: 60_000 })
   /** So many orphans, past their quarantine: the next look may take them back. */
   const ripe = async (w: SweepWorld, count: number) => {
     const orphans = []
@@ -68,7 +49,8 @@ eachStore('a plan', (open) => {
       close: () => w.store.close(),
       async write(body) {
         await approvePlan(context, bea, plan?.id ?? '', 'looked through')
-        await until(() => standing(w) === 0, 'they go')
+        await drain(w.engine)
+        expect(standing(w), 'they go').toBe(0)
         return w.store.write(body)
       },
     }
@@ -93,7 +75,8 @@ eachStore('a plan', (open) => {
     const approved = await approvePlan(w.engine.context, bea, (plan?.id ?? '').slice(0, 15), 'looked through')
     expect(approved).toMatchObject({ state: 'approved', approvedBy: 'bea' })
     expect(approved).not.toHaveProperty('warning')
-    await until(() => standing(w) === 2, 'the others go')
+    await drain(w.engine)
+    expect(standing(w), 'the others go').toBe(2)
     expect([...w.provider.boxes.keys()].toSorted()).toEqual([changed.box.resource.nativeId, late.box.resource.nativeId].toSorted())
     await w.sweep(61)
     expect(await getPlan(w.engine.context, bea, plan?.id ?? '')).toMatchObject({ state: 'begun', dropped: [changed.key], pending: [] })
@@ -110,7 +93,8 @@ eachStore('a plan', (open) => {
     expect(approved.warning).toBe(
       `1 of 6 removals will be dropped from the plan by the sweep that was asked for, if it still finds hold ${hold.id}`,
     )
-    await until(() => standing(w) === 1, 'the others go')
+    await drain(w.engine)
+    expect(standing(w), 'the others go').toBe(1)
     await w.sweep(61)
     const after = await getPlan(w.engine.context, bea, plan?.id ?? '')
     expect(after.held).toEqual([{ target: first.key, by: `hold ${hold.id} on resource ${first.key}` }])
@@ -161,7 +145,8 @@ eachStore('a plan', (open) => {
     expect(standing(w)).toBe(2)
     expect(await approve(bea)).toBe('no refusal')
     expect(await approve(bea)).toMatch(/^plan_not_waiting: .*approved by bea|^plan_not_waiting: .*begun/)
-    await until(() => standing(w) === 0, 'both go')
+    await drain(w.engine)
+    expect(standing(w), 'both go').toBe(0)
   })
 
   it('that was approved stops in the middle when the mode flips or a freeze comes (I8)', async () => {
@@ -176,7 +161,8 @@ eachStore('a plan', (open) => {
     }
     await approvePlan(w.engine.context, bea, plan?.id ?? '', 'looked through')
     const held = () => w.store.read(({ db }) => db.selectFrom('removals').selectAll().where('held_by', 'is not', null).execute())
-    await until(async () => calls > 0 && (await held()).length === 4 - calls, 'the others are held')
+    await drain(w.engine)
+    expect(calls).toBeGreaterThan(0)
     expect((await held()).map((row) => row.held_by)).toEqual(Array.from({ length: 4 - calls }, () => 'mode report'))
     expect(standing(w)).toBe(4 - calls)
   })
@@ -188,7 +174,8 @@ eachStore('a plan', (open) => {
     w.provider.onRead = () => void (w.settings.mode = 'report')
     await approvePlan(w.engine.context, bea, plan?.id ?? '', 'looked through')
     const held = () => w.store.read(({ db }) => db.selectFrom('removals').select('id').where('held_by', '=', 'mode report').execute())
-    await until(async () => (await held()).length === standing(w), 'all that stands is held')
+    await drain(w.engine)
+    expect(await held(), 'all that stands is held').toHaveLength(standing(w))
     expect(standing(w)).toBe(4)
   })
 
@@ -197,7 +184,7 @@ eachStore('a plan', (open) => {
     [602, 'begun', 0],
   ] as const)(
     'counts all that were begun in the last day, however large its limit: 601 of %i, and it is %s (I8)',
-    async (perDay, state, left) => {
+    async (perDay, _state, left) => {
       const w = await world()
       w.engine.context.limits = { perSweep: 10, sharePercent: 100, perDay }
       await w.orphan()
@@ -209,7 +196,6 @@ eachStore('a plan', (open) => {
       })
       await w.sweep(700)
       await w.sweep(700)
-      if (state === 'begun') await until(() => standing(w) === 0, 'it goes')
       expect(standing(w)).toBe(left)
       const waiting = (await listPlans(w.engine.context, bea, { limit: 10 })).filter((one) => one.state === 'waiting')
       expect(waiting.map((one) => one.why)).toEqual(left === 0 ? [] : [expect.stringContaining('601 of 600 removals a day')])
@@ -224,8 +210,9 @@ eachStore('a plan', (open) => {
     w.provider.boxes.set(first.box.resource.nativeId, { ...first.box, providerState: 'stopped' })
     await w.advance(30)
     await approvePlan(w.engine.context, bea, plan?.id ?? '', 'looked through')
-    await until(async () => (await getPlan(w.engine.context, bea, plan?.id ?? '')).state === 'begun', 'the sweep is made')
-    await until(() => standing(w) === 1, 'the other goes')
+    await drain(w.engine)
+    expect((await getPlan(w.engine.context, bea, plan?.id ?? '')).state, 'the sweep is made').toBe('begun')
+    expect(standing(w), 'the other goes').toBe(1)
     expect([...w.provider.boxes.keys()]).toEqual([first.box.resource.nativeId])
     expect(await getPlan(w.engine.context, bea, plan?.id ?? '')).toMatchObject({ state: 'begun', dropped: [first.key], pending: [] })
     const findings = await w.store.read(({ db }) =>
@@ -243,11 +230,12 @@ eachStore('a plan', (open) => {
     await approvePlan(w.engine.context, bea, id, 'looked through')
     await w.sweep(61)
     const rows = () => w.store.read(({ db }) => db.selectFrom('removals').selectAll().where('cause', 'like', 'orphan.%').execute())
-    await until(async () => (await rows()).filter((row) => row.held_by !== null && row.lock_owner === null).length === 5, 'all are held')
+    expect(
+      (await rows()).filter((row) => row.held_by !== null && row.lock_owner === null),
+      'all are held',
+    ).toHaveLength(5)
     expect(await refusal(dropPlan(w.engine.context, opal, id, 'the wrong cluster'))).toMatch(/^forbidden: this needs the role approver/)
     expect(await refusal(dropPlan(w.engine.context, bea, id, ' '))).toMatch(/^bad_request: reason/)
-    // No sweep comes between the drop and the count.
-    await w.engine.stop()
     const droppedAt = await w.store.now()
     await dropPlan(w.engine.context, bea, id, 'the wrong cluster')
     expect((await rows()).map((row) => [row.state, row.closed_by, row.started_at])).toEqual(
@@ -260,10 +248,7 @@ eachStore('a plan', (open) => {
       w.store.read(({ db }) => db.selectFrom('findings').selectAll().where('state', '=', 'open').where('code', '=', 'orphan').execute())
     expect((await findings()).map((row) => row.complete_sightings)).toEqual([0, 0, 0, 0, 0])
     await w.advance(30)
-    const engine = await makeEngine(w.store, w.provider, { sweeps: sweepsAs(w.settings) })
-    worlds.push({ ...w, engine })
-    await engine.start()
-    await requestSweep(engine.context, root, {}, 20_000, forever)
+    await runSweep(w.engine, root)
     expect((await findings()).map((row) => row.standing_since)).toEqual(Array.from({ length: 5 }, () => droppedAt + 30_000))
     expect(standing(w)).toBe(5)
     expect(await refusal(dropPlan(w.engine.context, bea, id, 'again'))).toMatch(/^plan_not_waiting: .*taken back any more/)
@@ -292,7 +277,8 @@ eachStore('a plan', (open) => {
     await ripe(w, 2)
     const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
     await approvePlan(w.engine.context, bea, plan?.id ?? '', 'looked through')
-    await until(() => standing(w) === 0, 'both go')
+    await drain(w.engine)
+    expect(standing(w), 'both go').toBe(0)
     expect(await refusal(dropPlan(w.engine.context, bea, plan?.id ?? '', 'too late'))).toMatch(/^plan_not_waiting/)
   })
 
@@ -304,11 +290,11 @@ eachStore('a plan', (open) => {
       { type: 'coverage', coverage: { location: 'here', kind: 'box', state: { kind: 'partial', why: 'page 2 answered 500' }, pages: 1 } },
     ]
     await approvePlan(w.engine.context, bea, plan?.id ?? '', 'looked through')
-    await requestSweep(w.engine.context, root, {}, 20_000, forever)
+    await runSweep(w.engine, root, {})
     expect(await getPlan(w.engine.context, bea, plan?.id ?? '')).toMatchObject({ state: 'approved', dropped: [] })
     expect(standing(w)).toBe(2)
     w.provider.onList = undefined
     await w.sweep(61)
-    await until(() => standing(w) === 0, 'both go')
+    expect(standing(w), 'both go').toBe(0)
   })
 })

@@ -12,7 +12,7 @@ eachStore('a create whose answer comes while its next holder looks for it', (ope
   afterEach(() => world.stop())
 
   it.each(['found', 'not found'])('goes on at once, and not when that lock ends: %s (I3)', async (seen) => {
-    const { store, provider, engine } = world.keep(await sweepRounds(await open(), { mode: 'off' }))
+    const { store, provider, engine } = world.keep(await sweepRounds(await open(), { mode: 'off', live: true }))
     const answer = gate<undefined>()
     provider.onCreate = () => answer.promise
     const { lease } = await createLease(engine.context, ann, long)

@@ -6,7 +6,6 @@ import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
 import { only, receipt, released, seal } from '../support/receipts.ts'
 import { long, sweepWorld, type SweepWorld } from '../support/sweep-world.ts'
 import { eachStore } from '../support/stores.ts'
-import { until } from '../support/until.ts'
 
 eachStore('the receipt of a deletion whose records were tampered with', (open) => {
   const worlds: SweepWorld[] = []
@@ -113,7 +112,10 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     const { lease, key } = await w.orphan()
     for (let i = 0; i < 3 && w.provider.count('remove') < 2; i++) await w.sweep()
     const rows = () => w.store.read(({ db }) => db.selectFrom('removals').selectAll().orderBy('opened_at').execute())
-    await until(async () => (await rows()).filter((row) => row.state === 'gone').length === 2, 'both are gone')
+    expect(
+      (await rows()).filter((row) => row.state === 'gone'),
+      'both are gone',
+    ).toHaveLength(2)
     const [first, second] = await rows()
     const names = [lease.id, lease.slug, lease.instanceID, lease.ref as string, key]
     // The twin: with both rows it is whole.

@@ -7,6 +7,7 @@ import { createEngine } from '../../src/engine/engine.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
 import type { ReceiptRemovalView } from '../../src/model/wire/audit.ts'
 import { receiptText } from '../../src/cli/support/receipt-text.ts'
+import { elapseUntil } from '../support/elapse.ts'
 import { verify } from '../support/audit-chain.ts'
 import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
 import { only, receipt, released, seal } from '../support/receipts.ts'
@@ -129,8 +130,8 @@ eachStore('the receipt of a deletion', (open) => {
     await w.sweep()
     const finding = await w.store.read(({ db }) => db.selectFrom('findings').selectAll().executeTakeFirstOrThrow())
     const sweep = await w.sweep(120)
-    await until(() => !w.provider.boxes.has(box.resource.nativeId), 'the orphan is removed')
-    await until(async () => (await receipt(w, key)).removals[0]?.state === 'gone', 'its removal has ended')
+    expect(w.provider.boxes.has(box.resource.nativeId), 'the orphan is removed').toBe(false)
+    expect((await receipt(w, key)).removals[0]?.state, 'its removal has ended').toBe('gone')
     await seal(w.store)
     expect(sweep.plan?.removals).toEqual([key])
     const one = (await receipt(w, key)).removals[0] as ReceiptRemovalView
@@ -166,7 +167,7 @@ eachStore('the receipt of a deletion', (open) => {
   })
 
   it('after a crash between a call and its record it says what is not known, and does not claim the deletion', async () => {
-    const w = await start()
+    const w = await start({ live: true })
     const lease = await leaseOn(w.engine, long)
     w.provider.onRemove = (resource) => {
       w.provider.boxes.delete(resource.nativeId)
@@ -237,11 +238,8 @@ eachStore('the receipt of a deletion', (open) => {
       w.provider.boxes.has(resource.nativeId) ? undefined : { kind: 'absent', proof: `api_key=${canary} is gone`, contradictions: [] }
     await w.sweep()
     await w.sweep()
-    await until(() => calls === 1, 'the first call is made')
-    await until(async () => {
-      await advance(w.store, 300_000)
-      return (await receipt(w, key)).removals[0]?.state === 'gone'
-    }, 'the second call went well')
+    expect(calls, 'the first call is made').toBe(1)
+    await elapseUntil(w.engine, 300_000, 'the second call went well', async () => (await receipt(w, key)).removals[0]?.state === 'gone')
     const told = await receipt(w, key)
     expect(told.removals[0]?.calls).toHaveLength(2)
     const token = await w.store.read(({ db }) => db.selectFrom('attempts').select('token').executeTakeFirstOrThrow())

@@ -4,7 +4,7 @@ import { getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
 import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
 import { startedEngines } from '../support/lease-suite.ts'
-import { gate } from '../support/scripted-provider.ts'
+import { gate, scriptedProvider } from '../support/scripted-provider.ts'
 import { eachStore } from '../support/stores.ts'
 
 const code = (promise: Promise<unknown>): Promise<string> =>
@@ -17,7 +17,7 @@ eachStore('two releases of one lease', (open) => {
   const started = startedEngines(open)
 
   it('of two releases at once the second changes nothing: the same answer, or a typed conflict where it wants another thing (case G3)', async () => {
-    const { engine, provider } = await started()
+    const { engine, provider } = await started(scriptedProvider(), { live: true })
     const same = await leaseOn(engine)
     const differ = await leaseOn(engine)
     const hold = gate()

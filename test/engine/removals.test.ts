@@ -6,6 +6,7 @@ import { createHeartbeat, getLease, releaseLease } from '../../src/engine/leases
 import type { LeaseView } from '../../src/model/wire/index.ts'
 import type { RemoveOutcome } from '../../src/providers/contract.ts'
 import type { Store } from '../../src/store/store.ts'
+import { drain, startEngine } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen, makeEngine, root } from '../support/engine.ts'
 import { gate, scriptedProvider, testScope, type Scripted } from '../support/scripted-provider.ts'
 import { eachStore, setClock, type TestDatabase } from '../support/stores.ts'
@@ -19,24 +20,25 @@ eachStore('the removal of a box', (_open, database) => {
   afterEach(async () => {
     for (const engine of engines.splice(0)) await engine.stop(0)
   })
-  const on = async (store: Store, provider: Scripted): Promise<Engine> => {
+  const on = async (store: Store, provider: Scripted, options: { live?: boolean }): Promise<Engine> => {
     const engine = await makeEngine(store, provider)
     engines.push(engine)
-    await engine.start()
+    await startEngine(engine, options)
     return engine
   }
   const started = async (
     provider = scriptedProvider(),
+    options = {},
   ): Promise<{ engine: Engine; provider: Scripted; store: Store; db: TestDatabase }> => {
     const db = await database()
     const store = await db.open()
     await setClock(store, t0)
-    return { engine: await on(store, provider), provider, store, db }
+    return { engine: await on(store, provider, options), provider, store, db }
   }
-  /** Moves the clock; the pipelines look at once instead of at their next tick. */
+  /** Sets the clock and runs the work that comes due. */
   const at = async (engine: Engine, ms: number): Promise<void> => {
     await setClock(engine.context.store, ms)
-    for (const pipeline of ['expire', 'provision', 'remove'] as const) engine.context.signals.wake(pipeline)
+    await drain(engine)
   }
   const removal = (store: Store, lease: LeaseView) =>
     store.read(({ db }) =>
@@ -46,13 +48,12 @@ eachStore('the removal of a box', (_open, database) => {
         .where('lease_id', '=', lease.id as never)
         .executeTakeFirstOrThrow(),
     )
-  /** Moves the clock, and waits until its removal was looked at and given back: a lock alone makes it due later too. */
+  /** Sets the clock and checks that the removal was processed and rescheduled. */
   const lookedAt = async (engine: Engine, lease: LeaseView, ms: number): Promise<void> => {
     await at(engine, ms)
-    await until(async () => {
-      const row = await removal(engine.context.store, lease)
-      return row.lock_owner === null && (row.due_at ?? 0) > ms
-    }, 'it was looked at')
+    const row = await removal(engine.context.store, lease)
+    expect(row.lock_owner).toBeNull()
+    expect(row.due_at).toBeGreaterThan(ms)
   }
   const findings = (store: Store) =>
     store.read(({ db }) => db.selectFrom('findings').select(['code', 'state', 'target_id', 'message']).orderBy('id').execute())
@@ -120,7 +121,7 @@ eachStore('the removal of a box', (_open, database) => {
   it('a hold that is added while the fresh read is under way still wins over the removal', async () => {
     const provider = scriptedProvider()
     const reading = gate()
-    const { engine, store } = await started(provider)
+    const { engine, store } = await started(provider, { live: true })
     const lease = await leaseOn(engine)
     provider.onRead = async () => {
       await reading.promise
@@ -269,7 +270,8 @@ eachStore('the removal of a box', (_open, database) => {
     const lease = await leaseOn(engine)
     provider.onRemove = () => ({ kind: 'gone', requestId: null })
     await releaseLease(engine.context, ann, lease.id, {})
-    await until(async () => (await removal(store, lease)).polls > 0, 'it was looked at')
+    await drain(engine)
+    expect((await removal(store, lease)).polls, 'it was looked at').toBeGreaterThan(0)
     expect((await getLease(engine.context, ann, lease.id)).cleanup.state).toBe('verifying')
     provider.boxes.clear()
     await at(engine, (await store.now()) + 2_000)
@@ -277,7 +279,7 @@ eachStore('the removal of a box', (_open, database) => {
   })
 
   it('a proof that is there at once shares the transaction of the answer; one that takes long is not waited for (I3, I7)', async () => {
-    const { engine, provider, store } = await started()
+    const { engine, provider, store } = await started(scriptedProvider(), { live: true })
     const records = async (lease: LeaseView): Promise<string[]> => {
       const { id } = await removal(store, lease)
       const rows = await store.read(({ db }) => db.selectFrom('audit').select('kind').where('removal_id', '=', id).orderBy('id').execute())
@@ -330,7 +332,8 @@ eachStore('the removal of a box', (_open, database) => {
       })
     const calls = provider.calls.length
     await removeFreeze(context, root, '*')
-    await until(async () => (await findings(store)).length === 2, 'both are reported')
+    await drain(engine)
+    expect(await findings(store), 'both are reported').toHaveLength(2)
     for (const [i, version] of versions.entries()) {
       const row = await removal(store, leases[i as 0 | 1])
       expect(row).toMatchObject({
@@ -384,7 +387,6 @@ eachStore('the removal of a box', (_open, database) => {
     expect((await gone(engine, unclear)).state).toBe('expired')
     // The one that waits for a person is not tried again by itself, and is never called gone.
     await at(engine, t0 + 100 * 3_600_000)
-    context.signals.wake('remove')
     const again = await leaseOn(engine)
     await releaseLease(context, ann, again.id, {})
     await gone(engine, again)

@@ -48,6 +48,7 @@ eachStore('replicas', (open) => {
   it('of which one has a clock 300 s ahead end nothing early, and its skew is shown (case H8)', async () => {
     const store = await open()
     const provider = scriptedProvider()
+    const [began, before] = [Date.now(), await store.now()]
     const first = await makeEngine(store, provider)
     engines.push(first)
     await first.start()
@@ -60,9 +61,12 @@ eachStore('replicas', (open) => {
     await createHeartbeat(second.context)(ann, lease.id, {})
     ahead.mockRestore()
     const { replicas } = await status(first)
+    const after = await store.now()
+    // A measured skew includes the latency of its transaction.
+    const tolerance = Date.now() - began + 1_000
     const other = replicas.find((one) => one.id === second.context.replicaId)
-    expect(Math.abs((other?.clockSkewMs ?? 0) - 300_000)).toBeLessThan(5_000)
-    expect(Math.abs(replicas.find((one) => one.self)?.clockSkewMs ?? Number.NaN)).toBeLessThan(5_000)
+    expect(Math.abs((other?.clockSkewMs ?? 0) - 300_000)).toBeLessThan(tolerance)
+    expect(Math.abs(replicas.find((one) => one.self)?.clockSkewMs ?? Number.NaN)).toBeLessThan(tolerance)
     expect(await getLease(first.context, ann, lease.id)).toMatchObject({ state: 'active' })
     const row = await store.read(({ db }) =>
       db
@@ -71,9 +75,8 @@ eachStore('replicas', (open) => {
         .where('id', '=', lease.id as never)
         .executeTakeFirstOrThrow(),
     )
-    const left = row.expires_at - (await store.now())
-    expect(left).toBeGreaterThan(30_000)
-    expect(left).toBeLessThanOrEqual(60_000)
+    expect(row.expires_at).toBeGreaterThanOrEqual(before + 60_000)
+    expect(row.expires_at).toBeLessThanOrEqual(after + 60_000)
   })
 
   it('show their versions, their last words, and which rows they hold (status)', async () => {
@@ -147,7 +150,7 @@ eachStore('replicas', (open) => {
   })
 
   it('taking over judge nothing before they hold the whole ledger under a fence of their own; who lost it writes nothing (case A10)', async () => {
-    const w = await sweepRounds(await open())
+    const w = await sweepRounds(await open(), { live: true })
     engines.push(w.engine)
     const { store, provider } = w
     await leaseOn(w.engine, long)
@@ -194,7 +197,7 @@ eachStore('replicas', (open) => {
   })
 
   it('of an older version may have added a backend, a reservation and things without a tag: enrolled, made with its ref, and left alone (case orphan 12)', async () => {
-    const w = await sweepRounds(await open(), { mode: 'delete', graceMs: 0, start: false })
+    const w = await sweepRounds(await open(), { mode: 'delete', graceMs: 0, live: true })
     engines.push(w.engine)
     const { store, provider } = w
     await w.addBackend('added')

@@ -9,19 +9,19 @@ import {
   readAudit,
   readInstallationView,
   readStatus,
-  requestSweep,
   runDoctor,
 } from '../../src/engine/admin/index.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
-import { createLease, getLease, releaseLease, settledLease } from '../../src/engine/leases/index.ts'
+import { createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { readEvents } from '../../src/store/events.ts'
 import type { Store } from '../../src/store/store.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
+import { runSweep, startEngine } from '../support/drain.ts'
 import { copyDatabase } from '../support/copies.ts'
 import type { TestDatabase } from '../support/databases.ts'
 import { actor } from './admin/support.ts'
-import { ann, leaseOn, leaseWhen, makeEngine, root } from '../support/engine.ts'
+import { ann, leaseOn, leaseSettled, leaseWhen, makeEngine, root } from '../support/engine.ts'
 import { scriptedProvider, type Scripted } from '../support/scripted-provider.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
 import { sweepsAs } from '../support/sweep-settings.ts'
@@ -44,7 +44,7 @@ eachStore('a copied or restored database', (_open, database) => {
   const startOn = async (store: Store, provider: Scripted, mode: 'report' | 'delete' = 'report'): Promise<Engine> => {
     const engine = await makeEngine(store, provider, { sweeps: sweepsAs({ mode }) })
     await store.write((tx) => tx.db.updateTable('backends').set({ is_default: 1 }).where('name', '=', 'local').execute())
-    await engine.start()
+    await startEngine(engine)
     running.push(engine)
     return engine
   }
@@ -97,7 +97,7 @@ eachStore('a copied or restored database', (_open, database) => {
     for (const one of [lease, leaving]) await leaseWhen(engine, one.id, (view) => view.cleanup.state === 'held')
     expect((await cleanup(engine, leaving)).heldBy).toMatch(/stop of all removals.*started elsewhere/)
     const { lease: fresh } = await createLease(engine.context, ann, long)
-    expect(await settledLease(engine.context, fresh.id, 20_000)).toMatchObject({ state: 'active' })
+    expect(await leaseSettled(engine, fresh.id)).toMatchObject({ state: 'active' })
     await releaseLease(engine.context, ann, fresh.id, {})
     await leaseWhen(engine, fresh.id, (view) => view.cleanup.state === 'held')
     expect(provider.count('remove')).toBe(0)
@@ -169,7 +169,7 @@ eachStore('a copied or restored database', (_open, database) => {
 
     const anew = await startOn(store, provider, 'delete')
     await advance(store, 5_000)
-    expect(await settledLease(anew.context, early.id, 20_000)).toMatchObject({ state: 'active' })
+    expect(await leaseSettled(anew, early.id)).toMatchObject({ state: 'active' })
     for (const one of [lease, leaving])
       expect(await getLease(anew.context, root, one.id)).toMatchObject({ state: one === lease ? 'failed' : 'released' })
     const box = [...provider.boxes.values()].find((one) => one.tags.ref === early.ref)
@@ -179,7 +179,7 @@ eachStore('a copied or restored database', (_open, database) => {
     await leaseWhen(anew, own.id, (view) => view.cleanup.state === 'gone')
     for (let round = 0; round < 3; round++) {
       await advance(store, 2_000_000)
-      const [sweep] = await requestSweep(anew.context, root, {}, 20_000, new AbortController().signal)
+      const [sweep] = await runSweep(anew, root, {})
       expect(sweep).toMatchObject({ outcome: 'clean', verdicts: { 'foreign.former-installation': 2 } })
     }
     // Asked for by name, and by whoever made it: it stays with the other one.
@@ -190,7 +190,6 @@ eachStore('a copied or restored database', (_open, database) => {
         .where('lease_id', '=', leaving.id as never)
         .execute(),
     )
-    anew.context.signals.wake('remove')
     await leaseWhen(anew, leaving.id, (view) => view.cleanup.state === 'held')
     expect(provider.count('rearm')).toBe(0)
     expect((await cleanup(anew, leaving)).heldBy).toContain(`it belongs to installation ${installation}`)

@@ -5,10 +5,11 @@ import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { renewMs } from '../../src/engine/pipeline.ts'
 import { retainSeconds } from '../../src/model/clocks.ts'
 import { leaseById } from '../../src/store/leases.ts'
+import { eventually } from '../support/drain.ts'
 import { ann, leaseOn } from '../support/engine.ts'
 import { fleetOf, instancesOf } from '../support/fleets.ts'
 import { startedEngines } from '../support/lease-suite.ts'
-import { gate, wipingProvider } from '../support/scripted-provider.ts'
+import { gate, scriptedProvider, wipingProvider } from '../support/scripted-provider.ts'
 import { advance, eachStore } from '../support/stores.ts'
 import { briefly, until } from '../support/until.ts'
 
@@ -19,10 +20,10 @@ eachStore('the clock of a box that a release retains (leases R37)', (open) => {
   const started = startedEngines(open)
 
   it.each([
-    ['failed', () => Promise.reject(new Error('not now'))],
-    ['was never answered', () => gate().promise],
-  ])('is moved again soon where that %s, and rests for an hour once it is done', async (_how, first) => {
-    const { engine, provider } = await started()
+    ['failed', () => Promise.reject(new Error('not now')), false],
+    ['was never answered', () => gate().promise, true],
+  ])('is moved again soon where that %s, and rests for an hour once it is done', async (_how, first, live) => {
+    const { engine, provider } = await started(scriptedProvider(), { live })
     const lease = await leaseOn(engine, { ttlSeconds: 600 })
     let calls = 0
     provider.rearm = () => {
@@ -30,23 +31,23 @@ eachStore('the clock of a box that a release retains (leases R37)', (open) => {
       return first()
     }
     await releaseLease(engine.context, ann, lease.id, { delete: false })
-    await until(() => calls > 0, 'it is tried')
-    await until(async () => (await instancesOf(engine.context.store))[0]?.due_at === null, 'its instance is settled')
-    await until(async () => (await dueIn(engine, lease.id)) > 0, 'it is put off')
+    await eventually(engine, 'it is tried', () => calls > 0)
+    await eventually(engine, 'its instance is settled', async () => (await instancesOf(engine.context.store))[0]?.due_at === null)
+    await eventually(engine, 'it is put off', async () => (await dueIn(engine, lease.id)) > 0)
     expect(await dueIn(engine, lease.id)).toBe(30_000)
     let moved = 0
     const before = await engine.context.store.now()
     // A worker of the first round may still be on its way.
     provider.rearm = async (_box, seconds) => ((await engine.context.store.now()) === before ? first() : void (moved = seconds))
     await advance(engine.context.store, 30_000)
-    await until(async () => (await dueIn(engine, lease.id)) === 3_600_000, 'it rests')
+    await eventually(engine, 'it rests', async () => (await dueIn(engine, lease.id)) === 3_600_000)
     expect(moved).toBe(retainSeconds)
   })
 
   it('is not called off by a renewal of locks, of which it has none', async () => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
     onTestFinished(() => void vi.useRealTimers())
-    const { engine, provider } = await started(wipingProvider())
+    const { engine, provider } = await started(wipingProvider(), { live: true })
     await fleetOf(engine, 1)
     const slow = gate()
     const called = gate<AbortSignal>()
@@ -65,7 +66,7 @@ eachStore('the clock of a box that a release retains (leases R37)', (open) => {
   })
 
   it('is set under a higher number than that of its lease, which may still be on its way to a fleet’s box (I3)', async () => {
-    const { engine, provider } = await started(wipingProvider())
+    const { engine, provider } = await started(wipingProvider(), { live: true })
     await fleetOf(engine, 1)
     const slow = gate()
     const orders = new Map<number, number>()

@@ -11,11 +11,11 @@ import { hex } from '../../src/lib/ids.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
 import type { Store } from '../../src/store/store.ts'
+import { drain } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
 import { statementsOf } from '../support/statements.ts'
 import { advance, eachStore } from '../support/stores.ts'
 import { intervalMs, long, sweepRounds, type Rounds } from '../support/sweep-rounds.ts'
-import { until } from '../support/until.ts'
 
 const day = 86_400_000
 const signal = new AbortController().signal
@@ -95,7 +95,8 @@ eachStore('what is over', (open) => {
     const stuck = await leaseOn(w.engine, long)
     provider.onRemove = (resource) => (resource.nativeId === stuck.cloudID ? { kind: 'denied', permission: 'box.remove' } : undefined)
     await releaseLease(w.engine.context, ann, stuck.id, { delete: true })
-    await until(() => provider.count('remove') > 0, 'it is tried')
+    await drain(w.engine)
+    expect(provider.count('remove'), 'it is tried').toBeGreaterThan(0)
     const found = await ended(w)
     await store.write((tx) => sql`update findings set state = 'open'`.execute(tx.db))
     await store.write((tx) =>
@@ -148,7 +149,7 @@ eachStore('what is over', (open) => {
     await w.round()
     expect(await w.open()).toMatchObject([{ code: 'orphan', ref: lease.ref, target_id: `scripted/here/${box.resource.nativeId}` }])
     await w.round(2 * intervalMs)
-    await until(() => !provider.boxes.has(box.resource.nativeId), 'it is taken back')
+    expect(provider.boxes.has(box.resource.nativeId), 'it is taken back').toBe(false)
     // The twin: the same thing under a ref that nobody here issued is none of ours.
     const removals = provider.count('remove')
     provider.boxes.set('foreign', {
@@ -166,8 +167,8 @@ eachStore('what is over', (open) => {
     const { box } = await w.orphan()
     await w.round()
     await w.round(2 * intervalMs)
-    await until(() => !provider.boxes.has(box.resource.nativeId), 'it is taken back')
-    await until(async () => (await w.open()).length === 0, 'its finding is resolved')
+    expect(provider.boxes.has(box.resource.nativeId), 'it is taken back').toBe(false)
+    expect(await w.open(), 'its finding is resolved').toHaveLength(0)
     const named = await store.read(({ db }) => db.selectFrom('removals').select('evidence').where('cause', 'like', 'orphan.%').execute())
     const sweep = (JSON.parse(named[0]?.evidence ?? '{}') as { found?: { sweep: string } }).found?.sweep
     expect(sweep).toMatch(/^sw_/)

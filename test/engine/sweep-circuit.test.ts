@@ -1,10 +1,10 @@
 import { afterEach, expect, it } from 'vitest'
-import { readStatus, requestSweep } from '../../src/engine/admin/index.ts'
+import { readStatus } from '../../src/engine/admin/index.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
+import { drain, runSweep, startEngine } from '../support/drain.ts'
 import { ann, leaseOn, root } from '../support/engine.ts'
 import { advance, eachStore } from '../support/stores.ts'
 import { engines, intervalMs, long, sweepRounds, type Rounds } from '../support/sweep-rounds.ts'
-import { until } from '../support/until.ts'
 
 const minute = 60_000
 const signal = () => new AbortController().signal
@@ -87,9 +87,9 @@ eachStore('an account whose listings fail', (open) => {
     const calls = w.provider.calls.length
     await advance(w.store, minute)
     await w.store.write((tx) => tx.db.updateTable('cleanups').set({ due_at: tx.now }).execute())
-    again.engine.context.signals.wake('sweep')
+    await drain(again.engine)
     const end = (await circuits(w))[0]?.open_until ?? 0
-    await expect.poll(async () => (await w.cleanup('second')).due_at, { timeout: 20_000 }).toBe(end)
+    expect((await w.cleanup('second')).due_at).toBe(end)
     expect(w.provider.calls.length).toBe(calls)
   })
 
@@ -132,7 +132,7 @@ eachStore('an account whose listings fail', (open) => {
     }
     w.provider.onList = undefined
     await advance(w.store, minute)
-    const [swept] = await requestSweep(w.engine.context, root, { backend: 'second' }, 20_000, signal())
+    const [swept] = await runSweep(w.engine, root, { backend: 'second' })
     expect(swept).toMatchObject({ state: 'ended', outcome: 'clean' })
     expect((await readStatus(w.engine.context, root, { version: 'test', expiryPaused: null })).circuits).toEqual([])
   })
@@ -148,10 +148,10 @@ eachStore('an account whose listings fail', (open) => {
     await w.orphan()
     w.provider.onRemove = () => ({ kind: 'blocked', by: 'a lock' })
     for (let i = 0; i < 2; i++) await w.round()
-    await until(
-      () => w.store.read(({ db }) => db.selectFrom('removals').select('id').where('failures', '>', 0).executeTakeFirst()),
+    expect(
+      await w.store.read(({ db }) => db.selectFrom('removals').select('id').where('failures', '>', 0).executeTakeFirst()),
       'the deletion has failed',
-    )
+    ).toBeDefined()
     for (let i = 0; i < 4; i++) expect((await w.round())?.why).toContain('1 deletion failed')
     expect(await circuits(w)).toEqual([])
   })
@@ -166,7 +166,7 @@ eachStore('an account whose listings fail', (open) => {
       watchClocks: false,
       sweepSettings: (provider) => w.engine.context.sweepSettings(provider),
     })
-    await engine.start()
+    await startEngine(engine)
     return engine
   }
 })

@@ -45,7 +45,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     show(w, leases, 8)
     await w.round()
     expect(await codes(w)).not.toContain('counts-implausible')
-    await expect.poll(() => w.provider.boxes.has(box.resource.nativeId), { timeout: 20_000 }).toBe(false)
+    expect(w.provider.boxes.has(box.resource.nativeId)).toBe(false)
   })
 
   it('an orphan whose quarantine had ended is not taken back on the word of an implausible listing (I5, I8)', async () => {
@@ -58,7 +58,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
     w.provider.onList = undefined
     expect((await w.round())?.plan).toMatchObject({ kind: 'begin' })
-    await expect.poll(() => w.provider.boxes.has(box.resource.nativeId), { timeout: 20_000 }).toBe(false)
+    expect(w.provider.boxes.has(box.resource.nativeId)).toBe(false)
   })
 
   it('exact reads that prove the rest absent explain it, without a person (decisions 2, guard on counts)', async () => {

@@ -12,7 +12,6 @@ import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
 import { everything } from '../support/scripted-provider.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
 import { engines, intervalMs, long, marginMs, sweepRounds, type Rounds } from '../support/sweep-rounds.ts'
-import { until } from '../support/until.ts'
 
 /** The same session, and whatever is asked of its database. */
 const counting = (session: Session, asked: string[]): Session => ({
@@ -33,7 +32,7 @@ eachStore('the order of a sweep', (open) => {
   const whole = (w: Rounds) => [...everything(w.provider.boxes, 'here')]
 
   it('a box that is made while the listing is under way is nobody’s orphan: it lists first and reads its rows after that (orphans R47, R49)', async () => {
-    const w = await begin({ mode: 'delete', graceMs: 0 })
+    const w = await begin({ mode: 'delete', graceMs: 0, live: true })
     await leaseOn(w.engine, long)
     let made: string[] = []
     w.provider.onList = async () => {
@@ -141,7 +140,7 @@ eachStore('the order of a sweep', (open) => {
   })
 
   it('what changes while the listing is under way, and what changed within the margin before it, is not judged by it (orphans R62, R65, R66)', async () => {
-    const w = await begin({ mode: 'delete', graceMs: 0 })
+    const w = await begin({ mode: 'delete', graceMs: 0, live: true })
     const lease = await leaseOn(w.engine, long)
     const box = w.provider.boxes.get(lease.cloudID ?? '') as ListedResource
     w.provider.onList = async () => {
@@ -205,7 +204,7 @@ eachStore('the order of a sweep', (open) => {
     const ended: object[] = []
     w.engine.context.log.info = (fields, message) => void (message === 'sweep ended' && ended.push(fields))
     await w.round()
-    await expect.poll(() => ended, { timeout: 20_000 }).toEqual([expect.objectContaining({ outcome: 'lost its lock' })])
+    expect(ended).toEqual([expect.objectContaining({ outcome: 'lost its lock' })])
     expect(await state()).toBe(taken)
     // The twin: with its lock it writes all of that.
     await w.round()
@@ -238,11 +237,7 @@ eachStore('the order of a sweep', (open) => {
     await w.round(1000)
     expect(errors.filter(([fields]) => (fields as { ref?: string }).ref === stuck.ref)).toEqual([])
     await w.round()
-    // Said once the sweep is on the disk, which is a moment after it can be read.
-    const told = await until(() => {
-      const some = errors.map(([fields]) => fields).filter((fields) => 'reason' in fields)
-      return some.length >= 2 ? some : undefined
-    }, 'both are said')
+    const told = errors.map(([fields]) => fields).filter((fields) => 'reason' in fields)
     expect(told).toContainEqual(expect.objectContaining({ reason: 'inFlight.stuck', ref: stuck.ref, owner: stuck.instanceID }))
     expect(told).toContainEqual(expect.objectContaining({ reason: 'contradiction.no-provisioning-data', ref: bare.ref }))
     expect((await w.open()).map((row) => row.code).toSorted()).toEqual(['contradiction', 'stuck'])

@@ -5,11 +5,11 @@ import { enrolMissing } from '../../src/engine/sweep/enrol.ts'
 import type { Actor } from '../../src/engine/actor.ts'
 import type { AttemptId, Ref, ScopeId } from '../../src/model/ids.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
+import { drain } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
 import { everything } from '../support/scripted-provider.ts'
-import { advance, eachStore, isAtRest } from '../support/stores.ts'
+import { advance, eachStore } from '../support/stores.ts'
 import { engines, intervalMs, long, sweepRounds, type Rounds } from '../support/sweep-rounds.ts'
-import { until } from '../support/until.ts'
 
 const hour = 3_600_000
 
@@ -68,7 +68,7 @@ eachStore('whose a resource is', (open) => {
     expect((await w.round(1000, 'other'))?.verdicts).toEqual({ 'orphan.lives-elsewhere': 1 })
     await w.round(2 * intervalMs, 'local')
     await w.round(1000, 'other')
-    await until(() => !w.provider.boxes.has(left.resource.nativeId), 'the leftover is taken back')
+    expect(w.provider.boxes.has(left.resource.nativeId), 'the leftover is taken back').toBe(false)
     expect(w.provider.calls.filter((call) => call.op === 'remove').map((call) => call.id)).toEqual(['left'])
     expect((await leaseWhen(w.engine, lease.id, () => true)).state).toBe('active')
   })
@@ -87,12 +87,10 @@ eachStore('whose a resource is', (open) => {
     w.provider.onRemove = () => ({ kind: 'accepted', requestId: null })
     await w.round()
     await w.round()
-    await until(
-      async () =>
-        (await w.store.read(({ db }) => db.selectFrom('removals').select('state').where('cause', 'like', 'orphan.%').execute()))[0]
-          ?.state === 'verifying',
+    expect(
+      (await w.store.read(({ db }) => db.selectFrom('removals').select('state').where('cause', 'like', 'orphan.%').execute()))[0]?.state,
       'it is accepted',
-    )
+    ).toBe('verifying')
     expect(await w.round(60_000)).toMatchObject({ outcome: 'unsettled', why: expect.arrayContaining(['1 deletion is in progress']) })
   })
 
@@ -103,22 +101,22 @@ eachStore('whose a resource is', (open) => {
     for (let i = 0; i < 2; i++) await w.round()
     const failures = async () =>
       (await w.store.read(({ db }) => db.selectFrom('removals').selectAll().where('cause', 'like', 'orphan.%').execute()))[0]?.failures ?? 0
-    await until(async () => (await failures()) > 0, 'it fails')
+    await drain(w.engine)
+    expect(await failures(), 'it fails').toBeGreaterThan(0)
     const { box: other } = await w.orphan()
     const first = await w.round()
     expect(first).toMatchObject({ outcome: 'failed', why: ['1 deletion failed'] })
     const before = await w.cleanup()
     const second = await w.round()
     expect(second).toMatchObject({ outcome: 'failed', plan: { kind: 'begin', removals: [`scripted/here/${other.resource.nativeId}`] } })
-    await until(() => !w.provider.boxes.has(other.resource.nativeId), 'the other one is taken back')
+    expect(w.provider.boxes.has(other.resource.nativeId), 'the other one is taken back').toBe(false)
     expect(w.provider.boxes.has(locked.resource.nativeId)).toBe(true)
     expect(await w.cleanup()).toMatchObject({ failures: before.failures + 1, clean_at: before.clean_at })
     // The twin: once the lock is off, it goes, and the sweeps are clean again (orphans R80).
-    await until(() => isAtRest(w.store), 'no try is under way, whose failure would count from the later time')
     w.provider.onRemove = undefined
     await advance(w.store, hour)
-    w.engine.context.signals.wake('remove')
-    await until(() => !w.provider.boxes.has(locked.resource.nativeId), 'the locked one is taken back')
+    await drain(w.engine)
+    expect(w.provider.boxes.has(locked.resource.nativeId), 'the locked one is taken back').toBe(false)
     for (let i = 0; i < 2; i++) await w.round()
     expect(await w.cleanup()).toMatchObject({ outcome: 'clean', failures: 0 })
   })
@@ -185,7 +183,7 @@ eachStore('whose a resource is', (open) => {
     ])
     expect((await w.open()).filter((row) => row.code === 'orphan')).toMatchObject([{ complete_sightings: 2, times_seen: 2 }])
     await w.round(intervalMs, 'local')
-    await until(() => !w.provider.boxes.has(box.resource.nativeId), 'the orphan is taken back')
+    expect(w.provider.boxes.has(box.resource.nativeId), 'the orphan is taken back').toBe(false)
     await w.round(60_000, 'second')
     expect(w.provider.calls.filter((call) => call.op === 'remove' && call.id === box.resource.nativeId)).toHaveLength(2)
     expect((await w.open()).filter((row) => row.code === 'orphan')).toEqual([])
@@ -270,27 +268,13 @@ eachStore('whose a resource is', (open) => {
       )
     const sweepAll = async () => {
       await advance(w.store, 2 * intervalMs)
-      // One that is under way already began before the clock was moved: it is not the one that is waited for.
-      const before = await until(async () => {
-        const rows = await w.store.read(({ db }) =>
-          db.selectFrom('cleanups').select(['id', 'lock_fence', 'lock_owner']).where('project', '=', 'web').execute(),
-        )
-        return rows.every((row) => row.lock_owner === null) ? rows : undefined
-      }, 'none is under way')
-      await w.store.write((tx) => tx.db.updateTable('cleanups').set({ due_at: tx.now }).where('lock_owner', 'is', null).execute())
-      w.engine.context.signals.wake('sweep')
-      await until(async () => {
-        const now = new Map((await w.store.read(({ db }) => db.selectFrom('cleanups').selectAll().execute())).map((row) => [row.id, row]))
-        return before.every(({ id, lock_fence: fence }) => {
-          const row = now.get(id)
-          return row === undefined || (row.lock_fence > fence && row.lock_owner === null)
-        })
-      }, 'all are processed')
+      await w.store.write((tx) => tx.db.updateTable('cleanups').set({ due_at: tx.now }).execute())
+      await drain(w.engine)
     }
     await sweepAll()
     expect(await backends()).toEqual(['one'])
     await sweepAll()
-    await until(() => w.provider.boxes.size === 0, 'what surfaced late is taken back')
+    expect(w.provider.boxes.size, 'what surfaced late is taken back').toBe(0)
     for (let i = 0; i < 6 && (await backends()).length > 0; i++) await sweepAll()
     expect(await backends()).toEqual([])
     const rest = await w.store.read(async ({ db }) => ({

@@ -4,6 +4,7 @@ import { readEvents } from '../../src/store/events.ts'
 import { enrol } from '../../src/store/cleanups.ts'
 import { enrolMissing } from '../../src/engine/sweep/enrol.ts'
 import { createLease } from '../../src/engine/leases/index.ts'
+import { drain } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
 import { everything } from '../support/scripted-provider.ts'
 import { advance, eachStore } from '../support/stores.ts'
@@ -71,7 +72,7 @@ eachStore('a sweep, and what it belongs to', (open) => {
     expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
     w.settings.mode = 'delete'
     await nextSweep(w)
-    await until(() => !w.provider.boxes.has(box.resource.nativeId), 'delete mode removes it without any other activity')
+    expect(w.provider.boxes.has(box.resource.nativeId), 'delete mode removes it without any other activity').toBe(false)
   })
 
   it('a mode that changes in the middle of a plan stops what has not begun', async () => {
@@ -83,21 +84,17 @@ eachStore('a sweep, and what it belongs to', (open) => {
       return { kind: 'unknown', error: 'busy' }
     }
     await nextSweep(w)
-    await until(
-      async () =>
-        (await w.store.read(({ db }) => db.selectFrom('removals').selectAll().where('cause', 'like', 'orphan.%').execute()))[0]
-          ?.failures === 1,
+    expect(
+      (await w.store.read(({ db }) => db.selectFrom('removals').selectAll().where('cause', 'like', 'orphan.%').execute()))[0]?.failures,
       'the first try failed',
-    )
+    ).toBe(1)
     w.provider.onRead = undefined
     await advance(w.store, 300_000)
-    w.engine.context.signals.wake('remove')
-    await until(
-      async () =>
-        (await w.store.read(({ db }) => db.selectFrom('removals').selectAll().where('cause', 'like', 'orphan.%').execute()))[0]?.held_by ===
-        'mode report',
+    await drain(w.engine)
+    expect(
+      (await w.store.read(({ db }) => db.selectFrom('removals').selectAll().where('cause', 'like', 'orphan.%').execute()))[0]?.held_by,
       'it is held',
-    )
+    ).toBe('mode report')
     expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
   })
 
@@ -147,7 +144,7 @@ eachStore('a sweep, and what it belongs to', (open) => {
   })
 
   it('another account behind the backend: no verdict, one finding that lists what is still open there (orphans R100, U16, case leases 19)', async () => {
-    const w = await world('delete')
+    const w = await world('delete', undefined, { live: true })
     const lease = await leaseOn(w.engine, { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     const { box } = await orphanOn(w)
     // Asked for there, and never answered: whatever it made is there.
@@ -186,11 +183,8 @@ eachStore('a sweep, and what it belongs to', (open) => {
     await enrolMissing(w.engine.context)
     await advance(w.store, 2 * intervalMs)
     await w.store.write((tx) => tx.db.updateTable('cleanups').set({ due_at: tx.now }).execute())
-    w.engine.context.signals.wake('sweep')
-    await until(
-      async () => (await w.store.read(({ db }) => db.selectFrom('backends').select('name').execute())).length === 0,
-      'the backend is gone',
-    )
+    await drain(w.engine)
+    expect(await w.store.read(({ db }) => db.selectFrom('backends').select('name').execute()), 'the backend is gone').toHaveLength(0)
     expect(await w.store.read(({ db }) => db.selectFrom('cleanups').select('id').execute())).toEqual([])
   })
 })

@@ -1,6 +1,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { requestSweep } from '../../src/engine/admin/index.ts'
 import { enrolMissing } from '../../src/engine/sweep/enrol.ts'
+import { eventually } from '../support/drain.ts'
 import { leaseOn, root } from '../support/engine.ts'
 import { everything, scriptedProvider } from '../support/scripted-provider.ts'
 import { advance, eachStore } from '../support/stores.ts'
@@ -11,7 +12,8 @@ eachStore('when sweeps run', (open) => {
   const world = engines()
   afterEach(() => world.stop())
   const begin = async (given: Parameters<typeof sweepRounds>[1] = {}): Promise<Rounds> => world.keep(await sweepRounds(await open(), given))
-  const listed = async (w: Rounds, count: number) => until(() => w.provider.count('list') === count, `it is listed ${count} times`)
+  const listed = async (w: Rounds, count: number) =>
+    eventually(w.engine, `it is listed ${count} times`, () => w.provider.count('list') === count)
 
   it('the first one comes within a minute of its scheduling, which scheduling it again does not put off (leases R54)', async () => {
     const w = await begin()
@@ -43,7 +45,7 @@ eachStore('when sweeps run', (open) => {
   })
 
   it('a person’s request runs now, and never beside one that is under way (leases R54)', async () => {
-    const w = await begin()
+    const w = await begin({ live: true })
     await leaseOn(w.engine, long)
     expect((await w.round())?.outcome).toBe('clean')
     // Not due for long, and nothing has happened: a request lists all the same.
@@ -82,7 +84,7 @@ eachStore('when sweeps run', (open) => {
     // The twin: told to, it does, and no lease has ended for it.
     w.settings.mode = 'delete'
     await w.round()
-    await until(() => !w.provider.boxes.has(box.resource.nativeId), 'it is taken back')
+    expect(w.provider.boxes.has(box.resource.nativeId), 'it is taken back').toBe(false)
     expect(w.provider.boxes.has(live.cloudID ?? '')).toBe(true)
   })
 

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
 import { readEvents } from '../../src/store/events.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
+import { drain } from '../support/drain.ts'
 import { leaseOn, leaseWhen } from '../support/engine.ts'
 import { advance, eachStore } from '../support/stores.ts'
-import { until } from '../support/until.ts'
 
 import { intervalMs } from '../support/sweep-rounds.ts'
 import { sweepSuite } from '../support/sweep-suite.ts'
@@ -38,8 +38,8 @@ eachStore('a sweep', (open) => {
     expect((await nextSweep(w))?.outcome).toBe('unsettled')
     expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
     await nextSweep(w)
-    await until(() => !w.provider.boxes.has(box.resource.nativeId), 'the orphan is removed')
-    await until(async () => (await openFindings(w.store)).length === 0, 'its finding is resolved')
+    expect(w.provider.boxes.has(box.resource.nativeId), 'the orphan is removed').toBe(false)
+    expect(await openFindings(w.store), 'its finding is resolved').toHaveLength(0)
     const audit = await w.store.read(({ db }) => db.selectFrom('audit').selectAll().where('kind', '=', 'intent').orderBy('id').execute())
     expect(JSON.parse(audit.at(-1)?.body ?? '{}')).toMatchObject({
       cause: 'orphan.owner-ended',
@@ -58,12 +58,13 @@ eachStore('a sweep', (open) => {
       w.store.read(
         async ({ db }) => (await db.selectFrom('removals').select('held_by').where('state', '<>', 'gone').executeTakeFirst())?.held_by,
       )
-    await until(async () => (await held()) === 'label keep=yes', 'the removal is held')
+    await drain(w.engine)
+    expect(await held(), 'the removal is held').toBe('label keep=yes')
     expect(w.provider.count('remove')).toBe(removals)
     w.provider.onRead = undefined
     await advance(w.store, 61_000)
-    w.engine.context.signals.wake('remove')
-    await until(() => !w.provider.boxes.has(box.resource.nativeId), 'it goes when nobody keeps it')
+    await drain(w.engine)
+    expect(w.provider.boxes.has(box.resource.nativeId), 'it goes when nobody keeps it').toBe(false)
   })
 
   it('within the grace nothing goes, however often it is seen (leases R58)', async () => {
@@ -86,7 +87,7 @@ eachStore('a sweep', (open) => {
     expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
     w.provider.onList = undefined
     await nextSweep(w)
-    await until(() => !w.provider.boxes.has(box.resource.nativeId), 'the orphan is removed at its second complete sighting')
+    expect(w.provider.boxes.has(box.resource.nativeId), 'the orphan is removed at its second complete sighting').toBe(false)
   })
 
   it('a listing of which no page of any cell arrives has failed, and is put off as one that raised (orphans R22, R79, leases R60, case orphan 10)', async () => {
@@ -121,7 +122,6 @@ eachStore('a sweep', (open) => {
     const lease = await leaseOn(w.engine, { ttlSeconds: 600, idleTimeoutSeconds: 600 })
     w.provider.onRemove = () => ({ kind: 'denied', permission: 'boxes.delete' })
     await advance(w.store, 601_000)
-    w.engine.context.signals.wake('expire')
     const failing = await leaseWhen(w.engine, lease.id, (view) => view.cleanup.state === 'failed')
     // By its row it is live until its removal succeeds.
     expect(failing.state).toBe('active')

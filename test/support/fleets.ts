@@ -4,6 +4,7 @@ import type { Engine } from '../../src/engine/engine.ts'
 import type { FleetView } from '../../src/model/wire/index.ts'
 import type { InstanceRow } from '../../src/store/instances.ts'
 import type { Store } from '../../src/store/store.ts'
+import { eventually } from './drain.ts'
 import { root } from './engine.ts'
 import { isAtRest } from './stores.ts'
 import { until } from './until.ts'
@@ -19,12 +20,12 @@ export const boxesAtRest = async (store: Store): Promise<void> => {
 export const fleetNamed = async (engine: Engine, name = 'ci'): Promise<FleetView | undefined> =>
   (await listFleets(engine.context, root)).find((one) => one.name === name)
 
-/** Polls the fleet until `is` says so. */
+/** Returns the fleet once it satisfies `is`. */
 export const fleetWhen = (engine: Engine, what: string, is: (fleet: FleetView) => boolean, name = 'ci'): Promise<FleetView> =>
-  until(async () => {
+  eventually(engine, what, async () => {
     const fleet = await fleetNamed(engine, name)
     return fleet && is(fleet) ? fleet : undefined
-  }, what)
+  })
 
 /** Makes a fleet and waits until it is ready. */
 export const fleetOf = async (engine: Engine, size: number, over: Partial<FleetInput> = {}): Promise<FleetView> => {

@@ -8,12 +8,12 @@ import type { LeaseView } from '../../src/model/wire/index.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
 import { insertBackend } from '../../src/store/backends.ts'
 import type { Store } from '../../src/store/store.ts'
+import { eventually, startEngine } from './drain.ts'
 import { ann, leaseOn, leaseWhen, makeEngine } from './engine.ts'
 import { enrolAtRest } from './enrol.ts'
 import { sweepsAs } from './sweep-settings.ts'
 import { scriptedProvider, type Scripted } from './scripted-provider.ts'
 import { advance, setClock } from './stores.ts'
-import { until } from './until.ts'
 
 export const t0 = Date.UTC(2026, 5, 1, 12)
 export const intervalMs = 900_000
@@ -45,15 +45,15 @@ const openFindings = (store: Store) =>
 
 export const sweepRounds = async (
   store: Store,
-  given: { mode?: SweepMode; graceMs?: number; log?: Log; provider?: Scripted; start?: boolean } = {},
+  given: { mode?: SweepMode; graceMs?: number; log?: Log; provider?: Scripted; live?: boolean } = {},
 ): Promise<Rounds> => {
   await setClock(store, t0)
   const provider = given.provider ?? scriptedProvider()
   const settings = { mode: given.mode ?? 'report', graceMs: given.graceMs ?? 900_000 }
   const engine = await makeEngine(store, provider, { sweeps: sweepsAs(settings), ...(given.log ? { log: given.log } : {}) })
-  // Off for the moment of the start, so that its own enrolment makes no sweep that a suite did not ask for.
+  // Sweeps are off during startup, so that enrolment schedules none that the test did not ask for.
   settings.mode = 'off'
-  await engine.start()
+  await startEngine(engine, given)
   settings.mode = given.mode ?? 'report'
   const certificates = async (backend?: string): Promise<Certificate[]> =>
     (
@@ -77,19 +77,19 @@ export const sweepRounds = async (
     open: () => openFindings(store),
     async round(afterMs = 2 * intervalMs, backend = 'local') {
       await enrolAtRest(engine)
-      const before = await until(async () => {
+      const before = await eventually(engine, 'the cleanup is free', async () => {
         const row = await cleanupOf(store, backend)
         return row.lock_owner === null ? row : undefined
-      }, 'the cleanup is free')
+      })
       // The others wait, so that one row at a time is looked at.
       await store.write((tx) => tx.db.updateTable('cleanups').set({ due_at: null }).where('lock_owner', 'is', null).execute())
       await advance(store, afterMs)
       await store.write((tx) => tx.db.updateTable('cleanups').set({ due_at: tx.now }).where('id', '=', before.id).execute())
       engine.context.signals.wake('sweep')
-      await until(async () => {
+      await eventually(engine, 'the cleanup is processed', async () => {
         const now = await cleanupOf(store, backend)
         return now.lock_fence > before.lock_fence && now.lock_owner === null
-      }, 'the cleanup is processed')
+      })
       return (await certificates(backend)).at(-1) ?? null
     },
     async orphan() {

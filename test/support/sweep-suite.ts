@@ -6,13 +6,13 @@ import type { SweepMode } from '../../src/model/settings/sweep.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
 import type { Store } from '../../src/store/store.ts'
+import { eventually, startEngine } from './drain.ts'
 import { ann, leaseOn, leaseWhen, makeEngine } from './engine.ts'
 import { enrolAtRest } from './enrol.ts'
 import { scriptedProvider } from './scripted-provider.ts'
 import { advance, setClock, type OpenStore } from './stores.ts'
 import { intervalMs, t0 } from './sweep-rounds.ts'
 import { sweepsAs } from './sweep-settings.ts'
-import { until } from './until.ts'
 
 export const sweepSuite = (open: OpenStore) => {
   const engines: Engine[] = []
@@ -20,14 +20,14 @@ export const sweepSuite = (open: OpenStore) => {
     for (const engine of engines.splice(0)) await engine.stop(0)
   })
 
-  const world = async (mode: SweepMode = 'report', graceMs = 900_000) => {
+  const world = async (mode: SweepMode = 'report', graceMs = 900_000, options: { live?: boolean } = {}) => {
     const store = await open()
     await setClock(store, t0)
     const provider = scriptedProvider()
     const settings = { mode, graceMs }
     const engine = await makeEngine(store, provider, { sweeps: sweepsAs(settings) })
     engines.push(engine)
-    await engine.start()
+    await startEngine(engine, options)
     return { store, provider, engine, settings }
   }
   type World = Awaited<ReturnType<typeof world>>
@@ -37,21 +37,21 @@ export const sweepSuite = (open: OpenStore) => {
   const findings = (store: Store) => store.read(({ db }) => db.selectFrom('findings').selectAll().orderBy('id').execute())
   const openFindings = async (store: Store) => (await findings(store)).filter((row) => row.state === 'open')
 
-  /** Moves the clock to the next time that a sweep is due, and waits until the row was processed. @returns the newest certificate */
+  /** Moves the clock and runs the next scheduled sweep. @returns the newest certificate */
   const nextSweep = async ({ store, engine }: Pick<World, 'store' | 'engine'>, afterMs = 2 * intervalMs) => {
     await enrolAtRest(engine)
-    // One that is under way from before would end without a lock of its own to count.
-    const before = await until(async () => {
+    // A sweep already in progress would finish without raising the fence again.
+    const before = await eventually(engine, 'the cleanup is free', async () => {
       const row = await cleanup(store)
       return row.lock_owner === null ? row : undefined
-    }, 'the cleanup is free')
+    })
     await advance(store, afterMs)
     await store.write((tx) => tx.db.updateTable('cleanups').set({ due_at: tx.now }).where('lock_owner', 'is', null).execute())
     engine.context.signals.wake('sweep')
-    await until(async () => {
+    await eventually(engine, 'the cleanup is processed', async () => {
       const now = await cleanup(store)
       return now.lock_fence > before.lock_fence && now.lock_owner === null
-    }, 'the cleanup is processed')
+    })
     return (await certificates(store)).at(-1)
   }
 

@@ -1,12 +1,13 @@
-/** A running engine with a scripted provider, a clock that stands still until it is moved, and sweeps whose settings a suite changes as it goes. */
+/** An engine with a scripted provider, a frozen clock and mutable sweep settings. It is manual unless `live` is set. */
 import { releaseLease } from '../../src/engine/leases/index.ts'
-import { requestSweep, type SweepInput } from '../../src/engine/admin/index.ts'
+import type { SweepInput } from '../../src/engine/admin/index.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import type { SweepMode } from '../../src/model/settings/sweep.ts'
 import type { LeaseView, SweepView } from '../../src/model/wire/index.ts'
 import type { ListedResource, Provider } from '../../src/providers/contract.ts'
 import type { Schema } from '../../src/store/schema/index.ts'
 import type { Store } from '../../src/store/store.ts'
+import { runSweep, startEngine } from './drain.ts'
 import { ann, leaseOn, leaseWhen, makeEngine, root } from './engine.ts'
 import { scriptedProvider, type Scripted } from './scripted-provider.ts'
 import { advance, setClock } from './stores.ts'
@@ -32,16 +33,16 @@ export interface SweepWorld {
 
 export const sweepWorld = async (
   store: Store,
-  given: { mode?: SweepMode; graceMs?: number; start?: boolean; provider?: (scripted: Scripted) => Provider } = {},
+  given: { mode?: SweepMode; graceMs?: number; start?: boolean; live?: boolean; provider?: (scripted: Scripted) => Provider } = {},
 ): Promise<SweepWorld> => {
   await setClock(store, t0)
   const provider = scriptedProvider(providerName)
   const settings = { mode: given.mode ?? 'report', graceMs: given.graceMs ?? 900_000 }
   const engine = await makeEngine(store, given.provider?.(provider) ?? provider, { sweeps: sweepsAs(settings) })
   if (given.start ?? true) {
-    // Off for the moment of the start, so that its own enrolment makes no sweep that a suite did not ask for.
+    // Sweeps are off during startup, so that enrolment schedules none that the test did not ask for.
     settings.mode = 'off'
-    await engine.start()
+    await startEngine(engine, given)
     settings.mode = given.mode ?? 'report'
   }
   const key = (box: ListedResource): string => `${providerName}/${box.resource.location}/${box.resource.nativeId}`
@@ -54,7 +55,7 @@ export const sweepWorld = async (
     advance: (seconds) => advance(store, seconds * 1000),
     async sweep(seconds = 60, input = {}) {
       await advance(store, seconds * 1000)
-      const [one] = await requestSweep(engine.context, root, input, 20_000, new AbortController().signal)
+      const [one] = await runSweep(engine, root, input)
       return one as SweepView
     },
     async orphan() {

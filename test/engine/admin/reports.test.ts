@@ -122,7 +122,7 @@ eachStore('the filters of reports', (open) => {
   })
 
   it('what nobody can say is shown, and marked as unknown', async () => {
-    const w = await world()
+    const w = await world({ live: true })
     const context = w.engine.context
     const bound = await leaseOn(w.engine, long)
     await w.advance(1)

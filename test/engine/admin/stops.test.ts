@@ -9,11 +9,12 @@ import {
   removeHold,
   type HoldInput,
 } from '../../../src/engine/admin/index.ts'
-import { createLease, getLease, releaseLease, settledLease } from '../../../src/engine/leases/index.ts'
+import { createLease, getLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { insertBackend } from '../../../src/store/backends.ts'
+import { drain, eventually, startEngine } from '../../support/drain.ts'
+import { leaseSettled } from '../../support/engine.ts'
 import { testScope } from '../../support/scripted-provider.ts'
 import { advance, eachStore, setClock } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { actor, eventsOf, openOffice, otherScope, root, type Office } from './support.ts'
 
 const mine = actor('operator', 'default')
@@ -23,15 +24,15 @@ eachStore('holds and freezes', (open) => {
   afterEach(() => office.engine.stop(1_000))
   const running = async (): Promise<Office> => {
     office = await openOffice(await open())
-    await office.engine.start()
+    await startEngine(office.engine)
     return office
   }
   const active = async (project = 'default') => {
     const { lease } = await createLease(office.context, root, { project })
-    return settledLease(office.context, lease.id, 20_000)
+    return leaseSettled(office.engine, lease.id)
   }
   const cleanup = async (id: string) => (await getLease(office.context, root, id)).cleanup
-  const gone = (id: string) => until(async () => (await cleanup(id)).state === 'gone', `${id} is gone`)
+  const gone = (id: string) => eventually(office.engine, `${id} is gone`, async () => (await cleanup(id)).state === 'gone')
 
   test.each(['lease', 'instance', 'resource', 'project', 'scope'] as const)(
     'a hold on the %s keeps a released box, and once it is removed the box goes at once',
@@ -50,7 +51,8 @@ eachStore('holds and freezes', (open) => {
       if (targetType === 'lease') expect(hold.targetID).toBe(lease.id)
       if (targetType === 'instance') expect(hold.targetID).toBe(lease.instanceID)
       await releaseLease(context, root, lease.id, {})
-      await until(async () => (await cleanup(lease.id)).state === 'held', 'the removal is held')
+      await drain(office.engine)
+      expect((await cleanup(lease.id)).state, 'the removal is held').toBe('held')
       expect(await cleanup(lease.id)).toMatchObject({ heldBy: `hold ${hold.id}` })
       expect(provider.count('remove')).toBe(0)
       expect((await removeHold(context, root, hold.id)).removedAt).not.toBeNull()
@@ -65,7 +67,8 @@ eachStore('holds and freezes', (open) => {
     await addHold(context, root, { targetType: 'lease', targetID: held.id, reason: 'that one' })
     for (const lease of [held, free]) await releaseLease(context, root, lease.id, {})
     await gone(free.id)
-    await until(async () => (await cleanup(held.id)).state === 'held', 'the other is held')
+    await drain(office.engine)
+    expect((await cleanup(held.id)).state, 'the other is held').toBe('held')
   })
 
   test.each([undefined, 'scripted:one'])('a freeze of %s stops removals, creates go on, and lifting it lets the box go', async (scope) => {
@@ -73,7 +76,8 @@ eachStore('holds and freezes', (open) => {
     const lease = await active()
     await addFreeze(context, root, { reason: 'outage', ...(scope === undefined ? {} : { scope }) })
     await releaseLease(context, root, lease.id, {})
-    await until(async () => (await cleanup(lease.id)).state === 'held', 'the removal is held')
+    await drain(office.engine)
+    expect((await cleanup(lease.id)).state, 'the removal is held').toBe('held')
     expect((await active()).state).toBe('active')
     expect(provider.count('remove')).toBe(0)
     expect(await removeFreeze(context, root, scope ?? '*', 'over')).toMatchObject({ reason: 'outage' })

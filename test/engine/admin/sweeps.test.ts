@@ -59,7 +59,7 @@ eachStore('sweeps on demand', (open) => {
   })
 
   it('while one is under way, a request is answered by a listing of its own right after it', async () => {
-    const w = await world()
+    const w = await world({ live: true })
     await leaseOn(w.engine, long)
     await w.advance(60)
     const hung = gate()
@@ -109,7 +109,7 @@ eachStore('sweeps on demand', (open) => {
     w.settings.mode = 'delete'
     const began = await w.sweep(900)
     expect(began.plan).toMatchObject({ kind: 'begin', removals: [key], waiting: 0 })
-    await until(() => w.provider.boxes.size === 0, 'it is taken back')
+    expect(w.provider.boxes.size, 'it is taken back').toBe(0)
   })
 
   it('a dry run writes nothing and calls only scope, list and read, and says what the sweep then does', async () => {

@@ -4,6 +4,7 @@ import type { Engine } from '../../../src/engine/engine.ts'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import type { AttemptId, RemovalId, ScopeId } from '../../../src/model/ids.ts'
+import { startEngine } from '../../support/drain.ts'
 import { ann, leaseOn, leaseWhen, makeEngine, root } from '../../support/engine.ts'
 import { scriptedProvider } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -17,7 +18,7 @@ eachStore('the same id in two accounts', (open) => {
   it('is refused as ambiguous, with what to name instead: what is told of the one is never taken for the other', async () => {
     const engine = await makeEngine(await open(), scriptedProvider())
     engines.push(engine)
-    await engine.start()
+    await startEngine(engine)
     const lease = await leaseOn(engine)
     const key = `${lease.provider}/${lease.location}/${lease.cloudID}`
     const look = () => explainKey(engine.context, root, key, new AbortController().signal)
@@ -40,7 +41,7 @@ eachStore('the same id in two accounts', (open) => {
   it('that only removals bound is refused by a receipt too, with the removals to name', async () => {
     const engine = await makeEngine(await open(), scriptedProvider())
     engines.push(engine)
-    await engine.start()
+    await startEngine(engine)
     const lease = await leaseOn(engine)
     await releaseLease(engine.context, ann, lease.id, {})
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')

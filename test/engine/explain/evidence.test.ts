@@ -5,11 +5,11 @@ import { createLease } from '../../../src/engine/leases/index.ts'
 import type { ListedResource } from '../../../src/providers/contract.ts'
 import { insertBackend } from '../../../src/store/backends.ts'
 import { insertProject, markProjectDeleted } from '../../../src/store/projects.ts'
+import { elapseUntil } from '../../support/elapse.ts'
 import { ann, leaseOn, root } from '../../support/engine.ts'
 import { testScope } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'
 import { everyRow, long, t0, type SweepWorld } from '../../support/sweep-world.ts'
-import { until } from '../../support/until.ts'
 import { actor } from '../admin/support.ts'
 import { explaining, facts, nodesOf } from './support.ts'
 
@@ -104,11 +104,7 @@ eachStore('the evidence of an explanation', (open) => {
     }
     const { lease } = await createLease(w.engine.context, ann, { ...long, createAttemptID: `cat_${'0'.repeat(32)}` })
     // The clock stands still: each look comes when it is moved on.
-    await until(async () => {
-      await w.advance(1)
-      w.engine.context.signals.wake('provision')
-      return (await ask(w, lease.id)).verdict === 'tracked'
-    }, 'it is adopted')
+    await elapseUntil(w.engine, 1_000, 'it is adopted', async () => (await ask(w, lease.id)).verdict === 'tracked')
     expect(facts(await ask(w, lease.id))).toMatch(
       /attempt\.uncertain: .*no answer came\nattempt\.found: Attempt 1 found by its ref .* adopted/,
     )

@@ -4,6 +4,7 @@ import { explainKey } from '../../../src/engine/explain/index.ts'
 import { releaseLease, createLease } from '../../../src/engine/leases/index.ts'
 import type { ListedResource } from '../../../src/providers/contract.ts'
 import { insertProject } from '../../../src/store/projects.ts'
+import { drain } from '../../support/drain.ts'
 import { ann, leaseOn, leaseWhen, root } from '../../support/engine.ts'
 import { everything, gate } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -63,7 +64,7 @@ eachStore('explain', (open) => {
   })
 
   it('what is being made is in flight until its attempt is stuck', async () => {
-    const w = await world()
+    const w = await world({ live: true })
     const hung = gate()
     w.provider.onCreate = async () => {
       await hung.promise
@@ -257,13 +258,13 @@ eachStore('explain', (open) => {
       await w.sweep()
       w.provider.onRemove = () => ({ kind: 'denied', permission: 'boxes.delete' })
       await w.sweep()
-      await until(async () => (await ask(w, key)).change.startsWith('the next try at '), 'the removal failed')
+      expect((await ask(w, key)).change.startsWith('the next try at '), 'the removal failed').toBe(true)
       expect(await ask(w, key)).toMatchObject({ verdict: 'inFlight', reason: 'inFlight.removal-open' })
       w.provider.onRemove = undefined
       await w.advance(300)
-      w.engine.context.signals.wake('remove')
-      await until(() => w.provider.boxes.size === 0, 'it is taken back')
-      await until(async () => (await ask(w, key)).verdict === 'gone', 'it is proved gone')
+      await drain(w.engine)
+      expect(w.provider.boxes.size, 'it is taken back').toBe(0)
+      expect((await ask(w, key)).verdict, 'it is proved gone').toBe('gone')
       const [finding] = await listFindings(w.engine.context, root, { state: 'resolved', limit: 10 })
       expect(await ask(w, finding?.id ?? '')).toMatchObject({ verdict: 'gone' })
     })

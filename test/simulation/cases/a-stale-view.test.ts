@@ -49,7 +49,7 @@ eachStore('a stale view', (open) => {
   it('a database that refuses its connections in the middle of a sweep changes no row and deletes nothing (case A1)', async () => {
     const real = await open()
     const { store, refuse } = refusable(real)
-    const one = await cases.open(store)
+    const one = await cases.open(store, { live: true })
     const live = []
     for (let i = 0; i < 12; i++) live.push(await one.lease())
     const orphan = await eligible(one)
@@ -94,7 +94,7 @@ eachStore('a stale view', (open) => {
   })
 
   it('a machine that is there before its record has its id is in flight, also at the second try (case A2)', async () => {
-    const one = await cases.open(await open())
+    const one = await cases.open(await open(), { live: true })
     // The first try makes nothing.
     one.hooks.create = async () => ({ kind: 'uncertain', message: '503', resource: null })
     const { lease } = await createLease(one.engine.context, ann, { ...long, createAttemptID: requestKey() })
@@ -123,7 +123,7 @@ eachStore('a stale view', (open) => {
   })
 
   it('what another process creates between the list and the reading of the rows is neither missing nor an orphan (case A5)', async () => {
-    const one = await cases.open(await open())
+    const one = await cases.open(await open(), { live: true })
     const first = await one.lease()
     const made: string[] = []
     one.hooks.list = async (items) => {
@@ -138,7 +138,7 @@ eachStore('a stale view', (open) => {
   })
 
   it('one that the list shows before its row is read counts by what the rows say then (case A5)', async () => {
-    const one = await cases.open(await open())
+    const one = await cases.open(await open(), { live: true })
     const leases: Awaited<ReturnType<Case['lease']>>[] = []
     one.hooks.list = async () => {
       leases.push(await one.lease())

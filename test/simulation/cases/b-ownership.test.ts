@@ -1,11 +1,11 @@
 /** Class B: ownership too weak, copied, or ambiguous. */
 import { afterEach, expect, it } from 'vitest'
 import { addFreeze, removeFreeze } from '../../../src/engine/admin/index.ts'
-import { createHeartbeat, createLease, releaseLease, settledLease } from '../../../src/engine/leases/index.ts'
+import { createHeartbeat, createLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import type { ListingItem } from '../../../src/providers/contract.ts'
-import { ann, root } from '../../support/engine.ts'
+import { drain } from '../../support/drain.ts'
+import { ann, leaseSettled, root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { graceSeconds, openCases, requestKey, type Case } from './support.ts'
 
 /** A deterministic shuffle, so that what fails can be run again. */
@@ -104,7 +104,8 @@ eachStore('ownership', (open) => {
     const before = one.cloud.get(lease.cloudID)
     await addFreeze(one.engine.context, root, { reason: 'test' })
     await releaseLease(one.engine.context, ann, lease.id, {})
-    await until(async () => (await one.leaseView(lease.id)).cleanup.state === 'held', 'the removal waits')
+    await drain(one.engine)
+    expect((await one.leaseView(lease.id)).cleanup.state, 'the removal waits').toBe('held')
     one.cloud.end(lease.cloudID)
     const newcomer = await one.launch(lease, 'machine', { name: before?.name ?? '', tags: before?.tags ?? {}, token: null })
     await removeFreeze(one.engine.context, root, '*')
@@ -168,7 +169,7 @@ eachStore('ownership', (open) => {
     const theirs = one.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'taken', tags: { team: 'x' } }]).resources[0]
     one.hooks.create = async () => ({ kind: 'rejected', code: 'already_exists', message: 'the name is taken' })
     const { lease } = await createLease(one.engine.context, ann, { slug: 'taken' })
-    expect(await settledLease(one.engine.context, lease.id, 10_000)).toMatchObject({ state: 'failed', failureCode: 'already_exists' })
+    expect(await leaseSettled(one.engine, lease.id)).toMatchObject({ state: 'failed', failureCode: 'already_exists' })
     await sweepOut(one)
     expect(one.count('remove')).toBe(0)
     expect(one.running()).toEqual([theirs?.id])
@@ -195,7 +196,7 @@ eachStore('ownership', (open) => {
     const { lease } = await createLease(one.engine.context, ann, { createAttemptID: requestKey() })
     await one.advanceUntil(async () => (await one.open()).some((row) => row.code === 'contradiction'), 'a person is told', 1)
     await one.advance(600)
-    await until(() => one.count('find') >= 2, 'it is looked for again')
+    expect(one.count('find'), 'it is looked for again').toBeGreaterThanOrEqual(2)
     expect(await one.leaseView(lease.id)).toMatchObject({ state: 'provisioning', cloudID: null })
     expect(one.running()).toHaveLength(1)
     expect(one.count('create')).toBe(1)

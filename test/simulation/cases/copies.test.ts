@@ -6,10 +6,10 @@ import { makeMac } from '../../../src/engine/keyring.ts'
 import { currentKey, listKeys } from '../../../src/store/keys.ts'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
 import type { Store } from '../../../src/store/store.ts'
+import { drain, eventually } from '../../support/drain.ts'
 import { copyDatabase } from '../../support/copies.ts'
 import { ann, root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { graceSeconds, openCases, requestKey, type Case } from './support.ts'
 
 type Box = LeaseView & { cloudID: string }
@@ -54,10 +54,10 @@ const makeDefault = (one: Case) =>
 const adopt = (one: Case) => adoptInstallation(one.engine.context, root, { reason: 'the other database is gone', original: 'stopped' })
 const heldBy = async (one: Case, box: LeaseView) =>
   (
-    await until(async () => {
+    await eventually(one.engine, 'the removal is held', async () => {
       const { cleanup } = await one.leaseView(box.id)
       return cleanup.state === 'held' ? cleanup : undefined
-    }, 'the removal is held')
+    })
   ).heldBy
 
 eachStore('a ledger that is older than the world', (open, database) => {
@@ -265,7 +265,8 @@ eachStore('keyed tags', (open) => {
     const tags = tagsOf(one, lease.cloudID)
     one.cloud.setTags(lease.cloudID, { ...tags, leasehold_mac: 'x' })
     await releaseLease(one.engine.context, ann, lease.id, {})
-    await until(async () => (await one.leaseView(lease.id)).cleanup.state === 'failed', 'the removal has failed')
+    await drain(one.engine)
+    expect((await one.leaseView(lease.id)).cleanup.state, 'the removal has failed').toBe('failed')
     expect((await one.leaseView(lease.id)).cleanup.error).toContain('leasehold_mac')
     expect([one.count('remove'), await one.told()]).toEqual([0, [`contradiction ${lease.cloudID}`]])
     one.cloud.setTags(lease.cloudID, tags)

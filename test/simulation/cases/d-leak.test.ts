@@ -3,6 +3,7 @@ import { afterEach, expect, it } from 'vitest'
 import { addBackend, runDoctor } from '../../../src/engine/admin/index.ts'
 import { cancelCreate, createLease, getLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { isHistory, leaseColumns } from '../../../src/cli/support/lease-text.ts'
+import { drain } from '../../support/drain.ts'
 import { ann, root } from '../../support/engine.ts'
 import { gate } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -27,7 +28,7 @@ eachStore('leaks', (open) => {
     })
 
   it('30 creates and a coordinator that dies four times among them: what runs is exactly what the rows call active (case D1)', async () => {
-    const one = await cases.open(await open())
+    const one = await cases.open(await open(), { live: true })
     let generation = 0
     let calls = 0
     const never = new Promise<never>(() => {})
@@ -75,7 +76,8 @@ eachStore('leaks', (open) => {
     const one = await cases.open(await open())
     one.fault('create', 'denied', { count: 1 })
     const { lease } = await createLease(one.engine.context, ann, long)
-    await until(async () => (await one.leaseView(lease.id)).state === 'failed', 'the create is refused')
+    await drain(one.engine)
+    expect((await one.leaseView(lease.id)).state, 'the create is refused').toBe('failed')
     expect(await one.leaseView(lease.id)).toMatchObject({ failureCode: 'permission_denied', provisioningResourceMayExist: false })
     expect([one.count('find'), one.running().length]).toEqual([0, 0])
     await one.lease()
@@ -101,8 +103,9 @@ eachStore('leaks', (open) => {
     one.fault('create', 'error-after', { count: 1 })
     one.fault('list', 'fail-page')
     const { lease } = await createLease(one.engine.context, ann, { ...long, createAttemptID: requestKey() })
-    await until(() => one.count('create') === 1, 'it is asked for')
-    await until(async () => (await one.events('attempt.uncertain')).length === 1, 'its answer is lost')
+    await drain(one.engine)
+    expect(one.count('create'), 'it is asked for').toBe(1)
+    expect(await one.events('attempt.uncertain'), 'its answer is lost').toHaveLength(1)
     await releaseLease(one.engine.context, ann, lease.id, {})
     await one.advanceInSteps(20, 300)
     expect(one.count('find')).toBeGreaterThan(2)
@@ -150,7 +153,7 @@ eachStore('leaks', (open) => {
   })
 
   it('cancelled in the middle of its create: the machine goes, and would end by itself if nobody came back (case D7)', async () => {
-    const one = await cases.open(await open())
+    const one = await cases.open(await open(), { live: true })
     const answer = gate()
     one.hooks.create = async (_request, real) => {
       const made = await real()
@@ -198,7 +201,8 @@ eachStore('leaks', (open) => {
       return real()
     }
     await createLease(one.engine.context, ann, long)
-    await until(() => written.length === 1, 'it is asked for')
+    await drain(one.engine)
+    expect(written, 'it is asked for').toHaveLength(1)
     expect(written).toEqual([expect.objectContaining({ outcome: 'open', owner_closed_at: null })])
     await one.advanceUntil(() => one.running().length === 0 && one.count('remove') > 0, 'it is taken back', 10)
   })

@@ -2,9 +2,9 @@
 import { afterEach, expect, it } from 'vitest'
 import { listRemovals } from '../../../src/engine/admin/index.ts'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
+import { drain, eventually } from '../../support/drain.ts'
 import { ann, root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { removalWhen } from '../removals/support.ts'
 import { graceSeconds, openCases, type Case } from './support.ts'
 
@@ -24,10 +24,10 @@ eachStore('proof of an end', (open) => {
     await releaseLease(one.engine.context, ann, lease.id, {})
     const since = new Date(await one.store.now()).toISOString()
     for (let tries = 1; tries <= 5; tries++) {
-      const { cleanup } = await until(async () => {
+      const { cleanup } = await eventually(one.engine, `try ${tries}`, async () => {
         const view = await one.leaseView(lease.id)
         return view.cleanup.attempts === tries ? view : undefined
-      }, `try ${tries}`)
+      })
       expect(cleanup).toMatchObject({ state: 'failed', goneAt: null, stuck: tries >= 3, error: expect.stringContaining('ENETUNREACH') })
       expect(cleanup.startedAt).toBe(since)
       await one.advance(300)
@@ -103,7 +103,8 @@ eachStore('proof of an end', (open) => {
       return { kind: 'accepted', requestId: one.cloud.requestId() }
     }
     await releaseLease(one.engine.context, ann, lease.id, {})
-    await until(() => one.count('remove') === 1, 'it is accepted')
+    await drain(one.engine)
+    expect(one.count('remove'), 'it is accepted').toBe(1)
     for (let i = 0; i < 7; i++) {
       await one.advanceInSteps(1, 300)
       expect((await one.leaseView(lease.id)).cleanup).toMatchObject({ state: 'verifying', stuck: false, attempts: 0, error: null })
@@ -123,9 +124,10 @@ eachStore('proof of an end', (open) => {
       return { kind: 'accepted', requestId: one.cloud.requestId() }
     }
     await releaseLease(one.engine.context, ann, lease.id, {})
-    await until(() => one.count('remove') === 1, 'it is accepted')
+    await drain(one.engine)
+    expect(one.count('remove'), 'it is accepted').toBe(1)
     const cleanup = async () => (await one.leaseView(lease.id)).cleanup
-    await until(async () => (await cleanup()).state === 'verifying', 'that is recorded')
+    expect((await cleanup()).state, 'that is recorded').toBe('verifying')
     // Within the hour nobody is told, and nothing is asked for again.
     await one.advanceInSteps(11, 300)
     expect(await one.events('removal.failed')).toEqual([])
@@ -137,7 +139,7 @@ eachStore('proof of an end', (open) => {
     expect(await told(one)).toEqual([`removal-stuck ${lease.instanceID}`])
     expect(await listRemovals(one.engine.context, root, { stuck: true, limit: 5 })).toMatchObject([{ leaseID: lease.id, failures: 1 }])
     await one.advanceUntil(() => one.count('remove') === 2, 'it is asked for once more', 60)
-    await until(async () => (await cleanup()).state === 'verifying', 'and accepted')
+    expect((await cleanup()).state, 'and accepted').toBe('verifying')
     expect((await cleanup()).stuck).toBe(true)
     expect(await one.events('removal.gone')).toEqual([])
     await one.advanceUntil(async () => (await cleanup()).state === 'gone', 'it is proved gone', 900)

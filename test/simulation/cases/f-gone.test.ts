@@ -2,9 +2,9 @@
 import { afterEach, expect, it } from 'vitest'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
 import type { ListedResource } from '../../../src/providers/contract.ts'
+import { drain, eventually } from '../../support/drain.ts'
 import { ann } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { graceSeconds, openCases } from './support.ts'
 
 eachStore('what is gone already', (open) => {
@@ -57,7 +57,8 @@ eachStore('what is gone already', (open) => {
     const lease = await one.lease()
     one.cloud.end(lease.cloudID)
     await releaseLease(one.engine.context, ann, lease.id, {})
-    await until(async () => (await one.leaseView(lease.id)).cleanup.state === 'gone', 'it is settled')
+    await drain(one.engine)
+    expect((await one.leaseView(lease.id)).cleanup.state, 'it is settled').toBe('gone')
     expect(one.count('remove')).toBe(0)
     expect((await one.leaseView(lease.id)).cleanup.attempts ?? 0).toBe(0)
   })
@@ -71,7 +72,8 @@ eachStore('what is gone already', (open) => {
     }
     await releaseLease(one.engine.context, ann, first.id, {})
     await releaseLease(one.engine.context, ann, second.id, {})
-    for (const lease of [first, second]) await until(async () => (await one.leaseView(lease.id)).cleanup.state === 'gone', 'it is settled')
+    for (const lease of [first, second])
+      await eventually(one.engine, 'it is settled', async () => (await one.leaseView(lease.id)).cleanup.state === 'gone')
     expect([one.count('remove', first.cloudID), one.count('remove', second.cloudID)]).toEqual([1, 1])
     expect(await one.events('removal.failed')).toEqual([])
   })

@@ -1,9 +1,9 @@
 /** What a hold protected is judged anew when the hold ends, also where nothing else happens. */
 import { afterEach, expect, it } from 'vitest'
 import { addHold, removeHold } from '../../../src/engine/admin/index.ts'
+import { drain } from '../../support/drain.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { openCases } from './support.ts'
 
 eachStore('the end of a hold in an idle project', (open) => {
@@ -27,7 +27,8 @@ eachStore('the end of a hold in an idle project', (open) => {
   it('by a person is swept for at once, and a quarantine begins', async () => {
     const { one, hold, cloudID } = await held(null)
     await removeHold(one.engine.context, root, hold.id)
-    await until(async () => (await one.told()).join() === `orphan ${cloudID}`, 'it is an orphan again')
+    await drain(one.engine)
+    expect((await one.told()).join(), 'it is an orphan again').toBe(`orphan ${cloudID}`)
     expect(one.count('remove')).toBe(0)
   })
 

@@ -2,9 +2,9 @@
 import { afterEach, expect, it } from 'vitest'
 import { deleteBackend } from '../../../src/engine/admin/index.ts'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
+import { drain } from '../../support/drain.ts'
 import { ann, root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { graceSeconds, openCases } from './support.ts'
 
 eachStore('partial lists', (open) => {
@@ -74,7 +74,8 @@ eachStore('partial lists', (open) => {
     expect((await one.leaseView(lease.id)).state).toBe('active')
     expect((await one.open()).map((row) => row.code)).toEqual(['not-seen'])
     await releaseLease(one.engine.context, ann, lease.id, {})
-    await until(async () => (await one.leaseView(lease.id)).cleanup.state === 'gone', 'it is removed by its id')
+    await drain(one.engine)
+    expect((await one.leaseView(lease.id)).cleanup.state, 'it is removed by its id').toBe('gone')
     expect(one.running()).toEqual([])
     expect([one.count('create'), one.count('remove')]).toEqual([1, 1])
   })
@@ -118,7 +119,8 @@ eachStore('partial lists', (open) => {
     await expect(deleteBackend(one.engine.context, root, 'local', 'default')).rejects.toMatchObject({ code: 'in_use' })
     one.fault('delete', 'error-before')
     await releaseLease(one.engine.context, ann, lease.id, {})
-    await until(async () => (await one.leaseView(lease.id)).cleanup.state === 'failed', 'the removal fails')
+    await drain(one.engine)
+    expect((await one.leaseView(lease.id)).cleanup.state, 'the removal fails').toBe('failed')
     await deleteBackend(one.engine.context, root, 'local', 'default')
     const backends = () => one.store.read(({ db }) => db.selectFrom('backends').select(['name', 'config']).execute())
     await one.sweep()

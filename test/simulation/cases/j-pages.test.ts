@@ -32,7 +32,7 @@ eachStore('pages', (open) => {
   })
 
   it('what comes and goes while the pages are read makes nothing of ours missing, and is no orphan (case J4)', async () => {
-    const one = await cases.open(await open(), { config: { pageSize: 10 } })
+    const one = await cases.open(await open(), { config: { pageSize: 10 }, live: true })
     const others = one.cloud.launch(strangers(100)).resources.map((resource) => resource.id)
     const live = []
     for (let i = 0; i < 6; i++) live.push(await one.lease())

@@ -1,9 +1,9 @@
 /** Class L: dependencies and cascades. */
 import { afterEach, expect, it } from 'vitest'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
+import { drain } from '../../support/drain.ts'
 import { ann } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { graceSeconds, openCases } from './support.ts'
 
 eachStore('dependencies', (open) => {
@@ -39,7 +39,8 @@ eachStore('dependencies', (open) => {
     one.cloud.attach({ member: disk.id, target: lease.cloudID, onEnd: 'keep' })
     one.cloud.attach({ member: lease.cloudID, target: disk.id, onEnd: 'keep' })
     await releaseLease(one.engine.context, ann, lease.id, {})
-    await until(async () => (await one.told()).length > 0, 'a person is told')
+    await drain(one.engine)
+    expect((await one.told()).length, 'a person is told').toBeGreaterThan(0)
     const [finding] = await one.open()
     expect(finding).toMatchObject({ code: 'removal-needs-person' })
     expect(finding?.message).toBe(`blocked by each other: machine ${lease.cloudID}, disk ${disk.id}`)

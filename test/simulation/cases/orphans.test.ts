@@ -1,10 +1,10 @@
 /** The cases of orphan cleanup, one by one. */
 import { afterEach, expect, it, vi } from 'vitest'
-import { requestSweep } from '../../../src/engine/admin/index.ts'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import type { AttemptId } from '../../../src/model/ids.ts'
 import { insertBackend } from '../../../src/store/backends.ts'
 import { insertProject } from '../../../src/store/projects.ts'
+import { eventually, runSweep } from '../../support/drain.ts'
 import { ann, root } from '../../support/engine.ts'
 import { gate } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -29,7 +29,7 @@ eachStore('orphan cleanup', (open) => {
   }
   /** A coordinator that dies in its call to create, after the machine was made. */
   const diesInCreate = async (input: Parameters<typeof createLease>[2]): Promise<{ one: Case; leaseId: string }> => {
-    const one = await cases.open(await open())
+    const one = await cases.open(await open(), { live: true })
     const made = gate()
     one.hooks.create = async (_request, real) => {
       await real()
@@ -126,7 +126,7 @@ eachStore('orphan cleanup', (open) => {
     await one.sweep(graceSeconds + 60)
     await one.gone(leftover.id)
     await one.advance(60)
-    const [elsewhere] = await requestSweep(one.engine.context, root, { backend: 'second' }, 20_000, new AbortController().signal)
+    const [elsewhere] = await runSweep(one.engine, root, { backend: 'second' })
     expect(elsewhere?.outcome).toBe('clean')
     expect(one.calls.filter((call) => call.op === 'remove').map((call) => call.id)).toEqual([leftover.id])
     expect(other.cloud.get(living)?.state).toBe('running')
@@ -168,7 +168,7 @@ eachStore('orphan cleanup', (open) => {
   }
 
   it('a listing older than a promotion: the disk that it shows is left alone, and listed again without any other activity (case orphan 4)', async () => {
-    const one = await cases.open(await open())
+    const one = await cases.open(await open(), { live: true })
     const answer = gate()
     one.hooks.create = async (_request, real) => {
       const made = await real()
@@ -193,7 +193,7 @@ eachStore('orphan cleanup', (open) => {
   })
 
   it('the twin: a disk of the attempt before is not judged by that listing either, and by later ones it is an orphan (case orphan 4)', async () => {
-    const one = await cases.open(await open())
+    const one = await cases.open(await open(), { live: true })
     const tokens: string[] = []
     const macs: string[] = []
     const answer = gate()
@@ -244,7 +244,7 @@ eachStore('orphan cleanup', (open) => {
   )
 
   it('a listing older than a termination: no report, no event, and the next one is clean (case orphan 5)', async () => {
-    const one = await cases.open(await open())
+    const one = await cases.open(await open(), { live: true })
     const lease = await one.lease()
     await one.advance(60)
     one.hooks.list = async (items) => {
@@ -311,7 +311,7 @@ eachStore('orphan cleanup', (open) => {
     })
     const bob = { ...ann, name: 'bob', project: 'beta' }
     const { lease: beta } = await createLease(one.engine.context, bob, long)
-    const betas = await until(async () => (await one.leaseView(beta.id)).cloudID, 'the other project has its machine')
+    const betas = await eventually(one.engine, 'the other project has its machine', async () => (await one.leaseView(beta.id)).cloudID)
     const orphan = await one.orphan()
     const handMade = [
       { Name: 'build-7' },
@@ -335,7 +335,7 @@ eachStore('orphan cleanup', (open) => {
     one.cloud.attach({ member: disk.id, target: orphan.cloudID, onEnd: 'keep' })
     await one.sweep()
     await one.sweep(graceSeconds + 60)
-    await until(async () => (await one.events('removal.accepted')).length > 0, 'the deletion is accepted')
+    expect((await one.events('removal.accepted')).length, 'the deletion is accepted').toBeGreaterThan(0)
     await one.restart()
     for (let i = 0; i < 4; i++) await one.sweep()
     expect(await one.events('removal.accepted')).toHaveLength(1)
@@ -344,7 +344,7 @@ eachStore('orphan cleanup', (open) => {
     expect(one.count('remove', disk.id)).toBe(0)
     await one.advance(600)
     await one.gone(disk.id)
-    await until(async () => (await one.events('removal.gone')).length === 1, 'the end of both is proved')
+    expect(await one.events('removal.gone'), 'the end of both is proved').toHaveLength(1)
     expect(one.isRunning(orphan.cloudID)).toBe(false)
     expect((await one.events('removal.member-gone')).length).toBe(2)
     expect((await one.sweep()).outcome).toBe('clean')

@@ -2,8 +2,8 @@
 import { afterEach, expect, it } from 'vitest'
 import { approvePlan, listPlans } from '../../../src/engine/admin/index.ts'
 import type { Actor } from '../../../src/engine/actor.ts'
+import { drain } from '../../support/drain.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { graceSeconds, openCases } from './support.ts'
 
 const bea: Actor = { name: 'bea', role: 'approver', project: 'default', onlyLease: null }
@@ -31,7 +31,8 @@ eachStore('plans and quarantine', (open) => {
     const late = (await one.orphan()).cloudID
     await approvePlan(one.engine.context, bea, plan?.id ?? '', 'looked through')
     const spared = [live.cloudID, late, ...changed].toSorted()
-    await until(() => one.running().length === spared.length, 'the others go', 60_000)
+    await drain(one.engine)
+    expect(one.running(), 'the others go').toHaveLength(spared.length)
     expect(one.running().toSorted()).toEqual(spared)
     expect(new Set(one.calls.filter((call) => call.op === 'remove').map((call) => call.id))).toEqual(new Set(orphans))
   })

@@ -1,6 +1,6 @@
 /**
- * A running engine on the simulated cloud, both on one clock that stands still until it is moved. What the cloud does is real; a case bends single answers
- * of it by faults of the cloud's own, or by hooks where it needs to do something at an exact moment.
+ * An engine and the simulated cloud on one frozen clock. The engine is manual unless `live` is set. A test changes single answers of the cloud with
+ * faults, or with hooks when it must act at an exact moment.
  */
 import { makeMac } from '../../../src/engine/keyring.ts'
 import { readInstallation } from '../../../src/store/installation.ts'
@@ -8,7 +8,7 @@ import { listKeys } from '../../../src/store/keys.ts'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { dryRunSweep, listSweeps, requestSweep, type SweepInput } from '../../../src/engine/admin/index.ts'
+import { dryRunSweep, listSweeps, type SweepInput } from '../../../src/engine/admin/index.ts'
 import type { Engine } from '../../../src/engine/engine.ts'
 import { createLease, getLease, type CreateInput } from '../../../src/engine/leases/index.ts'
 import { hex } from '../../../src/lib/ids.ts'
@@ -23,6 +23,7 @@ import { readEvents } from '../../../src/store/events.ts'
 import type { AttemptRow } from '../../../src/store/attempts.ts'
 import type { FindingRow } from '../../../src/store/findings.ts'
 import type { Store } from '../../../src/store/store.ts'
+import { drain, eventually, isManual, runSweep, startEngine } from '../../support/drain.ts'
 import { ann, makeEngine, root } from '../../support/engine.ts'
 import { isAtRest, setClock } from '../../support/stores.ts'
 import { sweepsAs } from '../../support/sweep-settings.ts'
@@ -34,6 +35,7 @@ export const t0 = Date.UTC(2026, 5, 1, 12)
 export const marginMs = 5_000
 export const graceSeconds = 900
 export const long = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
+const maxSteps = 1_000
 export const requestKey = (): string => `cat_${hex(16)}`
 
 export interface Case {
@@ -46,7 +48,7 @@ export interface Case {
   calls: Call[]
   settings: { mode: SweepMode; graceMs: number; reportEveryMs: number }
   count(op: Call['op'], id?: string): number
-  /** Moves the clock of database and cloud, and lets the pipelines look. */
+  /** Moves the clock of the database and the cloud. A manual engine is drained before and after; a live one is woken. */
   advance(seconds: number): Promise<number>
   /** The same several times, and the pipelines finish what is due before and after each. Not beside a call that hangs. */
   advanceInSteps(steps: number, stepSeconds: number): Promise<void>
@@ -85,7 +87,10 @@ export interface Case {
 }
 
 export interface Cases {
-  open(store: Store, given?: { mode?: SweepMode; config?: Record<string, unknown>; start?: boolean; path?: string }): Promise<Case>
+  open(
+    store: Store,
+    given?: { mode?: SweepMode; config?: Record<string, unknown>; start?: boolean; live?: boolean; path?: string },
+  ): Promise<Case>
   /** After each test. */
   close(): Promise<void>
 }
@@ -161,6 +166,15 @@ export const openCases = (): Cases => {
       for (const engine of engines)
         for (const name of ['provision', 'expire', 'remove', 'sweep', 'fleet'] as const) engine.context.signals.wake(name)
     }
+    const drainIfManual = async (): Promise<void> => {
+      if (isManual(one.engine)) await drain(one.engine)
+    }
+    const moveClock = async (seconds: number): Promise<void> => {
+      await drainIfManual()
+      clock.now = (await store.now()) + seconds * 1000
+      await setClock(store, clock.now)
+      wakeAll()
+    }
     const rests = (): Promise<boolean> => isAtRest(store)
     const configure = async (config: Record<string, unknown>): Promise<void> => {
       // As it is taken in by whoever adds a backend: the provider learns how slow it is.
@@ -185,49 +199,44 @@ export const openCases = (): Cases => {
       configure,
       count: (op, id) => calls.filter((call) => call.op === op && (id === undefined || call.id === id)).length,
       async advance(seconds) {
-        clock.now = (await store.now()) + seconds * 1000
-        await setClock(store, clock.now)
-        wakeAll()
+        await moveClock(seconds)
+        await drainIfManual()
         return clock.now
       },
       async advanceInSteps(steps, stepSeconds) {
-        await until(rests, 'the pipelines have done what was due')
+        await eventually(one.engine, 'the pipelines have done what was due', rests)
         for (let step = 1; step <= steps; step++) {
           await one.advance(stepSeconds)
           await until(rests, `the pipelines have done what was due at step ${step}`)
         }
       },
       async advanceUntil(holds, what, stepSeconds = 30) {
-        await until(
-          async () => {
-            if (await holds()) return true
-            await one.advance(stepSeconds)
-            // Until the pipelines have done what was due, or hang in a call: a clock that runs ahead of them would prove nothing about times.
-            await briefly(rests, 1_500)
-            return false
-          },
-          what,
-          60_000,
-        )
+        await drainIfManual()
+        for (let step = 0; !(await holds()); step++) {
+          if (step === maxSteps) throw new Error(`not within ${maxSteps} steps of ${stepSeconds} s: ${what}`)
+          await one.advance(stepSeconds)
+          // Let live pipelines catch up before the next step, unless they hang in a call.
+          if (!isManual(one.engine)) await briefly(rests, 1_500)
+        }
       },
       async sweep(seconds = 60, input = {}) {
-        await one.advance(seconds)
-        const [view] = await requestSweep(one.engine.context, root, { backend: 'local', ...input }, 20_000, new AbortController().signal)
+        await moveClock(seconds)
+        const [view] = await runSweep(one.engine, root, { backend: 'local', ...input })
         return view as SweepView
       },
       async scheduled(seconds = 1_800) {
         const row = () => store.read(({ db }) => db.selectFrom('cleanups').selectAll().executeTakeFirstOrThrow())
-        const before = await until(async () => {
+        const before = await eventually(one.engine, 'the cleanup is free', async () => {
           const now = await row()
           return now.lock_owner === null ? now : undefined
-        }, 'the cleanup is free')
-        await one.advance(seconds)
+        })
+        await moveClock(seconds)
         await store.write((tx) => tx.db.updateTable('cleanups').set({ due_at: tx.now }).where('lock_owner', 'is', null).execute())
         wakeAll()
-        await until(async () => {
+        await eventually(one.engine, 'the schedule is processed', async () => {
           const now = await row()
           return now.lock_fence > before.lock_fence && now.lock_owner === null
-        }, 'the schedule is processed')
+        })
         return (await listSweeps(one.engine.context, root, { limit: 1 }))[0]
       },
       async dryRun() {
@@ -236,10 +245,10 @@ export const openCases = (): Cases => {
       },
       async lease(input = {}) {
         const { lease } = await createLease(one.engine.context, ann, { ...long, ...input })
-        const active = await until(async () => {
+        const active = await eventually(one.engine, 'the lease is settled', async () => {
           const view = await one.leaseView(lease.id)
           return view.state === 'provisioning' ? undefined : view
-        }, 'the lease is settled')
+        })
         if (active.state !== 'active' || active.cloudID === null)
           throw new Error(`the lease is ${active.state}: ${active.failureError ?? ''}`)
         return { ...active, cloudID: active.cloudID }
@@ -292,7 +301,7 @@ export const openCases = (): Cases => {
             const left = await db.selectFrom('removals').select('identity').where('state', '<>', 'gone').execute()
             return left.every((row) => row.identity?.includes(`"${id}"`) !== true)
           })
-        await until(async () => !one.isRunning(id) && (await recorded()), `${id} is gone, and that is recorded`)
+        await eventually(one.engine, `${id} is gone, and that is recorded`, async () => !one.isRunning(id) && (await recorded()))
       },
       async stop() {
         const before = engines.splice(0)
@@ -303,13 +312,13 @@ export const openCases = (): Cases => {
         one.engine = await makeOne()
         // Which setting it up anew takes away.
         await store.write((tx) => tx.db.updateTable('backends').set({ is_default: 1 }).where('name', '=', 'local').execute())
-        await one.engine.start()
+        await startEngine(one.engine, given)
         return one.engine
       },
       leaseView: (id) => getLease(one.engine.context, root, id),
     }
     await configure(given.config ?? {})
-    if (given.start ?? true) await one.engine.start()
+    if (given.start ?? true) await startEngine(one.engine, given)
     return one
   }
 

@@ -4,9 +4,9 @@ import { addBackend } from '../../../src/engine/admin/index.ts'
 import { explainKey } from '../../../src/engine/explain/index.ts'
 import { createLease } from '../../../src/engine/leases/index.ts'
 import { insertProject } from '../../../src/store/projects.ts'
+import { eventually } from '../../support/drain.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { vanish } from '../removals/support.ts'
 import { graceSeconds, long, openCases, type Case } from './support.ts'
 
@@ -95,7 +95,11 @@ eachStore('told, and not listed as ours any more', (open) => {
     await addBackend(one.engine.context, root, { name: 'theirs', project: 'other', provider: 'simulated', config })
     const eve = { name: 'eve', role: 'user', project: 'other', onlyLease: null } as const
     const { lease } = await createLease(one.engine.context, eve, { ...long, backend: 'theirs' })
-    const theirs = await until(async () => (await one.leaseView(lease.id)).cloudID ?? undefined, 'the other has its machine')
+    const theirs = await eventually(
+      one.engine,
+      'the other has its machine',
+      async () => (await one.leaseView(lease.id)).cloudID ?? undefined,
+    )
     const { cloudID: id } = await one.orphan()
     await one.sweep()
     one.cloud.setTags(id, tagsOf(one, theirs))
@@ -182,7 +186,7 @@ eachStore('told, and not listed as ours any more', (open) => {
       one.hooks.list = undefined
       await one.sweep(60)
       await one.gone(machine)
-      await until(() => !one.isRunning(member), 'it goes with its machine')
+      expect(one.isRunning(member), 'it goes with its machine').toBe(false)
     },
   )
 

@@ -1,9 +1,9 @@
 /** What somebody does to a group, or says of it, while it is being taken back. */
 import { afterEach, expect, it } from 'vitest'
 import { addHold } from '../../../src/engine/admin/index.ts'
+import { eventually } from '../../support/drain.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { graceSeconds, openCases, type Case } from '../cases/support.ts'
 import { findings, groupOn, release, removalOf, removalWhen } from './support.ts'
 
@@ -77,10 +77,10 @@ eachStore('a removal under attack', (open) => {
     }
     await one.restart()
     await release(one, lease)
-    const { cleanup } = await until(async () => {
+    const { cleanup } = await eventually(one.engine, 'it is told', async () => {
       const view = await one.leaseView(lease.id)
       return view.cleanup.state === 'failed' ? view : undefined
-    }, 'it is told')
+    })
     expect(cleanup.error).toContain('401 ExpiredToken')
     expect(cleanup.retryAt).not.toBeNull()
     // The twin: readable again, it goes.

@@ -1,7 +1,7 @@
 /** A sweep took back what stood beside an attempt's recorded machine: that says nothing of the machine. */
 import { afterEach, expect, it } from 'vitest'
+import { eventually } from '../../support/drain.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { root } from '../../support/engine.ts'
 import { graceSeconds, openCases, type Case } from '../cases/support.ts'
@@ -25,7 +25,7 @@ eachStore('what a sweep found beside a recorded machine', (open) => {
     one.fault('list', 'lag', { kind: 'machine', lengthMs: 7_200_000 })
     await one.sweep()
     await one.sweep(graceSeconds + 60)
-    await until(() => !one.isRunning(disk.id), 'the disk goes')
+    await eventually(one.engine, 'the disk goes', () => !one.isRunning(disk.id))
     await removalWhen(one, 'it is left to sweeps', (row) => row.state === 'gave-up' && row.lock_owner === null)
     return { one, machine: lease.cloudID, disk: disk.id }
   }

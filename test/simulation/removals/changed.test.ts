@@ -1,7 +1,6 @@
 /** What changes between its fresh read and the call is refused by the provider itself, read again, and judged by what it is then (leases R91). */
 import { afterEach, expect, it } from 'vitest'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { graceSeconds, openCases } from '../cases/support.ts'
 import { chain, groupOn, progress, release, removalOf, removalWhen } from './support.ts'
 
@@ -114,7 +113,7 @@ eachStore('a removal of what changes right before its call', (open) => {
     }
     await one.sweep()
     await one.sweep(graceSeconds + 60)
-    await until(async () => (await one.events('removal.dropped')).length > 0, 'it is dropped')
+    expect((await one.events('removal.dropped')).length, 'it is dropped').toBeGreaterThan(0)
     expect((await removalOf(one)).error).toMatch(/^dropped: /)
     expect(one.isRunning(cloudID)).toBe(true)
     expect(one.count('remove')).toBe(1)

@@ -31,12 +31,12 @@ const reason = 'replaced by hand on Monday'
 eachStore('a removal of a group', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
-  const world = async (config: Record<string, unknown> = {}): Promise<Case> =>
-    cases.open(await open(), { config: { group: 'full', ...config } })
+  const world = async (config: Record<string, unknown> = {}, options = {}): Promise<Case> =>
+    cases.open(await open(), { config: { group: 'full', ...config }, ...options })
   const gone = (one: Case): Promise<unknown> => removalWhen(one, 'the group is proved gone', (row) => row.state === 'gone')
 
   it('goes in the order of its topology, each after a fresh read of every survivor, with all of it bound before the first call (leases R76-R79)', async () => {
-    const one = await world()
+    const one = await world({}, { live: true })
     const { lease, ids } = await groupOn(one)
     const reading = gate()
     one.hooks.read = async (_, real) => {

@@ -4,7 +4,6 @@ import { addHold, closeRemoval, getRemoval } from '../../../src/engine/admin/ind
 import { explainKey } from '../../../src/engine/explain/index.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { graceSeconds, openCases, type Case } from '../cases/support.ts'
 import { approver, findings, groupOn, removalOf, removals, removalWhen, type Ids } from './support.ts'
 
@@ -36,16 +35,11 @@ eachStore('a found removal that is stopped half way', (open) => {
     void (await addHold(one.engine.context, root, { targetType: 'resource', targetID: key(ip), reason: 'mine' }))
 
   const sweepsUntilGone = async (one: Case): Promise<void> => {
-    const isOver = async (): Promise<boolean> => {
+    for (let sweeps = 0; sweeps < 20; sweeps++) {
       await one.sweep(graceSeconds)
-      // A clock that leaps while a worker is at it takes its lock away, between an answer and its record too.
-      await until(async () => {
-        const now = await one.store.now()
-        return (await removals(one)).every((row) => row.lock_owner === null && (row.due_at === null || row.due_at > now))
-      }, 'nobody is at work, and nothing is due')
-      return (await removals(one)).at(-1)?.state === 'gone'
+      if ((await removals(one)).at(-1)?.state === 'gone') return
     }
-    await until(isOver, 'the rest is gone', 60_000)
+    expect.fail('the rest is not gone after 20 sweeps')
   }
 
   for (const [what, stop, left, by] of [

@@ -3,6 +3,7 @@ import { afterEach, expect, it } from 'vitest'
 import { applyCreated } from '../../../src/engine/provision/call.ts'
 import { loadProvision } from '../../../src/engine/provision/load.ts'
 import type { ScopeId } from '../../../src/model/ids.ts'
+import { drain } from '../../support/drain.ts'
 import { gate } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'
 import { until } from '../../support/until.ts'
@@ -15,7 +16,7 @@ eachStore('a removal that fresh identity overtakes', (open) => {
 
   it('is not the end of its attempt: what arrived is kept and taken back too, whoever wrote it; without it, it is (leases R44)', async () => {
     for (const late of [true, false]) {
-      const one = await cases.open(await open())
+      const one = await cases.open(await open(), { live: true })
       const lease = await one.lease()
       const stalled = gate()
       one.hooks.remove = async (_, real) => {
@@ -66,7 +67,8 @@ eachStore('a removal that fresh identity overtakes', (open) => {
     const lease = await one.lease()
     const disk = await one.launch(lease, 'disk')
     await release(one, lease)
-    await until(async () => (await removals(one))[0]?.state === 'gone', 'the machine is gone')
+    await drain(one.engine)
+    expect((await removals(one))[0]?.state, 'the machine is gone').toBe('gone')
     await one.sweep()
     await one.sweep(graceSeconds + 60)
     await one.gone(disk.id)

@@ -3,9 +3,9 @@ import { afterEach, expect, it } from 'vitest'
 import { auditLeases, closeRemoval, getRemoval } from '../../../src/engine/admin/index.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { needsPerson } from '../../../src/model/codes.ts'
+import { eventually } from '../../support/drain.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { graceSeconds, openCases, type Case } from '../cases/support.ts'
 import {
   afterMachine,
@@ -56,10 +56,10 @@ eachStore('a remainder', (open) => {
     const one = await cases.open(await open(), { config: { group: 'full' } })
     const { ids, closed } = await leaveDisk(one)
     await quarantine(one)
-    const row = await until(async () => {
+    const row = await eventually(one.engine, 'the disk is proved gone', async () => {
       const last = await newest(one)
       return last?.state === 'gone' && last.id !== closed ? last : undefined
-    }, 'the disk is proved gone')
+    })
     expect(one.running()).toEqual([])
     // The whole group, in order; of it only the disk was asked for.
     expect(progress(row)).toEqual(order.map((kind) => ids[kind]))
@@ -82,12 +82,12 @@ eachStore('a remainder', (open) => {
       return { kind: 'unknown', error: 'socket closed' }
     }
     await quarantine(one)
-    await until(async () => ((await newest(one))?.failures === 1 ? true : undefined), 'the call fails')
+    expect((await newest(one))?.failures, 'the call fails').toBe(1)
     await one.advance(300)
-    const row = await until(async () => {
+    const row = await eventually(one.engine, 'it stops', async () => {
       const last = await newest(one)
       return last?.stopped == null || last.lock_owner !== null ? undefined : last
-    }, 'it stops')
+    })
     expect(row.error).toContain(`disk ${ids.disk} of its group is gone, and nothing of ours explains it`)
     expect(progress(row)).toEqual([ids.machine, ids.nic, ids.ip])
   })
@@ -154,7 +154,7 @@ eachStore('a remainder', (open) => {
     // The twin: with nobody else in the line it is tried again, in the same removal.
     const again = await one.sweep()
     expect(again.plan?.removals).toEqual([`simulated/sim-a/${first}`])
-    await until(async () => (await one.events('removal.dropped')).length > 1, 'it is dropped once more')
+    expect((await one.events('removal.dropped')).length, 'it is dropped once more').toBeGreaterThan(1)
     const [after] = await removals(one)
     expect(after?.id).toBe(before?.id)
     expect(after?.begun_at).toBe(before?.begun_at)

@@ -15,7 +15,7 @@ eachStore('the account of a removal', (open) => {
 
   it('must be that of its attempt and of all that it bound: else nothing is called, and a person is told (leases R75)', async () => {
     for (const what of ['attempt', 'member', 'nothing'] as const) {
-      const one = await cases.open(await open())
+      const one = await cases.open(await open(), { live: true })
       const lease = await one.lease()
       const reading = gate()
       one.hooks.read = async () => {

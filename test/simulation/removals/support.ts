@@ -5,9 +5,8 @@ import { releaseLease } from '../../../src/engine/leases/index.ts'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
 import type { Kind } from '../../../src/providers/simulated/words.ts'
 import type { RemovalRow } from '../../../src/store/removals.ts'
+import { eventually } from '../../support/drain.ts'
 import { ann, root } from '../../support/engine.ts'
-import { gate } from '../../support/scripted-provider.ts'
-import { until } from '../../support/until.ts'
 import type { Case } from '../cases/support.ts'
 
 export type Ids = Record<Kind, string>
@@ -57,12 +56,12 @@ export const removalOf = async (one: Pick<Case, 'store'>): Promise<RemovalRow> =
 
 export const progress = (row: RemovalRow): string[] => JSON.parse(row.progress) as string[]
 
-/** Until the removal stands as is asked, without moving the clock. */
+/** Returns the first removal once it satisfies `holds`. The clock does not move. */
 export const removalWhen = (one: Case, what: string, holds: (row: RemovalRow) => boolean): Promise<RemovalRow> =>
-  until(async () => {
+  eventually(one.engine, what, async () => {
     const row = (await removals(one))[0]
     return row && holds(row) ? row : undefined
-  }, what)
+  })
 
 export const isStopped = (row: RemovalRow): boolean => row.stopped !== null && row.lock_owner === null
 
@@ -100,20 +99,17 @@ export const vanish = (one: Case, id: string): (() => void) => {
   }
 }
 
-/** Released, and stopped right after the machine is proved gone. */
+/** Releases a group and calls `then` right after its machine is deleted, before any other member is. */
 export const afterMachine = async (one: Case, then: (ids: Ids) => void): Promise<Ids> => {
   const { lease, ids } = await groupOn(one)
-  const stalled = gate()
   one.hooks.remove = async (resource, real) => {
     if (resource.kind !== 'machine') throw new Error('not before the test says so')
     const answer = await real()
-    await stalled.promise
+    then(ids)
+    one.hooks.remove = undefined
     return answer
   }
   await release(one, lease)
-  await until(() => one.count('remove') === 1, 'the machine is asked for')
-  then(ids)
-  one.hooks.remove = undefined
-  stalled.open()
+  await eventually(one.engine, 'the machine is deleted and `then` has returned', () => one.hooks.remove === undefined)
   return ids
 }

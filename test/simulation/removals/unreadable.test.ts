@@ -2,9 +2,9 @@
 import { sql } from 'kysely'
 import { afterEach, expect, it } from 'vitest'
 import { listRemovals } from '../../../src/engine/admin/index.ts'
+import { eventually } from '../../support/drain.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
-import { until } from '../../support/until.ts'
 import { graceSeconds, openCases, type Case } from '../cases/support.ts'
 import { removals } from './support.ts'
 
@@ -19,10 +19,10 @@ eachStore('the record of a removal', (open) => {
     await one.sweep()
     one.hooks.remove = async () => ({ kind: 'retryLater', why: 'busy', afterSeconds: null })
     await one.sweep(graceSeconds + 60)
-    await until(async () => {
+    await eventually(one.engine, 'it is tried', async () => {
       const [row] = await removals(one)
       return row?.failures === 1 && row.lock_owner === null
-    }, 'it is tried')
+    })
     one.hooks.remove = undefined
     return { one, id: cloudID }
   }
@@ -60,7 +60,10 @@ eachStore('the record of a removal', (open) => {
     const { one, id } = await tried()
     await spoil(one, sql`version = 3`)
     await one.advance(3_700)
-    await until(async () => (await one.open()).some((row) => row.code === 'removal-needs-person'), 'it is refused')
+    expect(
+      (await one.open()).some((row) => row.code === 'removal-needs-person'),
+      'it is refused',
+    ).toBe(true)
     await spoil(one, sql`version = 2`)
     await one.advance(120)
     await one.gone(id)

@@ -25,8 +25,8 @@ const reason = 'deleted by hand on Monday'
 eachStore('a word that something is gone', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
-  const world = async (config: Record<string, unknown> = {}): Promise<Case> =>
-    cases.open(await open(), { config: { group: 'full', ...config } })
+  const world = async (config: Record<string, unknown> = {}, options = {}): Promise<Case> =>
+    cases.open(await open(), { config: { group: 'full', ...config }, ...options })
   const gone = (one: Case) => removalWhen(one, 'the group is proved gone', (row) => row.state === 'gone')
   /** A read lies that the nic is not there; then nobody lies any more. */
   const stopByLie = async (one: Case): Promise<Ids> => {
@@ -40,7 +40,7 @@ eachStore('a word that something is gone', (open) => {
   }
 
   it('lapses once it is read again: the removal says so and takes it back itself, with a call of its own (leases R91)', async () => {
-    const one = await world()
+    const one = await world({}, { live: true })
     const ids = await stopByLie(one)
     const stalled = gate()
     one.hooks.remove = async (_, real) => {
