@@ -135,6 +135,7 @@ eachStore('a look at a fleet’s box', (open) => {
       await removeHold(context, root, hold.id)
       const both = await Promise.all([1, 2].map(() => createLease(context, ann, { fleet: 'ci', ttlSeconds: 600 })))
       expect(both.map(({ lease }) => lease.instanceID)).toContain(row?.id)
+      await drain(engine)
       expect(provider.count('remove')).toBe(0)
     },
   )

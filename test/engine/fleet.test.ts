@@ -292,6 +292,7 @@ eachStore('a box of a fleet that is given back', (open) => {
     await expect(accessTo(engine.context, ann, lease.id)).rejects.toMatchObject({ code: 'lease_not_ready' })
     // Nothing that the former one still says of its lease touches the box.
     await releaseLease(engine.context, ann, lease.id, { delete: true })
+    await drain(engine)
     expect(await getLease(engine.context, ann, lease.id)).toMatchObject({ state: 'released', cleanup: { state: 'returned' } })
     expect(provider.count('remove')).toBe(0)
     expect(provider.requests.map((one) => [one.leaseId, Object.keys(one.secretEnvironment)])).toEqual([
