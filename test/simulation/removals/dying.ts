@@ -3,6 +3,7 @@
  * it never learns that the step has happened, and nothing that it asks for afterwards happens. Stalled before a step, its request is on its way; after it, the
  * answer is.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Engine } from '../../../src/engine/engine.ts'
 import { lockMs, type Held } from '../../../src/engine/pipeline.ts'
 import { provisionPipeline } from '../../../src/engine/provision/index.ts'
@@ -44,6 +45,7 @@ const works = {
 /** @param table the queue that it works on */
 export const startProcess = async (one: Case, real: Provider, fate: Fate, table: keyof typeof works = 'removals'): Promise<Process> => {
   const resumed = gate()
+  const stopped = gate()
   const struck = { dead: false, stands: false, resumed: false }
   const steps: string[] = []
   let counting = false
@@ -52,6 +54,7 @@ export const startProcess = async (one: Case, real: Provider, fate: Fate, table:
   }
   const stall = async (): Promise<void> => {
     struck.stands = true
+    stopped.open()
     await resumed.promise
     struck.resumed = true
   }
@@ -61,7 +64,10 @@ export const startProcess = async (one: Case, real: Provider, fate: Fate, table:
     if (counting) steps.push(name)
     if (mine && fate.kind === 'stalled-before') await stall()
     const result = await work()
-    if (mine && fate.kind === 'killed') struck.dead = true
+    if (mine && fate.kind === 'killed') {
+      struck.dead = true
+      stopped.open()
+    }
     alive()
     if (mine && fate.kind === 'stalled-after') await stall()
     return result
@@ -120,10 +126,7 @@ export const startProcess = async (one: Case, real: Provider, fate: Fate, table:
         if (!(error instanceof Killed)) throw error
       })
       begun.push(work)
-      const stands = async (): Promise<void> => {
-        while (!struck.dead && !struck.stands) await new Promise((resolve) => setImmediate(resolve))
-      }
-      await (fate.kind === 'lives' || struck.resumed ? work : Promise.race([work, stands()]))
+      await (fate.kind === 'lives' || struck.resumed ? work : Promise.race([work, stopped.promise.then(() => nextTurn())]))
       return locked.length > 0
     },
   }
