@@ -9,7 +9,10 @@ import type { Held } from '../pipeline.ts'
 import type { RemovalWork } from './load.ts'
 import { gotTags, isStillUntagged, wasUntagged } from './row.ts'
 
-/** With what its keyed tag says of it. */
+/**
+ * Reads a member from its provider and verifies its signed tag.
+ * @throws if the signing keys cannot be loaded: a database error must not count as a provider failure and start the backoff
+ */
 export const readMember = async (
   keyring: Keyring,
   work: RemovalWork,
@@ -17,19 +20,22 @@ export const readMember = async (
   identity: ResourceIdentity,
   signal: AbortSignal,
 ): Promise<ReadOutcome> => {
+  let answer: ReadOutcome
   try {
-    const answer = await withDeadline(`reading ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) =>
+    answer = await withDeadline(`reading ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) =>
       provider.read(identity, work.config, { signal: inner }),
     )
-    // Without tags there is no keyed one.
-    const keyed = answer.kind === 'present' && !isStillUntagged(work.removal, answer.found) && adoptedFrom(work.attempt) === null
-    const why = keyed ? await keyring.whyNotOurs(answer.found, work.attempt.mac_key) : null
-    if (why === null) return answer
-    return { kind: 'replaced', why: wasUntagged(work.removal, identity) ? `${gotTags}: ${why}` : why }
   } catch (error) {
     passWaits(error)
     return { kind: 'unknown', error: errorText(error) }
   }
+  // An untagged resource has no signature to verify.
+  const why =
+    answer.kind === 'present' && !isStillUntagged(work.removal, answer.found) && adoptedFrom(work.attempt) === null
+      ? await keyring.whyNotOurs(answer.found, work.attempt.mac_key)
+      : null
+  if (why === null) return answer
+  return { kind: 'replaced', why: wasUntagged(work.removal, identity) ? `${gotTags}: ${why}` : why }
 }
 
 export const callRemove = async (
