@@ -68,7 +68,8 @@ describe('the commands of applications', () => {
     expect((await prune('history', 'edge')).out).toMatch(/nothing of it is on record/)
 
     const applied = prune('apply', 'edge', '--approve', hash)
-    await expect.poll(async () => (await controller.shown('edge')).request !== null).toBe(true)
+    // The request wakes the loop, so it may have finished before the first poll.
+    await expect.poll(() => controller.shown('edge').then(({ request, ended }) => request ?? ended)).not.toBeNull()
     await controller.round()
     expect(await applied).toMatchObject({ status: 0, err: '', out: expect.stringMatching(/^edge: applied: /) as string })
 
