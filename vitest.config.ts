@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { fullRun } from './test/support/full-run.ts'
@@ -28,6 +29,10 @@ export default defineConfig({
     // A worker loads each module once for all its files. The lag setup mocks modules, which needs isolation.
     isolate: lag,
     unstubEnvs: true,
+    // Spawning a process costs time in proportion to the parent's memory, and the prune suites spawn git thousands of times.
+    execArgv: ['--max-semi-space-size=4', '--max-old-space-size=1024'],
+    // Node.js processes that tests start reuse compiled code instead of stripping types again.
+    env: { NODE_COMPILE_CACHE: join(import.meta.dirname, '.tmp/compiled') },
     sequence: { sequencer: LongFirst },
     // Three on two cores gain nothing: what waits for an Engine or a database then waits for a core.
     maxWorkers: 2,
