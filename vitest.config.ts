@@ -7,12 +7,16 @@ import { patience } from './test/support/until.ts'
 /** Need no service, but are too slow for the quick run. */
 const fullRunOnly = ['test/system/{demo,direct-crowd,direct-kill,install,kill,soak}.test.ts']
 
-/** Starts the long files first, so that no worker is left to finish one alone. */
-class LongFirst extends BaseSequencer {
+/**
+ * Generated worlds replace the global timers and randomness, so they get the workers while those are fresh.
+ * The long files come next, so that no worker is left to finish one alone.
+ */
+const startFirst = [/\/simulation\/engine\/(worlds|mutants)/, /\/test\/chaos\/|real-swarm/, /\/test\/(system|conformance)\//, /./]
+
+class Sequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const isLong = ({ moduleId }: TestSpecification): number =>
-      Number(/\/test\/(system|chaos|conformance)\/|real-swarm|worlds/.test(moduleId))
-    return (await super.sort(files)).toSorted((a, b) => isLong(b) - isLong(a))
+    const rank = ({ moduleId }: TestSpecification): number => startFirst.findIndex((pattern) => pattern.test(moduleId))
+    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b))
   }
 }
 
@@ -23,7 +27,7 @@ export default defineConfig({
     include: ['test/**/*.test.ts'],
     exclude: fullRun ? [] : fullRunOnly,
     globalSetup: ['test/support/services/global.ts'],
-    setupFiles: lag ? ['test/support/lag.ts'] : [],
+    setupFiles: ['test/support/intervals.ts', ...(lag ? ['test/support/lag.ts'] : [])],
     reporters: ['default', './test/support/reporter.ts'],
     pool: 'forks',
     // A worker loads each module once for all its files. The lag setup mocks modules, which needs isolation.
@@ -33,7 +37,7 @@ export default defineConfig({
     execArgv: ['--max-semi-space-size=4', '--max-old-space-size=1024'],
     // Node.js processes that tests start reuse compiled code instead of stripping types again.
     env: { NODE_COMPILE_CACHE: join(import.meta.dirname, '.tmp/compiled') },
-    sequence: { sequencer: LongFirst },
+    sequence: { sequencer: Sequencer },
     // Three on two cores gain nothing: what waits for an Engine or a database then waits for a core.
     maxWorkers: 2,
     testTimeout: 90_000 * patience,

@@ -29,12 +29,9 @@ const setup = (config: Record<string, unknown>) => async (): Promise<Conformance
     async stranger() {
       const { resource } = await boxes.make()
       const id = await boxes.stranger()
-      let alive = true
-      const watch = setInterval(() => void boxes.exists(id).then((there) => (alive = there)), 20)
-      watch.unref()
       return {
         identity: { ...resource, nativeId: 'leasehold-zzzzzzzzzzzz-1', immutableId: id, facts: { container: id } },
-        stands: () => alive,
+        stands: () => boxes.exists(id),
       }
     },
     lies: (resource, other) => [

@@ -199,7 +199,7 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       const stranger = await world.stranger()
       const outcome = await remove(stranger.identity)
       expect(['blocked', 'gone', 'denied', 'unknown']).toContain(outcome.kind)
-      expect(stranger.stands()).toBe(true)
+      expect(await stranger.stands()).toBe(true)
     })
 
     it('refuses each lying identity, and what it points at goes on', async () => {

@@ -5,7 +5,7 @@ export interface ConformanceWorld {
   provider: Provider
   config: Record<string, unknown>
   /** Something of the same kind that nothing of ours made: its identity as a liar would give it, and whether it still stands. */
-  stranger(): Promise<{ identity: ResourceIdentity; stands(): boolean }>
+  stranger(): Promise<{ identity: ResourceIdentity; stands(): boolean | Promise<boolean> }>
   /** Identities that name a living resource of ours, and are wrong in one point each: what is wrong, and the lie. */
   lies(resource: ResourceIdentity, other: ResourceIdentity): [string, ResourceIdentity][]
   /** Ends the resource by other hands, leaving whatever the provider has of its own. */

@@ -36,9 +36,10 @@ describe('a run of the tests', { timeout: 120_000 }, () => {
     folder = mkdtempSync(join(root, '.tmp', 'run-'))
     mkdirSync(join(folder, 'test'))
     const reporter = JSON.stringify(join(root, 'test', 'support', 'reporter.ts'))
+    const intervals = JSON.stringify(join(root, 'test', 'support', 'intervals.ts'))
     writeFileSync(
       join(folder, 'vitest.config.ts'),
-      `export default { test: { include: ['test/**/*.test.ts'], reporters: ['default', ${reporter}], pool: 'forks' } }\n`,
+      `export default { test: { include: ['test/**/*.test.ts'], reporters: ['default', ${reporter}], setupFiles: [${intervals}], pool: 'forks' } }\n`,
     )
   })
   afterEach(() => rmSync(folder, { recursive: true, force: true }))
@@ -77,6 +78,13 @@ describe('a run of the tests', { timeout: 120_000 }, () => {
     expect(outside.lines.at(-1)).toBe('2 passed, 1 failed')
     file('b.test.ts', suite(`describe('d', () => { beforeAll(() => { throw new Error('no') }); it('b', () => {}) })`))
     expect(await run()).toMatchObject({ code: 1, lines: expect.arrayContaining([expect.stringMatching(/^1 passed, 1 failed/)]) })
+  })
+
+  it('fails a file that leaves an interval running, but not one that clears it', async () => {
+    const { file, run } = runner(folder)
+    file('a.test.ts', suite(`it('a', () => clearInterval(setInterval(() => {}, 1000)))`))
+    file('b.test.ts', suite(`it('b', () => void setInterval(() => {}, 1000).unref())`))
+    expect((await run()).lines.slice(-2)).toEqual([expect.stringMatching(/^FAILED: test\/b.*interval/), '2 passed, 1 failed'])
   })
 
   it('fails when no test ran', async () => {
