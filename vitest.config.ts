@@ -1,24 +1,11 @@
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
-import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { fullRun } from './test/support/full-run.ts'
+import { Sequencer } from './test/support/sequencer.ts'
 import { patience } from './test/support/until.ts'
 
 /** Need no service, but are too slow for the quick run. */
 const fullRunOnly = ['test/system/{demo,direct-crowd,direct-kill,install,kill,soak}.test.ts']
-
-/**
- * Generated worlds replace the global timers and randomness, so they get the workers while those are fresh.
- * The long files come next, so that no worker is left to finish one alone.
- */
-const startFirst = [/\/simulation\/engine\/(worlds|mutants)/, /\/test\/chaos\/|real-swarm/, /\/test\/(system|conformance)\//, /./]
-
-class Sequencer extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => startFirst.findIndex((pattern) => pattern.test(moduleId))
-    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b))
-  }
-}
 
 const lag = Boolean(process.env.LEASEHOLD_TEST_LAG)
 
@@ -38,8 +25,8 @@ export default defineConfig({
     // Node.js processes that tests start reuse compiled code instead of stripping types again.
     env: { NODE_COMPILE_CACHE: join(import.meta.dirname, '.tmp/compiled') },
     sequence: { sequencer: Sequencer },
-    // Three on two cores gain nothing: what waits for an Engine or a database then waits for a core.
-    maxWorkers: 2,
+    // For two cores. In the full run, one worker is usually waiting for Docker or for a lock to expire.
+    maxWorkers: fullRun ? 3 : 2,
     testTimeout: 90_000 * patience,
     hookTimeout: 60_000 * patience,
     // As long as `until` waits; the default of one second is a claim about speed.
