@@ -1,11 +1,16 @@
 /** The order in which test files start. */
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
-/**
- * Generated worlds replace the global timers and randomness, so they get the workers while those are fresh.
- * The long files come next, so that no worker is left to finish one alone.
- */
-const startFirst = [/\/simulation\/engine\/(worlds|mutants)/, /\/test\/chaos\/|real-swarm/, /\/test\/(system|conformance)\//, /./]
+const startFirst = [
+  // These replace the global timers and randomness, so they get the workers while those are fresh.
+  /\/simulation\/engine\/(worlds|mutants)/,
+  // The two longest files mostly wait, so CPU-bound files run beside them.
+  /\/test\/(chaos|prune\/sweep\/real-swarm)/,
+  /\/test\/(engine|simulation)\//,
+  // The other long files, early enough that no worker is left to finish one alone.
+  /\/test\/(system|conformance)\/|real-swarm/,
+  /./,
+]
 
 export class Sequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
