@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Claim } from '../../src/model/direct/claim-file.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
 import { boxFolders } from '../support/boxes.ts'
@@ -31,6 +31,10 @@ describe('a direct lease', slow, () => {
     skipPauses(33_000)
     const running = world.run(['run', '--ttl', '1h', '--idle', '99s', '--', 'sh', '-c', `touch ${started}; sleep 600`], inBox)
     await until(() => existsSync(started), 'the command')
+    // Both clocks move: if the guard ends the box before the expiry is stored, `run` explains it by the wall clock.
+    const realNow = Date.now
+    const later = vi.spyOn(Date, 'now').mockImplementation(() => realNow() + 3_600_000)
+    onTestFinished(() => later.mockRestore())
     world.sql('update clock set offset_ms = 3600000')
     expect((await running).err).toContain('maximum lifetime')
     expect([boxFolders(join(world.data, 'direct')), world.claims.ids()]).toEqual([[], []])
