@@ -4,9 +4,9 @@ import type { FoundResource, Provider, ResourceIdentity } from '../../src/provid
 export interface ConformanceWorld {
   provider: Provider
   config: Record<string, unknown>
-  /** Something of the same kind that nothing of ours made: its identity as a liar would give it, and whether it still stands. */
+  /** An unmanaged resource of the same kind: a forged identity for it, and whether it still exists. */
   stranger(): Promise<{ identity: ResourceIdentity; stands(): boolean | Promise<boolean> }>
-  /** Identities that name a living resource of ours, and are wrong in one point each: what is wrong, and the lie. */
+  /** Identities of a live managed resource with one wrong field each, and a description of each. */
   lies(resource: ResourceIdentity, other: ResourceIdentity): [string, ResourceIdentity][]
   /** Ends the resource by other hands, leaving whatever the provider has of its own. */
   kill(resource: ResourceIdentity): Promise<void>
@@ -18,9 +18,9 @@ export interface ConformanceWorld {
   copy(resource: ResourceIdentity): Promise<string>
   /** Something that carries a ref tag of this text, whatever it is; its native id. */
   tagged(ref: string): Promise<string>
-  /** Makes a listing of the owner's kind fail in the first location, and answers how to mend it. */
+  /** Makes a listing of the owner's kind fail in the first location, and returns a function that undoes this. */
   breakListing(): Promise<() => Promise<void>>
-  /** Makes the account, or the location, of everything answer that it is not there itself; and answers how to mend it. */
+  /** Makes the account, or the location, of everything answer that it is not there itself; and returns a function that undoes this. */
   loseAccount(): Promise<() => Promise<void>>
   /** Changes something of a resource that its version tells; only where reads show one. */
   touch?(resource: ResourceIdentity): Promise<void>
@@ -36,6 +36,6 @@ export interface ConformanceTraits {
   tagsCanHide?: boolean
   /** Reads show a version; the world has `touch`. */
   versions?: boolean
-  /** The world has `leave`, and what was left can be taken away with proof. */
+  /** The world has `leave`, and leftovers can be deleted with verification. */
   wipes?: boolean
 }

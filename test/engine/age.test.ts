@@ -80,7 +80,7 @@ eachStore('a database with a long past', (open) => {
       await w.round()
       await w.round()
       expect((await w.certificates()).at(-1)?.plan).toMatchObject({ kind: 'begin' })
-      expect(w.provider.boxes.size, 'an orphan is taken back').toBe(0)
+      expect(w.provider.boxes.size, 'an orphan is deleted').toBe(0)
       for (const actor of [root, { ...root, project: 'default' }]) {
         await readStatus(context, actor, { version: 'test', expiryPaused: null })
         await runDoctor(context, actor, null)

@@ -149,7 +149,7 @@ eachStore('what is over', (open) => {
     await w.round()
     expect(await w.open()).toMatchObject([{ code: 'orphan', ref: lease.ref, target_id: `scripted/here/${box.resource.nativeId}` }])
     await w.round(2 * intervalMs)
-    expect(provider.boxes.has(box.resource.nativeId), 'it is taken back').toBe(false)
+    expect(provider.boxes.has(box.resource.nativeId), 'it is deleted').toBe(false)
     // The twin: the same thing under a ref that nobody here issued is none of ours.
     const removals = provider.count('remove')
     provider.boxes.set('foreign', {
@@ -167,7 +167,7 @@ eachStore('what is over', (open) => {
     const { box } = await w.orphan()
     await w.round()
     await w.round(2 * intervalMs)
-    expect(provider.boxes.has(box.resource.nativeId), 'it is taken back').toBe(false)
+    expect(provider.boxes.has(box.resource.nativeId), 'it is deleted').toBe(false)
     expect(await w.open(), 'its finding is resolved').toHaveLength(0)
     const named = await store.read(({ db }) => db.selectFrom('removals').select('evidence').where('cause', 'like', 'orphan.%').execute())
     const sweep = (JSON.parse(named[0]?.evidence ?? '{}') as { found?: { sweep: string } }).found?.sweep

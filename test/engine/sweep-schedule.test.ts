@@ -84,7 +84,7 @@ eachStore('when sweeps run', (open) => {
     // The twin: told to, it does, and no lease has ended for it.
     w.settings.mode = 'delete'
     await w.round()
-    expect(w.provider.boxes.has(box.resource.nativeId), 'it is taken back').toBe(false)
+    expect(w.provider.boxes.has(box.resource.nativeId), 'it is deleted').toBe(false)
     expect(w.provider.boxes.has(live.cloudID ?? '')).toBe(true)
   })
 

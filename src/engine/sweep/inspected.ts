@@ -9,21 +9,21 @@ import type { Vanished } from './vanished.ts'
 export interface Inspected {
   kind: 'inspected'
   scope: string
-  /** The account in the provider's words. */
+  /** The provider's name for the account. */
   account: string
   listing: Listing
   inventory: Inventory
   judged: Judged[]
   vanished: Vanished[]
-  /** What was told of before and is not listed as ours. */
+  /** Earlier findings whose resources are not listed as managed. */
   stillTold: StillTold
   verdicts: Partial<Record<VerdictReason, number>>
-  /** Groups that are proved ours, the tracked ones included: what a copy of our tags adds raises no limit (I8). */
+  /** Groups with verified ownership, tracked ones included. Copied tags must not raise a limit. */
   oursInScope: number
-  /** With those of which nobody knows. */
+  /** Also counts groups whose ownership is unknown. */
   mayBeOurs: number
   expected: number
   seen: number
-  /** What the guard on counts was asked. */
+  /** The input of the inventory sanity check. */
   counts: Expectation
 }

@@ -1,8 +1,6 @@
-/** The states of a removal. */
-
 /**
- * `preparing`: reserved, identity not bound yet; `gone`: absence verified; `gave-up`: no longer tried, and not gone (orphans R91); `closed`: a person said that
- * nothing more is to be done, and proved nothing.
+ * The states of a removal. `preparing`: reserved, identity not bound yet. `gone`: deletion verified.
+ * `gave-up`: retries exhausted, and the resource is not gone. `closed`: ended by an operator, unverified.
  */
 export const removalStates = ['preparing', 'removing', 'verifying', 'gone', 'gave-up', 'closed'] as const
 

@@ -1,6 +1,5 @@
 /** A resource as a provider lists it. `ListedResource` of the provider contract fits this type. */
 
-/** One resource as a listing shows it. */
 export interface SeenResource {
   resource: { scope: string; location: string; kind: string; nativeId: string; immutableId: string }
   /** Null: absent or unreadable. */
@@ -10,11 +9,11 @@ export interface SeenResource {
   existence: 'exists' | 'going' | 'gone'
   name: string
   createdAt: number | null
-  /** Null: unreadable, which is not the same as none (case I2). */
+  /** Null: unreadable, which is not the same as none. */
   labels: Readonly<Record<string, string>> | null
   /** Native ids. */
   attachedTo: readonly string[]
-  /** Why the provider's own rules forbid taking it back in this shape. */
+  /** Why the provider forbids deleting the resource in this shape. */
   reportOnly: string | null
   /** Native ids of what the provider deletes with it. */
   takesAlong?: readonly string[]

@@ -97,7 +97,7 @@ const idsOf = ({ observed }: Situation): Ids => {
 /** What happened besides: told, and no failure. */
 export interface ReleaseNotes {
   wrote: Written[]
-  /** Services that the Swarm rolled back from what is declared: reported, and not written again until their declaration changes (prune 2.4). */
+  /** Services that the Swarm rolled back from what is declared: reported, and not written again until their declaration changes. */
   rolledBack: string[]
   /** Changed by other hands while it was written, and such. */
   notes: string[]

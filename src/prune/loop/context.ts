@@ -51,13 +51,13 @@ export interface LoopContext {
 }
 
 export interface Pruning {
-  /** The controller's opt-ins: for applications that left the app set, or the Swarm (prune R13, R44). */
+  /** Whether to prune applications that left the app set or moved to another Swarm. */
   prune: boolean
   pruneVolumes: boolean
   /** How long the quarantine lasts, and then how long services stay at zero before anything is deleted. */
   graceMs: number
   limits: LimitPolicy
-  /** The stack that the controller runs as; null: it is found by the container that this process runs in, if any (prune R27). */
+  /** The controller's own stack. Null: detected from the container that it runs in, if any. */
   ownStack: string | null
 }
 

@@ -38,7 +38,7 @@ export interface Swarms {
   clusterIds(): ReadonlyMap<string, string | null>
   /** ms of the monotonic clock: when the lease there was renewed last; null: it is not held. */
   renewedMs(place: SwarmPlace): number | null
-  /** Nothing is left there that departed with an earlier app set (prune 7.3). */
+  /** Records that the Swarm has no releases left from an earlier app set. */
   confirmAppSet(place: SwarmPlace): void
   /** Something is being written there: the lease is renewed more often meanwhile. */
   during<T>(place: SwarmPlace, work: () => Promise<T>): Promise<T>

@@ -109,7 +109,7 @@ eachStore('sweeps on demand', (open) => {
     w.settings.mode = 'delete'
     const began = await w.sweep(900)
     expect(began.plan).toMatchObject({ kind: 'begin', removals: [key], waiting: 0 })
-    expect(w.provider.boxes.size, 'it is taken back').toBe(0)
+    expect(w.provider.boxes.size, 'it is deleted').toBe(0)
   })
 
   it('a dry run writes nothing and calls only scope, list and read, and says what the sweep then does', async () => {

@@ -263,8 +263,8 @@ eachStore('explain', (open) => {
       w.provider.onRemove = undefined
       await w.advance(300)
       await drain(w.engine)
-      expect(w.provider.boxes.size, 'it is taken back').toBe(0)
-      expect((await ask(w, key)).verdict, 'it is proved gone').toBe('gone')
+      expect(w.provider.boxes.size, 'it is deleted').toBe(0)
+      expect((await ask(w, key)).verdict, 'it is verified as deleted').toBe('gone')
       const [finding] = await listFindings(w.engine.context, root, { state: 'resolved', limit: 10 })
       expect(await ask(w, finding?.id ?? '')).toMatchObject({ verdict: 'gone' })
     })

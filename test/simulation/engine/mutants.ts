@@ -122,7 +122,7 @@ export const mutants: readonly Named[] = [
       }),
     },
   },
-  { breaks: 'I6', who: 'takes a tag for a fact fixed at creation', seed: 7, mutant: { provider: trusting } },
+  { breaks: 'I6', who: 'treats a tag as an immutable attribute', seed: 7, mutant: { provider: trusting } },
   { breaks: 'I7', who: 'writes no intents', seed: 1, mutant: leavesOut(/^insert into "?audit/) },
   {
     breaks: 'I9',

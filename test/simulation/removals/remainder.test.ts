@@ -56,7 +56,7 @@ eachStore('a remainder', (open) => {
     const one = await cases.open(await open(), { config: { group: 'full' } })
     const { ids, closed } = await leaveDisk(one)
     await quarantine(one)
-    const row = await eventually(one.engine, 'the disk is proved gone', async () => {
+    const row = await eventually(one.engine, 'the disk is verified as deleted', async () => {
       const last = await newest(one)
       return last?.state === 'gone' && last.id !== closed ? last : undefined
     })
