@@ -26,7 +26,7 @@ const unauthorized = (message: string): never => {
 }
 
 const tokenIn = (header: string | undefined): string => {
-  if (header === undefined) return unauthorized('no token came with the request; send authorization: Bearer <token>')
+  if (header === undefined) return unauthorized('the request has no token; send authorization: Bearer <token>')
   const [scheme, token, ...rest] = header.trim().split(/\s+/)
   if (scheme?.toLowerCase() !== 'bearer' || token === undefined || rest.length > 0)
     return unauthorized('the authorization header must be: Bearer <token>')
@@ -45,7 +45,7 @@ export const createAuthenticator = (context: EngineContext): Authenticator => {
   const lookUp = async (hash: string): Promise<Actor> => {
     const begun = generation
     const row = await context.store.read((session) => tokenByHash(session, hash))
-    if (!row) return unauthorized('the token is none of this coordinator')
+    if (!row) return unauthorized('the token is not valid for this coordinator')
     if (row.revoked_at !== null) return unauthorized('the token is revoked')
     const left = row.expires_at === null ? rememberMs : row.expires_at - (await context.store.now())
     if (left <= 0) return unauthorized('the token has expired')
@@ -58,14 +58,14 @@ export const createAuthenticator = (context: EngineContext): Authenticator => {
   /** A lease's own token is derived from its id, so it needs no look-up: whether the lease is there, the request itself finds out. */
   const ofLease = (token: string): Actor => {
     const leaseId = leaseOfToken(context.installation.secret, token)
-    if (leaseId === null) return unauthorized('the token is none of this coordinator')
+    if (leaseId === null) return unauthorized('the token is not valid for this coordinator')
     return { name: `lease:${leaseId}`, role: 'user', project: null, onlyLease: leaseId }
   }
 
   return {
     identify(header) {
       const token = tokenIn(header)
-      if (!shape.test(token)) return unauthorized('the token is none of this coordinator')
+      if (!shape.test(token)) return unauthorized('the token is not valid for this coordinator')
       if (!token.startsWith(tokenPrefix)) return ofLease(token)
       const hash = hashOfToken(token)
       const known = remembered.get(hash)
@@ -82,6 +82,7 @@ export const createAuthenticator = (context: EngineContext): Authenticator => {
 
 /** Lets in one token and no other: for a command that asks the routes inside its own process. */
 export const onlyToken = (token: string, actor: Actor): Authenticator => ({
-  identify: (header) => (hashOfToken(tokenIn(header)) === hashOfToken(token) ? actor : unauthorized("the token is not this command's")),
+  identify: (header) =>
+    hashOfToken(tokenIn(header)) === hashOfToken(token) ? actor : unauthorized('the token was not issued for this command'),
   forget() {},
 })

@@ -13,9 +13,9 @@ const translate = (error: FastifyError): LeaseholdError | null => {
     case 'FST_ERR_CTP_BODY_TOO_LARGE':
       return new LeaseholdError('payload_too_large', `the body is larger than ${largestBody / 1024} KiB`)
     case 'FST_ERR_CTP_INVALID_MEDIA_TYPE':
-      return new LeaseholdError('unsupported_media_type', 'a body must be JSON: send it with content-type: application/json')
+      return new LeaseholdError('unsupported_media_type', 'the request body must be JSON: send it with content-type: application/json')
     case 'FST_ERR_CTP_INVALID_CONTENT_LENGTH':
-      return new LeaseholdError('bad_request', 'the body is not as long as content-length says')
+      return new LeaseholdError('bad_request', 'the body size does not match content-length')
     default:
       return error.statusCode !== undefined && error.statusCode >= 400 && error.statusCode < 500
         ? new LeaseholdError('bad_request', redact(error.message))
@@ -28,16 +28,13 @@ const known = (error: unknown): LeaseholdError | null => {
   // What came in broken has a status; a client that goes away in the middle of its body looks like a broken connection otherwise.
   const refusal = error instanceof Error ? translate(error as FastifyError) : null
   if (refusal !== null) return refusal
-  return isDatabaseUnavailable(error)
-    ? new LeaseholdError('database_unavailable', 'the database does not answer; try again in a moment')
-    : null
+  return isDatabaseUnavailable(error) ? new LeaseholdError('database_unavailable', 'the database is unavailable; retry in a moment') : null
 }
 
 export const createErrorHandler =
   (log: Log) =>
   (error: unknown, request: FastifyRequest, reply: FastifyReply): void => {
-    const refusal =
-      known(error) ?? new LeaseholdError('internal', `something went wrong here; the coordinator's log has more under ${request.id}`)
+    const refusal = known(error) ?? new LeaseholdError('internal', `internal error; search the coordinator's log for ${request.id}`)
     const facts = {
       requestId: request.id,
       method: request.method,
@@ -45,8 +42,8 @@ export const createErrorHandler =
       code: refusal.code,
       error: errorText(error),
     }
-    if (refusal.status < 500) log.debug(facts, 'a request was refused')
-    else log.error({ ...facts, stack: error instanceof Error ? redact(error.stack ?? '') : '' }, 'a request failed')
+    if (refusal.status < 500) log.debug(facts, 'request refused')
+    else log.error({ ...facts, stack: error instanceof Error ? redact(error.stack ?? '') : '' }, 'request failed')
     // Also for what is refused before the hooks run.
     reply.header('x-request-id', request.id).header('cache-control', 'no-store')
     if (refusal.code === 'unauthorized')
@@ -66,8 +63,8 @@ export const rawBadRequest = (status: 400 | 408 | 431): string => {
   const body = JSON.stringify({
     error: 'bad_request',
     message: {
-      400: 'this is no HTTP request that can be read',
-      408: 'the request took too long to arrive',
+      400: 'malformed HTTP request',
+      408: 'timed out while receiving the request',
       431: 'the headers are too large',
     }[status],
   })

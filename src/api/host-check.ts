@@ -35,7 +35,7 @@ export const createHostCheck = (bind: string): ((header: string | undefined) => 
     if (name === null || !allowed.has(name))
       throw new LeaseholdError(
         'bad_request',
-        `this coordinator listens on ${bind} only, and answers to localhost, 127.0.0.1 and [::1], not to another host name; bind another address with --host to be reached by name`,
+        `host name not allowed: this coordinator listens on ${bind} and accepts only localhost, 127.0.0.1 and [::1]; to use another name, bind another address with --host`,
       )
   }
 }

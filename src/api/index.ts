@@ -62,7 +62,7 @@ export interface ApiOptions {
 const routeNotFound = (request: FastifyRequest): LeaseholdError =>
   new LeaseholdError(
     'route_not_found',
-    `there is no ${request.method} ${(request.url.split('?')[0] as string).slice(0, 100)}; /openapi.json lists what there is`,
+    `no route for ${request.method} ${(request.url.split('?')[0] as string).slice(0, 100)}; see /openapi.json for the routes`,
   )
 
 /** Before anything else: an id for every answer, the host, and whether there is such a route. */
@@ -94,7 +94,7 @@ const addSignIn = (app: Api, authenticator: Authenticator): (() => void) => {
     const retryAfterSeconds = failures.count(request.ip)
     return retryAfterSeconds === 0
       ? error
-      : new LeaseholdError('rate_limited', 'too many failed sign-ins from this address; valid tokens go on working', { retryAfterSeconds })
+      : new LeaseholdError('rate_limited', 'too many failed sign-ins from this address; valid tokens still work', { retryAfterSeconds })
   }
   const admitLater = async (request: FastifyRequest, actor: Promise<Actor>, done: (error?: Error) => void): Promise<void> => {
     let problem: unknown
@@ -133,9 +133,9 @@ const addBodies = (app: Api): void => {
   app.addHook('preValidation', (request, _reply, done) => {
     // No database of ours stores it in text, and nobody means it.
     if (/%00/.test(request.url) || (request.body != null && JSON.stringify(request.body).includes('\\u0000')))
-      return done(new LeaseholdError('bad_request', 'the request holds a NUL character, which is not taken anywhere'))
+      return done(new LeaseholdError('bad_request', 'the request contains a NUL character, which is not allowed'))
     const surplus = request.body !== undefined && request.body !== null && request.routeOptions.schema?.body === undefined
-    done(surplus ? new LeaseholdError('bad_request', 'this route takes no body') : undefined)
+    done(surplus ? new LeaseholdError('bad_request', 'this route does not accept a body') : undefined)
   })
 }
 

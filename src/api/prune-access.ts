@@ -8,7 +8,7 @@ const forbid = (message: string): never => {
 
 const requireEveryProject = (actor: Actor): void => {
   if (actor.project !== null)
-    forbid(`applications belong to no project: this needs a token over every project, and this one is of the project ${actor.project}`)
+    forbid(`applications are not project-scoped and need a token for all projects; this token is limited to project ${actor.project}`)
 }
 
 /** Everybody over every project reads. */
@@ -17,15 +17,16 @@ export const mayRead = requireEveryProject
 /** A plan asks repositories and Swarms. */
 export const mayPlan = (actor: Actor): void => {
   requireEveryProject(actor)
-  if (actor.role === 'user') forbid('this needs the role operator, approver or admin; this token is user')
+  if (actor.role === 'user') forbid('this action needs the role operator, approver or admin; this token has the role user')
 }
 
 /** An approver begins exactly one plan, and nothing else. */
 export const mayApply = (actor: Actor, approve: string | undefined): void => {
   requireEveryProject(actor)
-  if (actor.role === 'user') forbid('this needs the role operator or admin, or approver for an approved plan; this token is user')
+  if (actor.role === 'user')
+    forbid('this action needs the role operator or admin, or approver for an approved plan; this token has the role user')
   if (actor.role === 'approver' && approve === undefined)
-    forbid('an approver begins exactly one plan: give its hash in "approve"; without one this needs the role operator or admin')
+    forbid('an approver can only sync a specific plan: pass its hash in "approve", or use a token with the role operator or admin')
 }
 
 export const mayLetPass = (actor: Actor): void => {

@@ -37,18 +37,18 @@ const stateOf = (status: StatusView): Registry => {
     Object.entries(counts).map(([key, n]) => [{ [label]: key } as Record<L, string>, n] as const)
 
   const { version, installation, database } = status
-  gauge('info', 'What runs.', ['version', 'installation', 'database'], [[{ version, installation, database }, 1]])
+  gauge('info', 'Build information.', ['version', 'installation', 'database'], [[{ version, installation, database }, 1]])
   gauge('leases', 'Leases by state.', ['state'], by('state', status.counts.leases))
   gauge('instances', 'Instances by state.', ['state'], by('state', status.counts.instances))
   gauge('removals', 'Removals by state.', ['state'], by('state', status.counts.removals))
   gauge('findings', 'Open findings by code.', ['code'], by('code', status.findingsByCode))
-  gauge('waiting', 'What waits for the budget of its account.', ['kind'], by('kind', status.waiting))
-  single('expiry_paused', 'Whether expiry stands still, because the clock is doubtful.', status.expiryPaused === null ? 0 : 1)
-  single('freezes', 'Stop switches that are on.', status.freezes.length)
-  single('stops', 'Scopes in which nothing is removed because this database may be a copy.', status.stops.length)
+  gauge('waiting', 'Work waiting for its account’s rate limit.', ['kind'], by('kind', status.waiting))
+  single('expiry_paused', 'Whether expiry is paused because the clock is unreliable.', status.expiryPaused === null ? 0 : 1)
+  single('freezes', 'Active freezes.', status.freezes.length)
+  single('stops', 'Scopes in which removals are stopped because this database may be a copy.', status.stops.length)
   gauge(
     'circuit_failures',
-    'Failed listings in a row of accounts that are left alone for a while.',
+    'Consecutive failed listings of accounts in backoff.',
     ['provider', 'scope'],
     status.circuits.map(({ provider, scope, failures }) => [{ provider, scope }, failures]),
   )
@@ -61,12 +61,12 @@ const stateOf = (status: StatusView): Registry => {
     (one) =>
       [one.labels, one.blockedUntil === null ? 0 : seconds(Math.max(0, Date.parse(one.blockedUntil) - Date.parse(status.now)))] as const,
   )
-  gauge('budget_calls_per_second', 'The rate of calls that an account allows now.', ofBudget, limited)
-  gauge('budget_calls_left', 'Calls that may be made at once.', ofBudget, left)
-  gauge('budget_blocked_seconds', 'For how long nothing is called, because the provider said so.', ofBudget, blocked)
+  gauge('budget_calls_per_second', 'The current call rate limit of an account.', ofBudget, limited)
+  gauge('budget_calls_left', 'Calls available for an immediate burst.', ofBudget, left)
+  gauge('budget_blocked_seconds', 'Time for which calls are paused at the provider’s request.', ofBudget, blocked)
   const throttles = new Counter({
     name: 'leasehold_budget_throttles_total',
-    help: 'How often the provider refused a call for its rate.',
+    help: 'Calls throttled by the provider.',
     labelNames: ofBudget,
     registers: [registry],
   })
@@ -75,13 +75,13 @@ const stateOf = (status: StatusView): Registry => {
   const replica = (one: StatusView['replicas'][number]) => ({ replica: one.id, host: one.host })
   gauge(
     'replica_clock_skew_seconds',
-    "A replica's wall clock minus the database's clock, by which everything is judged (case H8).",
+    "A replica's wall clock minus the database clock, which is used for all decisions.",
     ['replica', 'host'],
     status.replicas.map((one) => [replica(one), seconds(one.clockSkewMs)]),
   )
   gauge(
     'replica_locks',
-    'Rows that a replica works on.',
+    'Rows that a replica is processing.',
     ['replica', 'host', 'pipeline'],
     status.replicas.flatMap((one) => one.locksOf.map(({ pipeline, count }) => [{ ...replica(one), pipeline }, count] as const)),
   )
@@ -94,14 +94,14 @@ export const createMetrics = ({ ofProcess }: { ofProcess: boolean }): Metrics =>
   if (ofProcess) collectDefaultMetrics({ register: own })
   const calls = new Histogram({
     name: 'leasehold_provider_call_seconds',
-    help: 'Calls of this replica to providers, by what came of them.',
+    help: 'Provider calls by this replica, by outcome.',
     labelNames: ['provider', 'operation', 'outcome'],
     buckets: callBuckets,
     registers: [own],
   })
   const reclaims = new Histogram({
     name: 'leasehold_reclaim_seconds',
-    help: 'From being given up to being proved gone, of what this replica removed.',
+    help: 'Time from release to verified deletion, for removals by this replica.',
     labelNames: ['provider', 'cause'],
     buckets: reclaimBuckets,
     registers: [own],

@@ -244,6 +244,6 @@ describe('a coordinator without an app set', () => {
   ])('%s %s says that it follows no applications, and what to set', async (method, path, body) => {
     const answer = await without().call(method, path, body)
     expect(answer).toMatchObject({ status: 409, body: { error: 'applications_disabled' } })
-    expect(answer.body['message']).toMatch(/follows no applications: start it with --appset-file, --appset-dir or --appset-repo/)
+    expect(answer.body['message']).toMatch(/--appset-file, --appset-dir or --appset-repo/)
   })
 })

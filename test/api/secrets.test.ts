@@ -86,7 +86,7 @@ eachStore('secrets', (open) => {
 
     const written = JSON.stringify(answers)
     const logged = JSON.stringify(lines)
-    expect(logged).toContain('a request failed')
+    expect(logged).toContain('request failed')
     for (const secret of secrets) {
       expect(written).not.toContain(secret)
       expect(logged).not.toContain(secret)

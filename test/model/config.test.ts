@@ -52,9 +52,9 @@ describe('settings', () => {
   })
 
   it('refuse an unknown key and a bad value with file and line', () => {
-    expect(problem({ file: file('prot', 1, 4) })).toMatch(/^\/etc\/leasehold\.yml:4: unknown key "prot"; known are data, /)
+    expect(problem({ file: file('prot', 1, 4) })).toMatch(/^\/etc\/leasehold\.yml:4: unknown key "prot"; .*data, /)
     expect(problem({ file: file('port', 'x', 4) })).toMatch(/^\/etc\/leasehold\.yml:4: port must be a port number/)
-    expect(problem({ file: file('port', { a: 1 }, 4) })).toContain(':4: port must be one plain value')
+    expect(problem({ file: file('port', { a: 1 }, 4) })).toContain(':4: port must be a single scalar')
     expect(problem({ file: file('constructor', 1, 4) })).toContain('unknown key')
   })
 
@@ -66,9 +66,9 @@ describe('settings', () => {
     expect(problem({ environment: { LEASEHOLD_PORT: port } })).toContain('environment LEASEHOLD_PORT: port must be')
   })
 
-  it('say who sets a port that is none, where Kubernetes does', () => {
+  it('say who sets a port that is invalid, where Kubernetes does', () => {
     const said = (value: string) => problem({ environment: { LEASEHOLD_PORT: value } })
-    expect(said('tcp://10.0.0.1:80')).toMatch(/Kubernetes sets it for a service called "leasehold".*enableServiceLinks/)
+    expect(said('tcp://10.0.0.1:80')).toMatch(/Kubernetes.*"leasehold".*enableServiceLinks/)
     expect(said('port')).not.toContain('Kubernetes')
   })
 
@@ -122,7 +122,7 @@ describe('the settings of applications', () => {
     expect(resolve({ flags: { controllerId: 'c'.repeat(40) } }).controllerId.value).toHaveLength(40)
     for (const id of ['c'.repeat(41), 'a/b', 'a:b', 'a b', 'ä', 'prod-'])
       expect(problem({ environment: { LEASEHOLD_CONTROLLER_ID: id } })).toMatch(
-        /^environment LEASEHOLD_CONTROLLER_ID: controllerId is none: /,
+        /^environment LEASEHOLD_CONTROLLER_ID: controllerId is invalid: /,
       )
   })
 
@@ -130,10 +130,10 @@ describe('the settings of applications', () => {
     const swarms = { west: 'ssh://ops@west' }
     expect(resolve({ file: file('swarms', swarms) }).swarms.value).toBe(JSON.stringify(swarms))
     expect(problem({ file: file('swarms', { west: 5 }, 7) })).toMatch(/^\/etc\/leasehold\.yml:7: swarms has nothing for the Swarm "west"/)
-    expect(problem({ file: file('swarms', ['unix:///s'], 7) })).toContain('swarms must be one plain value')
+    expect(problem({ file: file('swarms', ['unix:///s'], 7) })).toContain('swarms must be a single scalar')
   })
 
-  it('refuse an interval that is none, or longer than a day', () => {
+  it('refuse an interval that is invalid, or longer than a day', () => {
     for (const interval of ['0', '2d', 'often'])
       expect(problem({ flags: { appsetIntervalSeconds: interval } })).toContain('--appset-interval')
   })

@@ -48,8 +48,8 @@ describe('a variable that nobody reads', () => {
   })
 
   it('the refusal is two whole sentences, whether a name is near or none', () => {
-    expect(refusedVariables(unknown({ LEASEHOLD_FOR_EYES: 'x' }))).toContain('is LEASEHOLD_FOUR_EYES meant? It looks')
-    expect(refusedVariables(unknown({ LEASEHOLD_FREEZE: 'x' }))).toContain('is read by nobody. It looks')
+    expect(refusedVariables(unknown({ LEASEHOLD_FOR_EYES: 'x' }))).toMatch(/LEASEHOLD_FOUR_EYES\? [A-Z]/)
+    expect(refusedVariables(unknown({ LEASEHOLD_FREEZE: 'x' }))).toMatch(/LEASEHOLD_FREEZE\. [A-Z]/)
   })
 
   it('whatever is read, empty, of a box, of our tests, or not ours is none', () => {

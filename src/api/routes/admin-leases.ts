@@ -36,11 +36,12 @@ export const adminLeaseRoutes = (app: Api, { context, closing }: Wiring): void =
     {
       schema: {
         operationId: 'auditLeases',
-        summary: 'Leases that still owe a removal, checked at their provider',
-        description: 'Without `state`: those with a debt, live ones first. A provider that can not be read gives `cloudStatus: error`.',
+        summary: 'List leases with pending cleanup and their provider status',
+        description:
+          'Without `state`, lists leases that still have a resource to delete, live ones first. A failed provider read gives `cloudStatus: error`.',
         tags,
         querystring: debtQuery,
-        response: answers({ 200: answer('A row per lease.', { audits: Type.Array(ref(Audit)) }) }),
+        response: answers({ 200: answer('One row per lease.', { audits: Type.Array(ref(Audit)) }) }),
       },
     },
     async (request) => ({
@@ -53,12 +54,12 @@ export const adminLeaseRoutes = (app: Api, { context, closing }: Wiring): void =
     {
       schema: {
         operationId: 'adminReleaseLease',
-        summary: "End anybody's lease",
+        summary: 'Release a lease of any owner',
         tags,
         params: leaseKey,
         querystring: nothing,
         body: adminReleaseBody,
-        response: answers({ 200: oneLease('The lease, released.') }),
+        response: answers({ 200: oneLease('The released lease.') }),
       },
     },
     async (request) => ({ lease: await adminRelease(context, request.actor, request.params.id, withoutNulls(request.body).delete) }),
@@ -69,14 +70,14 @@ export const adminLeaseRoutes = (app: Api, { context, closing }: Wiring): void =
     {
       schema: {
         operationId: 'adminDeleteLease',
-        summary: "End anybody's lease, and wait up to 55 s until its box is gone",
+        summary: 'Release a lease of any owner and wait up to 55 s for its box to be deleted',
         tags,
         params: leaseKey,
         querystring: nothing,
         body: nothing,
         response: answers({
-          200: oneLease('The box is proved gone.'),
-          202: oneLease('The removal goes on: `cleanup` tells how far it is.'),
+          200: oneLease('Deletion of the box was verified.'),
+          202: oneLease('The removal is still in progress: see `cleanup`.'),
         }),
       },
     },

@@ -17,7 +17,9 @@ export const auditRoutes = (app: Api, { context, closing }: Wiring): void => {
         summary: 'List audit records, newest first',
         tags,
         querystring: auditQuery,
-        response: answers({ 200: answer('Intents, outcomes, proofs, and what operators did.', { records: Type.Array(ref(AuditRecord)) }) }),
+        response: answers({
+          200: answer('Deletion intents, outcomes, verifications and operator actions.', { records: Type.Array(ref(AuditRecord)) }),
+        }),
       },
     },
     async (request) => ({
@@ -30,12 +32,12 @@ export const auditRoutes = (app: Api, { context, closing }: Wiring): void => {
     {
       schema: {
         operationId: 'verifyAudit',
-        summary: 'Verify the chain over the audit',
+        summary: 'Verify the audit hash chain',
         description:
-          'Works out every hash anew, up to `limit` records: unless `complete`, go on with `from` set to `to`. A chain that does not hold is an answer like any other: look at `ok`.',
+          'Recomputes the hashes of up to `limit` records. Unless `complete` is true, continue with `from` set to `to`. A broken chain is not an HTTP error: check `ok`.',
         tags,
         querystring: verifyQuery,
-        response: answers({ 200: answer('How far it holds.', { verification: ref(AuditVerification) }) }),
+        response: answers({ 200: answer('The verification result.', { verification: ref(AuditVerification) }) }),
       },
     },
     async (request, reply) => ({
@@ -53,7 +55,7 @@ export const auditRoutes = (app: Api, { context, closing }: Wiring): void => {
     {
       schema: {
         operationId: 'getReceipt',
-        summary: 'The evidence that a deletion stood on',
+        summary: 'Read the audit trail of a deletion',
         tags,
         params: receiptKey,
         querystring: nothing,

@@ -16,7 +16,7 @@ export const fleetRoutes = (app: Api, { context }: Wiring): void => {
         summary: 'List fleets',
         tags,
         querystring: ofProject,
-        response: answers({ 200: answer('By project and name; draining ones too.', { fleets: Type.Array(ref(Fleet)) }) }),
+        response: answers({ 200: answer('Sorted by project and name. Includes draining fleets.', { fleets: Type.Array(ref(Fleet)) }) }),
       },
     },
     async (request) => ({ fleets: await listFleets(context, request.actor, request.query.project) }),
@@ -26,7 +26,7 @@ export const fleetRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'createFleet',
-        summary: 'Keep boxes of a backend ready',
+        summary: 'Create a fleet (a warm pool of boxes)',
         tags,
         querystring: nothing,
         body: fleetBody,
@@ -44,13 +44,13 @@ export const fleetRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'scaleFleet',
-        summary: 'Change how many are kept ready, pause a fleet, or let it go on',
-        description: 'Any word but a pause ends a hold of the churn breaker.',
+        summary: 'Scale, pause or resume a fleet',
+        description: 'Any change except a pause resets the churn breaker.',
         tags,
         params: byName,
         querystring: ofProject,
         body: fleetChangeBody,
-        response: answers({ 200: answer('The fleet, as it is from now on.', { fleet: ref(Fleet) }) }),
+        response: answers({ 200: answer('The updated fleet.', { fleet: ref(Fleet) }) }),
       },
     },
     async (request) => ({
@@ -62,12 +62,13 @@ export const fleetRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'deleteFleet',
-        summary: 'Let a fleet drain',
-        description: 'Nothing more is made, and what nobody holds is taken back. Leases on its boxes go on, and their boxes go with them.',
+        summary: 'Drain and delete a fleet',
+        description:
+          'Stops creating boxes and deletes the unleased ones. Existing leases continue, and their boxes are deleted when they end.',
         tags,
         params: byName,
         querystring: ofProject,
-        response: answers({ 200: answer('The fleet, draining.', { fleet: ref(Fleet) }) }),
+        response: answers({ 200: answer('The draining fleet.', { fleet: ref(Fleet) }) }),
       },
     },
     async (request) => ({ fleet: await deleteFleet(context, request.actor, request.params.name, request.query.project) }),

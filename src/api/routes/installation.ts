@@ -12,7 +12,7 @@ export const installationRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'installation',
-        summary: 'Which installation this is, and what stops its removals',
+        summary: 'Read the installation identity and what blocks its removals',
         tags,
         querystring: nothing,
         response,
@@ -25,7 +25,7 @@ export const installationRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'adoptInstallation',
-        summary: 'Go on with this database',
+        summary: 'Adopt this database as authoritative and resume removals',
         tags,
         querystring: nothing,
         body: adoptBody,
@@ -39,7 +39,7 @@ export const installationRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'forkInstallation',
-        summary: 'Make this database a new installation, which holds nothing',
+        summary: 'Fork this database into a new installation that owns no resources',
         tags,
         querystring: nothing,
         body: forkBody,
@@ -55,7 +55,7 @@ export const installationRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'rotateKey',
-        summary: 'Make a new key for the keyed tag',
+        summary: 'Rotate the tag signing key',
         tags,
         querystring: nothing,
         body: reasonBody,

@@ -42,13 +42,13 @@ const oneLease = (description: string) => answer(description, { lease: ref(Lease
 const created = (description: string) =>
   answer(description, {
     lease: ref(Lease),
-    leaseToken: text({ description: 'May beat and release this lease, nothing else.' }),
+    leaseToken: text({ description: 'Can only renew and release this lease.' }),
     warnings: may(Type.Array(text())),
   })
 const createAnswers = answers({
-  200: created('The same request came before; the lease is active.'),
-  201: created('Made and active.'),
-  202: created('Made, and still provisioning: look again.'),
+  200: created('The request repeats an earlier one; the lease is active.'),
+  201: created('Created and active.'),
+  202: created('Created and still provisioning: poll the lease.'),
 })
 
 /** In steps, so that a closing server answers with what it knows. */
@@ -67,14 +67,14 @@ const wantsNoWait = (request: FastifyRequest): boolean =>
 /** A create whose lease has ended meanwhile: the lease comes with the error. */
 const refuseEnded = (lease: LeaseView, replayed: boolean): never => {
   if (lease.state === 'failed')
-    throw new LeaseholdError('create_failed', `${lease.id} could not be made: ${lease.failureError ?? 'no reason recorded'}`, {
+    throw new LeaseholdError('create_failed', `failed to create ${lease.id}: ${lease.failureError ?? 'no reason recorded'}`, {
       failureCode: lease.failureCode,
       lease,
     })
   if (replayed)
     throw new LeaseholdError(
       'lease_ended',
-      `${lease.id}, which this request made before, is ${lease.state}; send a new request for another`,
+      `this request already created ${lease.id}, which is now ${lease.state}; send a new request to get another lease`,
       { lease },
     )
   throw new LeaseholdError('lease_state_changed', `${lease.id} was ${lease.state} before it was ready`, { lease })
@@ -99,7 +99,7 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
         operationId: 'createLease',
         summary: 'Create a lease',
         description:
-          'Waits up to 55 s for the box; with `Prefer: respond-async` not at all. `create_failed` carries failureCode and the lease.',
+          'Waits up to 55 s for the box, or returns at once with `Prefer: respond-async`. A `create_failed` error includes failureCode and the lease.',
         tags,
         querystring: nothing,
         body: createBody,
@@ -114,8 +114,8 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
     {
       schema: {
         operationId: 'putLease',
-        summary: 'Create a lease under an id of your own choice',
-        description: 'Repeatable by its id: the same request answers the same lease, a different one is refused with lease_id_conflict.',
+        summary: 'Create a lease with a client-chosen id',
+        description: 'Idempotent by id: the same request returns the same lease, and a different one fails with lease_id_conflict.',
         tags,
         params: leaseId,
         querystring: nothing,
@@ -140,7 +140,7 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
         tags,
         querystring: leaseQuery,
         response: answers({
-          200: answer('The leases that this token may see.', { leases: Type.Array(ref(Lease)), unknown: unknownCount() }),
+          200: answer('The leases visible to this token.', { leases: Type.Array(ref(Lease)), unknown: unknownCount() }),
         }),
       },
     },
@@ -171,13 +171,13 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
       config: { access: 'lease' },
       schema: {
         operationId: 'heartbeat',
-        summary: 'Say that a lease is in use',
-        description: 'Refused once the end has come: nothing revives a lease.',
+        summary: 'Renew a lease (heartbeat)',
+        description: 'Fails once the lease has expired: an ended lease cannot be renewed.',
         tags,
         params: leaseKey,
         querystring: nothing,
         body: heartbeatBody,
-        response: answers({ 200: oneLease('The lease, touched.') }),
+        response: answers({ 200: oneLease('The renewed lease.') }),
       },
     },
     async (request) => ({ lease: await inHaste(() => beat(request.actor, request.params.id, withoutNulls(request.body))) }),
@@ -189,13 +189,13 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
       config: { access: 'lease' },
       schema: {
         operationId: 'releaseLease',
-        summary: 'Give a lease up',
-        description: 'Does not wait for the removal: `cleanup.state` tells. Safe to repeat.',
+        summary: 'Release a lease',
+        description: 'Does not wait for the removal: see `cleanup.state`. Idempotent.',
         tags,
         params: leaseKey,
         querystring: nothing,
         body: releaseBody,
-        response: answers({ 200: oneLease('The lease, released.') }),
+        response: answers({ 200: oneLease('The released lease.') }),
       },
     },
     async (request) => ({ lease: await releaseLease(context, request.actor, request.params.id, withoutNulls(request.body)) }),
@@ -206,14 +206,14 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
     {
       schema: {
         operationId: 'cancelCreate',
-        summary: 'Cancel a create',
-        description: 'Before, during or after it; a create that arrives later makes nothing.',
+        summary: 'Cancel a create request',
+        description: 'Works before, during or after the create request. A create request that arrives later has no effect.',
         tags,
         params: leaseId,
         querystring: nothing,
         body: cancelBody,
         response: answers({
-          200: answer('Cancelled, for good.', {
+          200: answer('Permanently cancelled.', {
             canceledCreate: Type.Object({
               version: Type.Integer(),
               requestedLeaseID: text(),
@@ -233,11 +233,11 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
     {
       schema: {
         operationId: 'accessLease',
-        summary: 'How to reach into the box',
+        summary: 'Read the connection details of the box',
         tags,
         params: leaseKey,
         querystring: nothing,
-        response: answers({ 200: answer('The way in.', { access: ref(Access), holder: may(Holder) }) }),
+        response: answers({ 200: answer('The connection details.', { access: ref(Access), holder: may(Holder) }) }),
       },
     },
     async (request) => accessTo(context, request.actor, request.params.id),

@@ -15,13 +15,13 @@ export const planRoutes = (app: Api, { context, closing }: Wiring): void => {
     {
       schema: {
         operationId: 'makePlans',
-        summary: 'Plan what could be taken back now, and begin nothing',
+        summary: 'Create deletion plans without deleting anything',
         description:
-          'Lists each backend and writes down what has ended its quarantine, whatever mode and limits say. It waits for an approval.',
+          'Lists each backend and plans the deletion of orphans whose quarantine has ended, regardless of the sweep mode and limits. The plans wait for approval.',
         tags,
         querystring: nothing,
         body: planBody,
-        response: answers({ 200: many('One per backend that has something to take back.') }),
+        response: answers({ 200: many('One plan per backend that has resources to delete.') }),
       },
     },
     async (request, reply) => ({
@@ -34,10 +34,10 @@ export const planRoutes = (app: Api, { context, closing }: Wiring): void => {
     {
       schema: {
         operationId: 'listPlans',
-        summary: 'List plans, the newest first',
+        summary: 'List plans, newest first',
         tags,
         querystring: planQuery,
-        response: answers({ 200: many('The plans that this token may see.') }),
+        response: answers({ 200: many('The plans visible to this token.') }),
       },
     },
     async (request) => ({
@@ -50,7 +50,7 @@ export const planRoutes = (app: Api, { context, closing }: Wiring): void => {
     {
       schema: {
         operationId: 'getPlan',
-        summary: 'Read a plan with the proof of each removal',
+        summary: 'Read a plan with the evidence for each removal',
         tags,
         params: planId,
         querystring: nothing,
@@ -65,14 +65,14 @@ export const planRoutes = (app: Api, { context, closing }: Wiring): void => {
     {
       schema: {
         operationId: 'approvePlan',
-        summary: 'Approve exactly this plan',
+        summary: 'Approve a plan',
         description:
-          'For approvers and admins. A sweep is asked for, which begins what did not change since; the rest is dropped, and nothing is added.',
+          'For approvers and admins. Requests a sweep, which starts removing the targets that are unchanged since the plan was created. Changed targets are dropped, and none are added.',
         tags,
         params: planId,
         querystring: nothing,
         body: approveBody,
-        response: answers({ 200: one('The plan, approved.') }),
+        response: answers({ 200: one('The approved plan.') }),
       },
     },
     async (request) => ({
@@ -85,14 +85,14 @@ export const planRoutes = (app: Api, { context, closing }: Wiring): void => {
     {
       schema: {
         operationId: 'dropPlan',
-        summary: 'Take a plan back, as far as nothing of it was called',
+        summary: 'Cancel a plan',
         description:
-          'For approvers and admins. What did not begin never does; removals that began without a call are closed, and are orphans again, counted from the beginning.',
+          'For approvers and admins. Pending removals never start. Started removals that have not called the provider yet are closed; their resources become orphans again and restart their quarantine.',
         tags,
         params: planId,
         querystring: nothing,
         body: approveBody,
-        response: answers({ 200: one('The plan, as far as it stands.') }),
+        response: answers({ 200: one('The plan after the cancellation.') }),
       },
     },
     async (request) => ({

@@ -16,7 +16,7 @@ export const projectRoutes = (app: Api, { context }: Wiring): void => {
         summary: 'List projects',
         tags,
         querystring: nothing,
-        response: answers({ 200: answer('By name; deleted ones too.', { projects: Type.Array(ref(Project)) }) }),
+        response: answers({ 200: answer('Sorted by name. Includes deleted projects.', { projects: Type.Array(ref(Project)) }) }),
       },
     },
     async (request) => ({ projects: await listProjects(context, request.actor) }),
@@ -26,7 +26,7 @@ export const projectRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'createProject',
-        summary: 'Make a project',
+        summary: 'Create a project',
         tags,
         querystring: nothing,
         body: projectBody,
@@ -45,11 +45,11 @@ export const projectRoutes = (app: Api, { context }: Wiring): void => {
       schema: {
         operationId: 'deleteProject',
         summary: 'Delete a project that has no live lease',
-        description: 'It drains: its backends stay until nothing of ours is left there. `default` is never deleted.',
+        description: 'The project drains: its backends remain until they have no managed resources. `default` cannot be deleted.',
         tags,
         params: byName,
         querystring: nothing,
-        response: answers({ 200: answer('The project, deleted.', { project: ref(Project) }) }),
+        response: answers({ 200: answer('The deleted project.', { project: ref(Project) }) }),
       },
     },
     async (request) => ({ project: await deleteProject(context, request.actor, request.params.name) }),
@@ -66,7 +66,9 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
         summary: 'List backends',
         tags,
         querystring: ofProject,
-        response: answers({ 200: answer('By project and name; draining ones too.', { backends: Type.Array(ref(Backend)) }) }),
+        response: answers({
+          200: answer('Sorted by project and name. Includes draining backends.', { backends: Type.Array(ref(Backend)) }),
+        }),
       },
     },
     async (request) => ({ backends: await listBackends(context, request.actor, request.query.project) }),
@@ -77,8 +79,7 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
       schema: {
         operationId: 'addBackend',
         summary: 'Add a backend',
-        description:
-          'The account behind it is read back from the provider first; one that can not be read is refused with backend_unavailable.',
+        description: 'Queries the provider for the account first, and fails with backend_unavailable if the account cannot be read.',
         tags,
         querystring: nothing,
         body: backendBody,
@@ -96,12 +97,12 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'deleteBackend',
-        summary: 'Let a backend drain',
-        description: 'It takes no new lease. Refused with in_use while live leases are on it.',
+        summary: 'Drain and delete a backend',
+        description: 'A draining backend accepts no new leases. Fails with in_use while the backend has live leases.',
         tags,
         params: byName,
         querystring: ofProject,
-        response: answers({ 200: answer('The backend, draining.', { backend: ref(Backend) }) }),
+        response: answers({ 200: answer('The draining backend.', { backend: ref(Backend) }) }),
       },
     },
     async (request) => ({ backend: await deleteBackend(context, request.actor, request.params.name, request.query.project) }),

@@ -14,7 +14,7 @@ export const volumeRoutes = (app: Api, door: () => PruneDoor): void => {
     {
       schema: {
         operationId: 'listVolumeCoverage',
-        summary: 'Node by node, what became of the volumes of releases that are being removed',
+        summary: 'List per-node volume cleanup for releases being removed',
         tags,
         querystring: volumesQuery,
         response: answers({ 200: answer('Newest first.', { coverage: Type.Array(ref(VolumeCoverage)) }) }),
@@ -30,12 +30,12 @@ export const volumeRoutes = (app: Api, door: () => PruneDoor): void => {
     {
       schema: {
         operationId: 'acknowledgeVolumes',
-        summary: 'Give up the volumes of a release on a node that has left the Swarm',
-        description: 'No volume is deleted: the removal stops waiting for that node. Audited.',
+        summary: 'Skip the volumes of a release on a node that has left the Swarm',
+        description: 'Deletes no volume: the removal stops waiting for that node. Audited.',
         tags,
         querystring: nothing,
         body: acknowledgeBody,
-        response: answers({ 200: answer('With the acknowledgement.', { coverage: ref(VolumeCoverage) }) }),
+        response: answers({ 200: answer('The volume cleanup status, including the acknowledgement.', { coverage: ref(VolumeCoverage) }) }),
       },
     },
     async ({ actor, body }) => {

@@ -18,7 +18,7 @@ export const pruneRoutes = (app: Api, wiring: Wiring): void => {
     if (wiring.prune !== null) return wiring.prune
     throw new LeaseholdError(
       'applications_disabled',
-      'this coordinator follows no applications: start it with --appset-file, --appset-dir or --appset-repo, or set one of them in leasehold.yml',
+      'this coordinator has no app set: start it with --appset-file, --appset-dir or --appset-repo, or set one of them in leasehold.yml',
     )
   }
   readRoutes(app, door)
@@ -37,10 +37,10 @@ const readRoutes = (app: Api, door: Door): void => {
     {
       schema: {
         operationId: 'pruneStatus',
-        summary: 'The app set, its applications, and the Swarms that they go to',
+        summary: 'Read the status of the app set, its applications and their Swarms',
         tags,
         querystring: nothing,
-        response: answers({ 200: answer('As the process that works wrote it last.', { status: ref(schemas.PruneStatus) }) }),
+        response: answers({ 200: answer('The status last recorded by the active controller.', { status: ref(schemas.PruneStatus) }) }),
       },
     },
     async ({ actor }) => {
@@ -53,10 +53,10 @@ const readRoutes = (app: Api, door: Door): void => {
     {
       schema: {
         operationId: 'listSwarms',
-        summary: 'The Swarms of this installation, and whether it may write there',
+        summary: 'List the Swarms and whether this installation may write to them',
         tags,
         querystring: nothing,
-        response: answers({ 200: answer('All that the settings name.', { swarms: Type.Array(ref(schemas.SwarmPlace)) }) }),
+        response: answers({ 200: answer('All configured Swarms.', { swarms: Type.Array(ref(schemas.SwarmPlace)) }) }),
       },
     },
     async ({ actor }) => {
@@ -102,11 +102,11 @@ const readRoutes = (app: Api, door: Door): void => {
     {
       schema: {
         operationId: 'diffApplication',
-        summary: 'What the newest pass found to differ',
+        summary: 'Read the diff from the latest reconciliation',
         tags,
         params: schemas.byApplication,
         querystring: nothing,
-        response: answers({ 200: answer('The plan of the newest pass.', { diff: ref(schemas.Diff) }) }),
+        response: answers({ 200: answer('The plan from the latest reconciliation.', { diff: ref(schemas.Diff) }) }),
       },
     },
     async ({ actor, params }) => {
@@ -119,7 +119,7 @@ const readRoutes = (app: Api, door: Door): void => {
     {
       schema: {
         operationId: 'applicationHistory',
-        summary: 'The revisions of its releases, from the records on its Swarm',
+        summary: 'List the release revisions of an application, from its Swarm records',
         tags,
         params: schemas.byApplication,
         querystring: nothing,
@@ -142,12 +142,12 @@ const planRoute = (app: Api, { closing }: Wiring, door: Door): void => {
         operationId: 'planApplications',
         summary: 'Plan one application, or all of them, now',
         description:
-          'Fetches, renders and compares, and writes nothing anywhere. The hash of a plan names exactly what it would do. A plan that could not be made is `failed`, and says nothing of what would be done.',
+          'Fetches, renders and compares without writing anything. The plan hash identifies the exact changes. If planning fails, the plan is `failed` and the changes are unknown.',
         tags,
         querystring: nothing,
         body: schemas.planBody,
         response: answers({
-          200: answer('One for each application, then one for each Swarm on which prune has found something.', {
+          200: answer('One plan per application, then one per Swarm that has prune candidates.', {
             plans: Type.Array(schemas.PlanAnswer),
           }),
         }),
@@ -157,7 +157,7 @@ const planRoute = (app: Api, { closing }: Wiring, door: Door): void => {
       mayPlan(actor)
       const { service } = door()
       if (underway >= plansAtOnce)
-        throw new LeaseholdError('rate_limited', `${underway} plans are being made already: try again when one has ended`, {
+        throw new LeaseholdError('rate_limited', `${underway} plans are already in progress; retry when one has finished`, {
           retryAfterSeconds: 2,
         })
       underway++
@@ -177,9 +177,9 @@ const applyRoute = (app: Api, door: Door): void => {
     {
       schema: {
         operationId: 'applyApplication',
-        summary: 'Ask for a sync of one application',
+        summary: 'Request a sync of an application',
         description:
-          'The process that works carries it out. With `approve` exactly that plan is, or nothing: what differs by then ends it as `changed`. Nothing is deleted by it.',
+          'The active controller runs the sync. With `approve`, it applies exactly that plan, or ends as `changed` without applying anything if the plan differs by then. A sync deletes nothing.',
         tags,
         params: schemas.byApplication,
         querystring: nothing,
@@ -203,7 +203,7 @@ const sweepRoutes = (app: Api, door: Door): void => {
     {
       schema: {
         operationId: 'explainPrune',
-        summary: 'Why something is pruned, or is not',
+        summary: 'Explain why a resource is or is not pruned',
         tags,
         params: byKey,
         querystring: nothing,
@@ -221,8 +221,9 @@ const sweepRoutes = (app: Api, door: Door): void => {
     {
       schema: {
         operationId: 'letApplicationPass',
-        summary: 'Let prune go on although this application can not be planned',
-        description: 'For a day, or until the application or its commit changes. What it declared last stays spared. Audited.',
+        summary: 'Override the prune block from an application that cannot be planned',
+        description:
+          'Lasts for one day, or until the application or its commit changes. The resources it last declared stay protected. Audited.',
         tags,
         params: schemas.byApplication,
         querystring: nothing,
@@ -243,8 +244,9 @@ const controllerRoutes = (app: Api, door: Door): void => {
     {
       schema: {
         operationId: 'reclaimController',
-        summary: 'Give the controller id to this installation',
-        description: 'Only where the key that registered it is lost: the instance that holds it must run nowhere any more. Audited.',
+        summary: 'Reassign the controller id to this installation',
+        description:
+          'Use only if the key that registered the id is lost. The instance that owns the id must no longer be running. Audited.',
         tags,
         querystring: nothing,
         body: schemas.reclaimBody,
@@ -262,8 +264,8 @@ const controllerRoutes = (app: Api, door: Door): void => {
     {
       schema: {
         operationId: 'adoptController',
-        summary: 'Move the releases of another controller id to this one',
-        description: 'After the id was changed, or the other one was given up. No object is touched. Audited.',
+        summary: 'Adopt the releases of another controller id',
+        description: 'Use after changing the id or retiring the other controller. No deployed object is modified. Audited.',
         tags,
         querystring: nothing,
         body: schemas.adoptControllerBody,
@@ -281,8 +283,9 @@ const controllerRoutes = (app: Api, door: Door): void => {
     {
       schema: {
         operationId: 'claimRelease',
-        summary: 'Give the revisions of a declared release their stamps back',
-        description: 'Of exactly what the fingerprint in the status stands for. Neither content nor objects are touched. Audited.',
+        summary: 'Restore the ownership labels on the revisions of a declared release',
+        description:
+          'Applies only to the revisions identified by the fingerprint in the status. Their content and the deployed objects are not modified. Audited.',
         tags,
         params: schemas.byApplication,
         querystring: nothing,

@@ -25,12 +25,12 @@ import { findingFilters } from '../schemas/sweeps.ts'
 import { Event, Finding, Instance, instanceStates } from '../schemas/views.ts'
 
 const tags = ['reads']
-const project = may(text({ minLength: 1, description: 'Only of this project.' }))
+const project = may(text({ minLength: 1, description: 'Filter by project.' }))
 const after = may(
   text({
     pattern: '^(newest|\\d{1,15})$',
     [expected]: 'the number of an event, or "newest"',
-    description: 'Only what came after this event; `newest`: only what comes. Missing: from the beginning.',
+    description: 'Return events after this one; `newest`: only future events. Default: from the beginning.',
   }),
 )
 const before = may(
@@ -38,14 +38,14 @@ const before = may(
     pattern: '^(newest|\\d{1,15})$',
     [expected]: 'the number of an event, or "newest"',
     description:
-      'Backwards: the newest ones before this event, still oldest first; `newest`: the newest of all. Does not wait, and does not go with `after`.',
+      'Page backwards: return the latest events before this one, oldest first; `newest`: the latest events overall. Does not wait, and cannot be combined with `after`.',
   }),
 )
-const target = may(text({ minLength: 1, description: 'Only about this id or name, which may be gone long since.' }))
+const target = may(text({ minLength: 1, description: 'Filter by subject id or name, including deleted subjects.' }))
 
 export const readRoutes = (app: Api, { context, closing }: Wiring): void => {
   const watch = createFeedWatch(context.store, (error) =>
-    context.log.warn({ error: errorText(error) }, 'the feed could not be looked at; trying again'),
+    context.log.warn({ error: errorText(error) }, 'failed to poll the event feed; retrying'),
   )
 
   app.get(
@@ -57,7 +57,7 @@ export const readRoutes = (app: Api, { context, closing }: Wiring): void => {
         tags,
         querystring: closed({ state: may(oneOf(instanceStates)), project, ...reportFilters, limit: limit() }),
         response: answers({
-          200: answer('The instances that this token may see.', { instances: Type.Array(ref(Instance)), unknown: unknownCount() }),
+          200: answer('The instances visible to this token.', { instances: Type.Array(ref(Instance)), unknown: unknownCount() }),
         }),
       },
     },
@@ -90,7 +90,9 @@ export const readRoutes = (app: Api, { context, closing }: Wiring): void => {
         summary: 'List findings, last seen first',
         tags,
         querystring: closed({ state: may(oneOf(['open', 'resolved'])), ...findingFilters, ...reportFilters, project, limit: limit() }),
-        response: answers({ 200: answer('What needs time or a person.', { findings: Type.Array(ref(Finding)), unknown: unknownCount() }) }),
+        response: answers({
+          200: answer('Findings that are waiting or need manual review.', { findings: Type.Array(ref(Finding)), unknown: unknownCount() }),
+        }),
       },
     },
     async (request) => {
@@ -104,18 +106,20 @@ export const readRoutes = (app: Api, { context, closing }: Wiring): void => {
     {
       schema: {
         operationId: 'listEvents',
-        summary: 'Read the feed of events, oldest first',
+        summary: 'Read the event feed, oldest first',
         description:
-          'Go on with `after` set to `next`. With `waitSeconds` the answer comes with the first event, or empty when the time is over.',
+          'Continue with `after` set to `next`. With `waitSeconds`, the response is sent at the first event, or empty on timeout.',
         tags,
         querystring: closed({ after, before, limit: limit(), target, project, waitSeconds }),
-        response: answers({ 200: answer('Events, and where to go on.', { events: Type.Array(ref(Event)), next: whole() }) }),
+        response: answers({
+          200: answer('Events and the cursor for the next request.', { events: Type.Array(ref(Event)), next: whole() }),
+        }),
       },
     },
     async (request, reply) => {
       const { after: from = '0', before: until, limit: most = defaultLimit, waitSeconds: wait = 0, ...filter } = request.query
       if (until !== undefined && request.query.after !== undefined)
-        throw new LeaseholdError('bad_request', 'before: leave out one of before and after')
+        throw new LeaseholdError('bad_request', 'before: cannot be combined with after')
       const backwards = until === undefined ? {} : { before: until === 'newest' ? ('newest' as const) : Number(until) }
       const waiting = { waitMs: wait * 1000, signal: wait > 0 ? untilGone(reply, closing) : closing }
       return readFeed(context, watch, request.actor, {

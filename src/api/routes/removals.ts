@@ -22,10 +22,14 @@ export const removalRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'listRemovals',
-        summary: 'List removals that are neither proved gone nor closed',
+        summary: 'List unfinished removals',
         tags,
         querystring: removalQuery,
-        response: answers({ 200: answer('What is stuck first, then the oldest.', { removals: Type.Array(ref(Removal)) }) }),
+        response: answers({
+          200: answer('Removals that are neither verified nor closed: stuck ones first, then the oldest.', {
+            removals: Type.Array(ref(Removal)),
+          }),
+        }),
       },
     },
     async (request) => ({
@@ -52,10 +56,10 @@ export const removalRoutes = (app: Api, { context }: Wiring): void => {
     '/v1/removals/:id/acknowledge-absence',
     word(acknowledgeBody, {
       operationId: 'acknowledgeAbsence',
-      summary: 'Answer for what is gone, so that the removal goes on',
+      summary: 'Acknowledge missing resources and resume the removal',
       description:
-        'For approvers and admins. Bound to the fingerprint: a removal that changed meanwhile is refused. Each absence is read once more before anything else is touched.',
-      answered: 'The removal, which goes on.',
+        'For approvers and admins. Fails if the removal no longer matches the fingerprint. Each missing resource is checked again before anything else is deleted.',
+      answered: 'The resumed removal.',
     }),
     async (request) => ({ removal: await acknowledgeAbsence(context, request.actor, request.params.id, request.body) }),
   )
@@ -64,10 +68,10 @@ export const removalRoutes = (app: Api, { context }: Wiring): void => {
     '/v1/removals/:id/close',
     word(closeBody, {
       operationId: 'closeRemoval',
-      summary: 'End a removal that was given up, is held or waits for a person',
+      summary: 'Close a removal that has exhausted its retries, is blocked or needs manual review',
       description:
-        'For approvers and admins. Of what a sweep found also one of which no call was made yet. Nothing is proved by it; what it left is taken back only where a sweep finds it to be a whole group.',
-      answered: 'The removal, closed, with what it leaves behind.',
+        'For approvers and admins. A removal started by a sweep can also be closed before its first provider call. Closing does not verify deletion. Remaining resources are deleted only if a sweep finds them as a complete group.',
+      answered: 'The closed removal and the resources it leaves behind.',
     }),
     async (request) => ({ removal: await closeRemoval(context, request.actor, request.params.id, request.body) }),
   )

@@ -18,7 +18,7 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
       config: { access: 'public' },
       schema: {
         operationId: 'health',
-        summary: 'Does the process answer?',
+        summary: 'Liveness check',
         tags,
         security: [],
         querystring: nothing,
@@ -30,10 +30,10 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
 
   const trouble = async (): Promise<{ error: string; message: string } | null> => {
     const database = await withDeadline('the database', readyDeadlineMs, closing, () => databaseTrouble(context)).catch(errorText)
-    if (database !== null) return { error: 'database_unavailable', message: 'the database does not answer' }
+    if (database !== null) return { error: 'database_unavailable', message: 'the database is unavailable' }
     return (await engine.ready())
       ? null
-      : { error: 'not_ready', message: 'the pipelines do not run: the coordinator is starting or stopping' }
+      : { error: 'not_ready', message: 'the pipelines are not running: the coordinator is starting or stopping' }
   }
 
   app.get(
@@ -42,11 +42,11 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
       config: { access: 'public' },
       schema: {
         operationId: 'ready',
-        summary: 'Does the database answer, and do the pipelines run?',
+        summary: 'Readiness check of the database and the pipelines',
         tags,
         security: [],
         querystring: nothing,
-        response: answers({ 200: answer('They do.', { status: oneOf(['ready']) }), 503: ref(ErrorAnswer) }),
+        response: answers({ 200: answer('The coordinator is ready.', { status: oneOf(['ready']) }), 503: ref(ErrorAnswer) }),
       },
     },
     async (_request, reply) => {
@@ -62,10 +62,10 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
     {
       schema: {
         operationId: 'status',
-        summary: 'The state of the coordinator',
+        summary: 'Read the coordinator status',
         tags,
         querystring: nothing,
-        response: answers({ 200: answer('Its state.', { status: ref(Status) }) }),
+        response: answers({ 200: answer('The coordinator status.', { status: ref(Status) }) }),
       },
     },
     async (request) => ({ status: await readStatus(context, request.actor, { version, expiryPaused: engine.awake.paused() }) }),
@@ -76,10 +76,10 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
     {
       schema: {
         operationId: 'doctor',
-        summary: 'What works and what does not, with a remedy each',
+        summary: 'Run diagnostic checks and suggest fixes',
         tags,
         querystring: nothing,
-        response: answers({ 200: answer('One check each.', { checks: Type.Array(ref(Check)) }) }),
+        response: answers({ 200: answer('One entry per check.', { checks: Type.Array(ref(Check)) }) }),
       },
     },
     async (request) => ({ checks: await runDoctor(context, request.actor, dataFolder) }),
@@ -90,11 +90,11 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
     {
       schema: {
         operationId: 'metrics',
-        summary: 'The metrics, for Prometheus',
-        description: 'What this process counts is only for tokens of all projects.',
+        summary: 'Read Prometheus metrics',
+        description: 'Per-process metrics require a token for all projects.',
         tags,
         querystring: nothing,
-        response: answers({ 200: anything({ description: 'Text, in the exposition format of Prometheus' }) }),
+        response: answers({ 200: anything({ description: 'Prometheus text exposition format' }) }),
       },
     },
     async ({ actor }, reply) => {
@@ -111,7 +111,7 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
       config: { access: 'public' },
       schema: {
         operationId: 'openapi',
-        summary: 'This document',
+        summary: 'Read this OpenAPI document',
         tags,
         security: [],
         querystring: nothing,

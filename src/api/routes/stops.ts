@@ -15,7 +15,7 @@ export const holdRoutes = (app: Api, { context }: Wiring): void => {
         operationId: 'listHolds',
         summary: 'List holds',
         tags,
-        querystring: closed({ all: may(flag({ description: 'Removed and ended ones too.' })) }),
+        querystring: closed({ all: may(flag({ description: 'Includes removed and expired holds.' })) }),
         response: answers({ 200: answer('Newest first.', { holds: Type.Array(ref(Hold)) }) }),
       },
     },
@@ -26,7 +26,7 @@ export const holdRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'addHold',
-        summary: 'Keep something from being removed',
+        summary: 'Protect resources from deletion',
         tags,
         querystring: nothing,
         body: holdBody,
@@ -48,7 +48,7 @@ export const holdRoutes = (app: Api, { context }: Wiring): void => {
         tags,
         params: byId,
         querystring: nothing,
-        response: answers({ 200: answer('The hold, removed.', { hold: ref(Hold) }) }),
+        response: answers({ 200: answer('The removed hold.', { hold: ref(Hold) }) }),
       },
     },
     async (request) => ({ hold: await removeHold(context, request.actor, request.params.id) }),
@@ -75,7 +75,7 @@ export const freezeRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'addFreeze',
-        summary: 'Stop every removal, or those of a scope',
+        summary: 'Freeze removals globally or in one scope',
         tags,
         querystring: nothing,
         body: freezeBody,
@@ -93,12 +93,12 @@ export const freezeRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'removeFreeze',
-        summary: 'Let removals go on',
+        summary: 'Lift a freeze',
         tags,
         params: byScope,
         querystring: nothing,
         body: unfreezeBody,
-        response: answers({ 200: answer('The freeze that was lifted.', { freeze: ref(Freeze) }) }),
+        response: answers({ 200: answer('The lifted freeze.', { freeze: ref(Freeze) }) }),
       },
     },
     async (request) => ({ freeze: await removeFreeze(context, request.actor, request.params.scope, withoutNulls(request.body).reason) }),

@@ -17,22 +17,24 @@ export const sweepRoutes = (app: Api, { context, closing }: Wiring): void => {
     {
       schema: {
         operationId: 'requestSweep',
-        summary: 'Sweep one backend, or every one of a project, now',
+        summary: 'Sweep one backend, or all backends of a project, now',
         description:
-          'Waits up to 55 s for the certificates; a sweep that takes longer goes on. With `dryRun` nothing is written, and the answer comes when the listing has ended. With `letPass` an operator lets one backend’s implausible counts pass, which is audited.',
+          'Waits up to 55 s for the sweep reports; a longer sweep continues in the background. With `dryRun`, nothing is written and the response is sent when the listing finishes. With `letPass`, an operator overrides one backend’s failed inventory sanity check, which is audited.',
         tags,
         querystring: nothing,
         body: sweepBody,
-        response: answers({ 200: list('One per backend.'), 202: list('Some are still `pending`: read them later.') }),
+        response: answers({ 200: list('One report per backend.'), 202: list('Some sweeps are still `pending`: poll them.') }),
       },
     },
     async (request, reply) => {
       const { dryRun = false, letPass, ...input } = withoutNulls(request.body)
       const gone = untilGone(reply, closing)
       if (letPass !== undefined) {
-        if (dryRun) throw new LeaseholdError('bad_request', 'letPass: a dry run uses up nothing; leave out one of the two')
+        if (dryRun)
+          throw new LeaseholdError('bad_request', 'letPass: cannot be combined with dryRun, because a dry run does not consume an override')
         const { backend, ...rest } = input
-        if (backend === undefined) throw new LeaseholdError('bad_request', 'letPass: name the one backend whose counts may pass')
+        if (backend === undefined)
+          throw new LeaseholdError('bad_request', 'letPass: specify the backend whose inventory sanity check to override')
         await letCountsPass(context, request.actor, { ...rest, backend, reason: letPass })
       }
       if (dryRun) return { sweeps: await dryRunSweep(context, request.actor, input, gone) }
@@ -47,10 +49,10 @@ export const sweepRoutes = (app: Api, { context, closing }: Wiring): void => {
     {
       schema: {
         operationId: 'listSweeps',
-        summary: 'List the certificates of sweeps, newest first',
+        summary: 'List sweep reports, newest first',
         tags,
         querystring: sweepQuery,
-        response: answers({ 200: list('The sweeps that this token may see.') }),
+        response: answers({ 200: list('The sweeps visible to this token.') }),
       },
     },
     async (request) => ({
@@ -63,7 +65,7 @@ export const sweepRoutes = (app: Api, { context, closing }: Wiring): void => {
     {
       schema: {
         operationId: 'getSweep',
-        summary: 'Read the certificate of a sweep',
+        summary: 'Read a sweep report',
         tags,
         params: sweepId,
         querystring: nothing,
@@ -78,8 +80,8 @@ export const sweepRoutes = (app: Api, { context, closing }: Wiring): void => {
     {
       schema: {
         operationId: 'explain',
-        summary: 'Why something is judged as it is',
-        description: 'What no row of ours knows is looked at freshly, for operators: its location is listed, and nothing is written.',
+        summary: 'Explain the verdict on a resource',
+        description: 'For operators, a resource that is not in the database is looked up live by listing its location. Nothing is written.',
         tags,
         params: keyPath,
         querystring: nothing,

@@ -28,14 +28,14 @@ export const tokenRoutes = (app: Api, { context, forgetTokens }: Wiring): void =
     {
       schema: {
         operationId: 'createToken',
-        summary: 'Make a token',
+        summary: 'Create a token',
         tags,
         querystring: nothing,
         body: tokenBody,
         response: answers({
           201: answer('The token.', {
             token: ref(Token),
-            secret: text({ description: 'Shown this once: only its hash is kept.' }),
+            secret: text({ description: 'Shown only once: only its hash is stored.' }),
             warnings: may(Type.Array(text())),
           }),
         }),
@@ -53,11 +53,11 @@ export const tokenRoutes = (app: Api, { context, forgetTokens }: Wiring): void =
     {
       schema: {
         operationId: 'revokeToken',
-        summary: 'Revoke a token, at once and for good',
+        summary: 'Revoke a token immediately and permanently',
         tags,
         params: byId,
         querystring: nothing,
-        response: answers({ 200: answer('The token, revoked.', { token: ref(Token) }) }),
+        response: answers({ 200: answer('The revoked token.', { token: ref(Token) }) }),
       },
     },
     async (request) => {

@@ -18,22 +18,22 @@ import {
 } from './kinds.ts'
 import { targetTypes } from './views.ts'
 
-const name = { pattern: '^[a-z][a-z0-9-]{0,38}$', [expected]: 'a-z, 0-9 and -, at most 39, a letter first' }
+const name = { pattern: '^[a-z][a-z0-9-]{0,38}$', [expected]: 'at most 39 characters of a-z, 0-9 and -, starting with a letter' }
 const projectName = () => may(textOrNull({ minLength: 1, maxLength: 100 }))
-const reason = () => text({ minLength: 1, maxLength: 500, description: 'Why; shown wherever it stops something.' })
+const reason = () => text({ minLength: 1, maxLength: 500, description: 'The reason, shown wherever this blocks an action.' })
 const tenYears = 315_360_000
 
 export const tokenBody = closed({
-  name: text({ minLength: 1, maxLength: 63, description: 'The owner of what is made with it.' }),
+  name: text({ minLength: 1, maxLength: 63, description: 'The owner of leases created with this token.' }),
   role: oneOf(roles),
   project: may(
     textOrNull({
       minLength: 1,
       maxLength: 100,
-      description: "Missing or null: every project for an admin of every project, else the admin's own.",
+      description: "Missing or null: all projects if the admin's token covers all projects, otherwise the admin's project.",
     }),
   ),
-  expiresInSeconds: may(wholeOrNull({ minimum: 1, maximum: 316_224_000, description: 'Missing or null: until it is revoked.' })),
+  expiresInSeconds: may(wholeOrNull({ minimum: 1, maximum: 316_224_000, description: 'Missing or null: valid until revoked.' })),
 })
 export const projectBody = closed({ name: text(name) })
 export const backendBody = closed({
@@ -41,25 +41,27 @@ export const backendBody = closed({
   project: projectName(),
   provider: text({ minLength: 1, maxLength: 100 }),
   config: may(anythingOrNull()),
-  isDefault: may(flagOrNull({ description: 'Missing: true for the first of a project.' })),
+  isDefault: may(flagOrNull({ description: "Default: true for a project's first backend." })),
 })
 export const fleetBody = closed({
   name: text(name),
   project: projectName(),
-  backend: may(textOrNull({ minLength: 1, maxLength: 100, description: "Missing: the project's default." })),
-  size: whole({ minimum: 0, maximum: largestFleet, description: 'How many are to be ready.' }),
+  backend: may(textOrNull({ minLength: 1, maxLength: 100, description: "Default: the project's default backend." })),
+  size: whole({ minimum: 0, maximum: largestFleet, description: 'The desired number of ready boxes.' }),
   ttlSeconds: may(
     numberOrNull({
-      description: `What each must be able to give; default 5400, capped at ${longestFleetTtlSeconds} with a warning.`,
+      description: `The lease TTL that each ready box must still support; default 5400, capped at ${longestFleetTtlSeconds} with a warning.`,
       [expected]: 'a number of seconds, or null for the default',
       [nonFiniteIsNull]: true,
     }),
   ),
-  labels: may(textsOrNull({ description: 'Labels of the boxes; a lease has its own.' })),
+  labels: may(textsOrNull({ description: 'Labels for the boxes. Leases have their own labels.' })),
 })
 export const fleetChangeBody = closed({
   size: may(wholeOrNull({ minimum: 0, maximum: largestFleet })),
-  paused: may(flagOrNull({ description: 'true: nothing is made or replaced; false: it goes on, also after a hold.' })),
+  paused: may(
+    flagOrNull({ description: 'true: stop creating and replacing boxes; false: resume, also after the churn breaker has tripped.' }),
+  ),
 })
 export const holdBody = closed({
   targetType: oneOf(targetTypes),
@@ -69,16 +71,18 @@ export const holdBody = closed({
     description: 'A lease by id or slug, an instance by id or ref, a project, a scope, a resource as provider/location/native-id.',
   }),
   reason: reason(),
-  durationSeconds: may(wholeOrNull({ minimum: 1, maximum: tenYears, description: 'Missing or null: until it is removed.' })),
+  durationSeconds: may(wholeOrNull({ minimum: 1, maximum: tenYears, description: 'Missing or null: the hold lasts until removed.' })),
 })
 export const freezeBody = closed({
-  scope: may(textOrNull({ minLength: 1, maxLength: 500, description: 'Missing or `*`: every scope.' })),
+  scope: may(textOrNull({ minLength: 1, maxLength: 500, description: 'Missing or `*`: all scopes.' })),
   reason: reason(),
 })
-export const unfreezeBody = closed({ reason: may(textOrNull({ maxLength: 500, description: 'Kept in the audit.' })) })
+export const unfreezeBody = closed({ reason: may(textOrNull({ maxLength: 500, description: 'Recorded in the audit log.' })) })
 
 export const byId = closed({ id: text({ minLength: 1 }) })
 export const byName = closed({ name: text({ minLength: 1 }) })
 export const byScope = closed({ scope: text({ minLength: 1, description: 'A scope, or `*`.' }) })
-export const ofProject = closed({ project: may(text({ minLength: 1, description: 'Only of this project.' })) })
-export const waitSeconds = may(whole({ minimum: 0, maximum: 50, default: 0, description: 'Long poll: wait so long for the first event.' }))
+export const ofProject = closed({ project: may(text({ minLength: 1, description: 'Filter by project.' })) })
+export const waitSeconds = may(
+  whole({ minimum: 0, maximum: 50, default: 0, description: 'Long poll: seconds to wait for the first event.' }),
+)

@@ -22,14 +22,14 @@ import {
 const point = (description: string) => may(text({ pattern: '^\\d{1,15}:[0-9a-fA-F]{64}$', 'x-expected': 'SEQ:HASH', description }))
 
 export const auditQuery = closed({
-  removal: may(text({ minLength: 1, description: 'Only of this removal.' })),
-  project: may(text({ minLength: 1, description: 'Only of this project.' })),
+  removal: may(text({ minLength: 1, description: 'Filter by removal.' })),
+  project: may(text({ minLength: 1, description: 'Filter by project.' })),
   limit: limit(),
 })
 export const verifyQuery = closed({
-  from: point('Verified before: go on from here. Missing: from the beginning.'),
-  expect: point('What was kept elsewhere: the chain must have this hash at this number.'),
-  limit: may(whole({ minimum: 1, maximum: 1_000_000, default: 100_000, description: 'Look at so many records at most.' })),
+  from: point('The last record already verified, to continue from. Default: from the beginning.'),
+  expect: point('An externally stored checkpoint: the chain must have this hash at this sequence number.'),
+  limit: may(whole({ minimum: 1, maximum: 1_000_000, default: 100_000, description: 'The maximum number of records to verify.' })),
 })
 export const defaultVerifyLimit = 100_000
 export const receiptKey = closed({
@@ -40,7 +40,7 @@ export const receiptKey = closed({
   }),
 })
 
-const seqOrNull = () => wholeOrNull({ description: 'Its place in the chain; null: not sealed yet.' })
+const seqOrNull = () => wholeOrNull({ description: 'The position in the chain; null: not sealed yet.' })
 
 export const AuditRecord = component(
   'AuditRecord',
@@ -49,16 +49,16 @@ export const AuditRecord = component(
     seq: seqOrNull(),
     at: time(),
     kind: oneOf(auditKinds),
-    intentID: textOrNull({ description: 'Of an outcome: the intent that it answers.' }),
+    intentID: textOrNull({ description: 'For an outcome, the intent that it completes.' }),
     removalID: textOrNull(),
     project: textOrNull(),
     scope: textOrNull(),
     ref: textOrNull(),
     actor: text(),
     body: anything(),
-    hash: textOrNull({ description: 'SHA-256 over the hash before it and this record.' }),
+    hash: textOrNull({ description: 'SHA-256 of the previous hash and this record.' }),
   },
-  'What was about to be deleted, what came of it, or what an operator did. Kept for ever.',
+  'A deletion intent, a deletion outcome or an operator action. Retained permanently.',
 )
 
 const ChainPoint = Type.Object({ seq: whole(), hash: text() })
@@ -75,12 +75,12 @@ const problems = [
 ] as const
 
 const problem = Type.Unsafe<AuditProblemView | null>({
-  description: 'What breaks first; null: nothing.',
+  description: 'The first break in the chain; null: none.',
   type: ['object', 'null'],
   required: ['what', 'seq', 'recordID', 'message'],
   properties: {
     what: oneOf(problems),
-    seq: wholeOrNull({ description: 'Null: the chain itself is whole.' }),
+    seq: wholeOrNull({ description: 'Null: the chain itself is intact.' }),
     recordID: textOrNull(),
     message: text(),
   },
@@ -89,8 +89,8 @@ const problem = Type.Unsafe<AuditProblemView | null>({
 export const AuditVerification = component(
   'AuditVerification',
   {
-    ok: flag({ description: 'Nothing is wrong as far as was looked.' }),
-    complete: flag({ description: 'The end of the chain was reached; else ask again with `from` set to `to`.' }),
+    ok: flag({ description: 'The checked records have no errors.' }),
+    complete: flag({ description: 'true: the end of the chain was reached; false: continue with `from` set to `to`.' }),
     from: ChainPoint,
     to: ChainPoint,
     head: ChainPoint,
@@ -105,12 +105,12 @@ export const AuditVerification = component(
         removalID: textOrNull(),
         removalState: Type.Unsafe<(typeof removalStates)[number] | null>({ enum: [...removalStates, null] }),
       }),
-      { description: 'Intents without outcome, the first 100: what became of those calls was never learned.' },
+      { description: 'The first 100 intents with no recorded outcome. The results of those calls are unknown.' },
     ),
     danglingCount: whole(),
     unsealed: Type.Object({ count: whole(), oldestAt: timeOrNull() }),
   },
-  'How far the chain over the audit holds.',
+  'The result of verifying the audit hash chain.',
 )
 
 export const ReceiptRecord = component(
@@ -122,16 +122,16 @@ export const ReceiptRecord = component(
     seq: seqOrNull(),
     hash: textOrNull(),
     chain: oneOf(['verified', 'broken', 'cut', 'unsealed'], {
-      description: 'Does its hash follow from the record before it and its own text? `cut`: the record before it is missing.',
+      description: 'Whether the hash matches the previous record and this record’s content. `cut`: the previous record is missing.',
     }),
   },
-  'An audit record, and whether the chain holds there.',
+  'An audit record and the result of its hash check.',
 )
 
 export const ReceiptResource = component(
   'ReceiptResource',
   { location: text(), kind: text(), nativeID: text(), immutableID: text() },
-  'A resource as it was bound or read.',
+  'A resource as recorded when it was bound or read.',
 )
 
 const nullable = <T>(properties: Record<string, unknown>, description: string) =>
@@ -146,20 +146,20 @@ const found = nullable<ReceiptFoundView>(
     firstSeenAt: time(),
     lastSeenAt: time(),
     timesSeen: whole(),
-    sweepID: text({ description: 'The sweep whose certificate names it.' }),
+    sweepID: text({ description: 'The sweep whose report lists the resource.' }),
     listedAt: time(),
     coverage: Type.Array(Type.Object({ location: text(), kind: text(), state: text(), resources: whole() })),
-    certificate: nullable({ outcome: textOrNull(), guard: textOrNull() }, 'Null: it is not kept any more.'),
+    certificate: nullable({ outcome: textOrNull(), guard: textOrNull() }, 'Null: no longer retained.'),
     planID: textOrNull(),
     planSize: wholeOrNull(),
     planApproval: nullable(
       { approvedBy: text(), approvedAt: time(), reason: textOrNull(), madeBy: text() },
-      'Who let that plan begin. Null: it was within the limits, or that was not recorded.',
+      'Who approved the plan. Null: the plan was within the limits, or the approver was not recorded.',
     ),
     proofs: Type.Array(Type.Object({ resource: text(), attemptID: text(), by: text(), text: text() })),
     facts: Type.Array(Type.Object({ fact: text(), source: text(), at: timeOrNull() })),
   },
-  'What a sweep stood on; null: no sweep ordered it.',
+  'The evidence that the sweep was based on; null: the removal was not started by a sweep.',
 )
 
 const ReceiptCall = Type.Object({
@@ -169,16 +169,16 @@ const ReceiptCall = Type.Object({
   readState: textOrNull(),
   readTags: nullable<NonNullable<ReceiptCallView['readTags']>>(
     { ref: textOrNull(), installation: textOrNull(), attempt: textOrNull() },
-    'The tags that the read just before showed.',
+    'The tags read immediately before the call.',
   ),
   earlierGround: nullable<NonNullable<ReceiptCallView['earlierGround']>>(
     { cause: text(), orderedBy: text(), found },
-    'What it stood on, where the removal was gone on with on another ground since. Null: the removal’s own.',
+    'The basis for this call, if the removal later resumed on a different basis. Null: the same as the removal’s.',
   ),
   intent: ref(ReceiptRecord),
   answer: nullable<NonNullable<ReceiptCallView['answer']>>(
     { at: time(), kind: text(), detail: textOrNull(), requestID: textOrNull(), record: ref(ReceiptRecord) },
-    'Null: never learned.',
+    'Null: unknown.',
   ),
 })
 
@@ -188,7 +188,7 @@ export const ReceiptRemoval = component(
     removalID: text(),
     state: oneOf(removalStates),
     verdict: oneOf(['deleted', 'gone', 'already-absent', 'called', 'not-called', 'unknown'], {
-      description: '`unknown`: records of it are missing from the audit.',
+      description: '`unknown`: records of this removal are missing from the audit log.',
     }),
     summary: text(),
     name: text(),
@@ -211,10 +211,10 @@ export const ReceiptRemoval = component(
     calls: Type.Array(ReceiptCall),
     proofs: Type.Array(Type.Object({ at: time(), resource: ref(ReceiptResource), proof: text(), record: ref(ReceiptRecord) })),
     goneAt: timeOrNull(),
-    open: Type.Array(text(), { description: 'What is not settled yet, or was never recorded.' }),
-    missing: Type.Array(text(), { description: 'Records that must have been there and are not.' }),
+    open: Type.Array(text(), { description: 'Facts that are still pending or were never recorded.' }),
+    missing: Type.Array(text(), { description: 'Expected audit records that are missing.' }),
   },
-  'One removal: what it stood on, what was called, and by what its absence was known.',
+  'One removal: its basis, its provider calls and how the deletion was verified.',
 )
 
 export const Receipt = component(
@@ -224,11 +224,11 @@ export const Receipt = component(
     subject: text(),
     project: textOrNull(),
     at: time(),
-    whole: flag({ description: 'Every record that must be there is there, and the chain holds at each that is sealed.' }),
+    whole: flag({ description: 'All expected records are present, and the hash of every sealed record is verified.' }),
     summary: text(),
-    removals: Type.Array(ref(ReceiptRemoval), { description: 'Newest first, 50 at most; empty: no removal was ever ordered.' }),
+    removals: Type.Array(ref(ReceiptRemoval), { description: 'Newest first, at most 50; empty: no removal was ever requested.' }),
   },
-  'The evidence that deletions stood on.',
+  'The audit trail of a resource’s deletions.',
 )
 
 export const auditComponents = [AuditRecord, AuditVerification, ReceiptRecord, ReceiptResource, ReceiptRemoval, Receipt]

@@ -4,44 +4,44 @@ import { closed, component, may, oneOf, ref, text, textOrNull, time, timeOrNull,
 
 export const Stop = component(
   'Stop',
-  { scope: text({ description: '`*`: every scope.' }), code: oneOf(['elsewhere', 'rewound']), why: text(), since: time() },
-  'No removal begins there, until a person says which database is the true one.',
+  { scope: text({ description: '`*`: all scopes.' }), code: oneOf(['elsewhere', 'rewound']), why: text(), since: time() },
+  'No removal starts in this scope until an admin confirms which database is authoritative.',
 )
 const Key = component(
   'Key',
   { id: text(), createdAt: time(), retiredAt: timeOrNull() },
-  'A key of the keyed tag; its secret is never shown. A retired one makes no new tags, and verifies on.',
+  'A tag signing key; its secret is never shown. A retired key signs no new tags but still verifies existing ones.',
 )
 export const Installation = component(
   'Installation',
   {
     installation: text(),
-    epoch: whole({ description: 'Counted up at each start and adoption.' }),
+    epoch: whole({ description: 'Incremented at each start and adoption.' }),
     createdAt: time(),
     adoptedAt: timeOrNull(),
     former: Type.Array(text(), { description: 'Ids that this database had before it was forked.' }),
     heldSince: timeOrNull(),
-    place: textOrNull({ description: 'Where it lived when it was last found right.' }),
-    found: text({ description: 'Where it is now.' }),
+    place: textOrNull({ description: 'The last confirmed location of the database.' }),
+    found: text({ description: 'The current location of the database.' }),
     stops: Type.Array(ref(Stop)),
     keys: Type.Array(ref(Key)),
   },
-  'Which installation this database is, and where it lives.',
+  'The installation identity and location of this database.',
 )
 export const installationComponents = [Stop, Key, Installation]
 
-const reason = () => text({ minLength: 1, maxLength: 500, description: 'Why; kept in the audit.' })
+const reason = () => text({ minLength: 1, maxLength: 500, description: 'The reason, recorded in the audit log.' })
 export const reasonBody = closed({ reason: reason() })
 export const adoptBody = closed({
   reason: reason(),
   original: may(
     oneOf(['stopped'], {
       description:
-        'That no coordinator runs on the other database any more: two with one identity may both delete what the other one holds. Without it nothing is adopted.',
+        'Required to adopt. Confirms that no coordinator is running on the other database: two coordinators with one identity can delete each other’s resources.',
     }),
   ),
 })
 export const forkBody = closed({
   reason: reason(),
-  when: may(oneOf(['stopped', 'always'], { description: 'Missing or `stopped`: only while removals are stopped.' })),
+  when: may(oneOf(['stopped', 'always'], { description: 'Missing or `stopped`: allowed only while removals are stopped.' })),
 })

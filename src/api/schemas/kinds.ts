@@ -63,20 +63,20 @@ export const withoutNulls = <T extends object>(body: T): { [K in keyof T]: Exclu
 
 /** Which filters could not be answered for a row; there only in a list that was filtered, while it says something. */
 export const unknowns = () =>
-  may(Type.Array(text(), { description: 'Which of the filters that were asked can not be answered for it: owner, kind, label.' }))
+  may(Type.Array(text(), { description: 'The requested filters that cannot be evaluated for this item: owner, kind, label.' }))
 /** Beside a filtered list: unknown is not no. */
-export const unknownCount = () => whole({ description: 'How many of these are shown because a filter can not be answered for them.' })
+export const unknownCount = () => whole({ description: 'The number of items included because a filter could not be evaluated for them.' })
 export const countUnknown = (rows: readonly { unknown?: string[] }[]): number => rows.filter((row) => row.unknown !== undefined).length
 
 /** The filters of reports: what is shown, never what is deleted. */
 export const reportFilters = {
-  owner: may(text({ minLength: 1, description: 'Only of this owner.' })),
-  kind: may(text({ minLength: 1, description: 'Only about this kind of resource.' })),
-  label: may(text({ minLength: 1, description: 'Only with this label: `key=value`.' })),
-  olderThanSeconds: may(whole({ minimum: 0, maximum: 3_155_760_000, description: 'Only what is at least so old.' })),
+  owner: may(text({ minLength: 1, description: 'Filter by owner.' })),
+  kind: may(text({ minLength: 1, description: 'Filter by resource kind.' })),
+  label: may(text({ minLength: 1, description: 'Filter by label: `key=value`.' })),
+  olderThanSeconds: may(whole({ minimum: 0, maximum: 3_155_760_000, description: 'Filter by minimum age.' })),
 }
 
-export const limit = () => may(whole({ minimum: 1, maximum: 500, default: 100, description: 'At most so many.' }))
+export const limit = () => may(whole({ minimum: 1, maximum: 500, default: 100, description: 'The maximum number of results.' }))
 export const defaultLimit = 100
 
 export const orNull = <T extends TSchema>(schema: T) => Type.Unsafe<Static<T> | null>({ anyOf: [schema, { type: 'null' }] })

@@ -27,7 +27,7 @@ import {
 export const Cleanup = closed({
   state: oneOf(['none', 'preparing', 'removing', 'verifying', 'gone', 'gave-up', 'closed', 'failed', 'held', 'wiping', 'returned'], {
     description:
-      'gone: absence verified; failed: the last try failed, see retryAt; held: a hold or a freeze stops it; gave-up: it is no longer tried; closed: a person said that nothing more is to be done; wiping: its box is to go back to its fleet; returned: it did, and nothing of its holder is left in it.',
+      'gone: deletion verified; failed: the last attempt failed, see retryAt; held: blocked by a hold or a freeze; gave-up: retries exhausted; closed: closed manually; wiping: the box is being wiped for reuse by its fleet; returned: the box is back in its fleet, with nothing left from the lease holder.',
   }),
   removalID: textOrNull(),
   reason: textOrNull(),
@@ -40,13 +40,17 @@ export const Cleanup = closed({
   goneAt: timeOrNull(),
   stuck: flag(),
   heldBy: textOrNull(),
-  closedBy: textOrNull({ description: 'Who ended it without proof; null: it was not closed.' }),
+  closedBy: textOrNull({ description: 'Who closed the removal without verification; null: not closed.' }),
   mayBeLeft: Type.Union([Type.Array(text()), Type.Null()], {
     description:
-      'Of one that was closed, by name what nobody has proved gone; empty: nobody knows what; null: nothing is left, or it is not closed.',
+      'For a closed removal, the names of resources whose deletion is unverified; empty: unknown; null: nothing remains, or the removal is not closed.',
   }),
-  foundAgain: Type.Array(text(), { description: 'Of one that has ended: what a sweep found under its ref since, and what still stands.' }),
-  leftTo: textOrNull({ description: 'The installation that a fork of this database left it to, where it may be in use; null: none did.' }),
+  foundAgain: Type.Array(text(), {
+    description: 'For an ended lease, the open findings on resources that a sweep has since found under its ref.',
+  }),
+  leftTo: textOrNull({
+    description: 'The installation that kept the resource when this database was forked, and may still use it; null: none.',
+  }),
 })
 
 export const Lease = component(
@@ -83,7 +87,7 @@ export const Lease = component(
     failureError: textOrNull(),
     provisioningResourceMayExist: flag(),
     accessWarning: textOrNull(),
-    fleet: textOrNull({ description: 'The fleet that it was asked of.' }),
+    fleet: textOrNull({ description: 'The fleet that the lease was requested from.' }),
     cleanup: Cleanup,
     waitsUntil: may(time()),
     unknown: unknowns(),
@@ -94,12 +98,12 @@ export const Lease = component(
     cleanupStartedAt: may(time()),
     cleanupClaimExpiresAt: may(time()),
   },
-  "A holder's right to an instance.",
+  'A time-limited right to use an instance.',
 )
 
 export const Access = Type.Unsafe<AccessView>({
   $id: 'Access',
-  description: 'How the holder reaches into the box by itself.',
+  description: 'How the lease holder connects directly to the box.',
   type: 'object',
   required: ['kind'],
   additionalProperties: false,
@@ -108,32 +112,32 @@ export const Access = Type.Unsafe<AccessView>({
       type: 'string',
       enum: ['namespace', 'session', 'docker', 'none'],
       description:
-        '`none`: no command can run in it, and only `why` is set. `docker`: host, container and folder are; else folder, machineID and bootID.',
+        '`none`: the box cannot run commands, and only `why` is set. `docker`: host, container and folder are set. Otherwise folder, machineID and bootID are set.',
     },
     why: { type: 'string' },
     folder: { type: 'string' },
     machineID: { type: 'string' },
     bootID: { type: 'string' },
-    pid: { type: 'integer', description: 'For `namespace`, with pidNamespaceInode: a pid alone is no identity.' },
+    pid: { type: 'integer', description: 'For `namespace`. Use with pidNamespaceInode, because a pid alone does not identify a process.' },
     pidNamespaceInode: { type: 'string' },
     userNamespace: { type: 'boolean' },
-    host: { type: 'string', description: "The Engine's address, for `docker`." },
+    host: { type: 'string', description: 'The Docker Engine address, for `docker`.' },
     tls: {
       type: 'object',
-      description: 'Paths of PEM files, where the address is one with `tcp://`.',
+      description: 'Paths of the PEM files for a `tcp://` address.',
       required: ['ca', 'cert', 'key'],
       additionalProperties: false,
       properties: { ca: { type: 'string' }, cert: { type: 'string' }, key: { type: 'string' } },
     },
-    container: { type: 'string', description: 'Its id.' },
-    user: { type: 'string', description: 'Whom commands run as; missing: root.' },
+    container: { type: 'string', description: 'The container id.' },
+    user: { type: 'string', description: 'The user that commands run as; default: root.' },
   },
 })
 
 /** Nothing of a lease is set in a box that was made before it. */
 export const Holder = closed({
-  leaseID: text({ description: 'To be set as `LEASEHOLD_LEASE_ID`.' }),
-  leaseToken: text({ description: 'To be set as `LEASEHOLD_LEASE_TOKEN`: may beat and release this lease, nothing else.' }),
+  leaseID: text({ description: 'The value for `LEASEHOLD_LEASE_ID`.' }),
+  leaseToken: text({ description: 'The value for `LEASEHOLD_LEASE_TOKEN`, which can only renew and release this lease.' }),
 })
 
 const seconds = (description: string) =>
@@ -145,26 +149,26 @@ const createFields = {
     textOrNull({
       pattern: '^lh_[0-9a-f]{12}$',
       [expected]: 'lh_ and 12 lower-case hex digits',
-      description: 'An id of your own choice, never used before.',
+      description: 'A client-chosen id that has never been used.',
     }),
   ),
-  slug: name('A name for people; made up when missing. A suffix is added when it is taken.'),
-  provider: name("Without it, and without `backend`: the project's default backend."),
+  slug: name('A human-readable name, generated if omitted. A suffix is added if the name is in use.'),
+  provider: name("If both this and `backend` are omitted, the project's default backend is used."),
   backend: name("One of the project's backends."),
-  project: name("Without it the token's own, else `default`."),
-  fleet: name('Takes a box of this fleet that is ready, at once; where none is, one is made.'),
-  ttlSeconds: seconds('The longest life; default 5400, capped at 86400 with a warning; 0 or less gives the default.'),
+  project: name("Default: the token's project, otherwise `default`."),
+  fleet: name('Lease a ready box from this fleet immediately, or create one if none is ready.'),
+  ttlSeconds: seconds('The maximum lifetime (TTL); default 5400, capped at 86400 with a warning; 0 or less selects the default.'),
   idleTimeoutSeconds: seconds(
-    'Ends when not touched for so long; default 1800, capped at 86400 with a warning; 0 or less gives the default.',
+    'The idle timeout: the lease expires after this long without a heartbeat; default 1800, capped at 86400 with a warning; 0 or less selects the default.',
   ),
-  keep: may(flagOrNull({ description: 'A release without `delete` then leaves the box. Both clocks run all the same.' })),
-  labels: may(textsOrNull({ description: 'Labels for people; those that begin with `leasehold` are reserved.' })),
+  keep: may(flagOrNull({ description: 'Retain the box on a release without `delete`. The TTL and the idle timeout still apply.' })),
+  labels: may(textsOrNull({ description: 'User labels. Keys that start with `leasehold` are reserved.' })),
 }
 const requestKey = { pattern: '^cat_[0-9a-f]{32}$', [expected]: 'cat_ and 32 lower-case hex digits' }
 
 export const createBody = closed({
   ...createFields,
-  createAttemptID: may(textOrNull({ ...requestKey, description: 'Makes the create repeatable: the same key answers the same lease.' })),
+  createAttemptID: may(textOrNull({ ...requestKey, description: 'An idempotency key: the same key returns the same lease.' })),
 })
 export const putBody = closed(createFields)
 export const cancelBody = closed({ createAttemptID: text(requestKey) })
@@ -173,25 +177,27 @@ const provider = { pattern: '^[a-z][a-z0-9-]{0,62}$', [expected]: 'the name of a
 export const heartbeatBody = closed({
   idleTimeoutSeconds: may(
     numberOrNull({
-      description: 'Replaces the idle time when above 0; other numbers and null change nothing.',
+      description: 'A value above 0 replaces the idle timeout; other numbers and null leave it unchanged.',
       [expected]: 'a number of seconds',
       [nonFiniteIsNull]: true,
     }),
   ),
-  expectedProvider: may(textOrNull({ ...provider, description: 'Refused with provider_mismatch when the lease is of another.' })),
+  expectedProvider: may(
+    textOrNull({ ...provider, description: 'The expected provider. Fails with provider_mismatch if the lease uses another.' }),
+  ),
 })
 export const releaseBody = closed({
   delete: may(
     flagOrNull({
       description:
-        'true: the box goes; false: it stays; missing: it goes unless the lease is kept; a box of a fleet goes back to it where it can be wiped.',
+        'true: delete the box; false: retain it; missing: delete it unless the lease has `keep`, or return it to its fleet if it can be wiped.',
     }),
   ),
   expectedProvider: may(textOrNull(provider)),
 })
-export const adminReleaseBody = closed({ delete: may(flagOrNull({ description: 'As in the release by its holder.' })) })
+export const adminReleaseBody = closed({ delete: may(flagOrNull({ description: 'The same as in a release by the lease holder.' })) })
 
-const states = may(Type.Array(oneOf(leaseStates), { description: 'Only these; repeated, or separated by commas.' }))
+const states = may(Type.Array(oneOf(leaseStates), { description: 'Filter by these values, repeated or comma-separated.' }))
 const common = { state: states, provider: may(text({ minLength: 1 })), project: may(text({ minLength: 1 })), limit: limit() }
 export const leaseQuery = closed({ ...common, ...reportFilters })
 export const debtQuery = closed({ ...common, owner: may(text({ minLength: 1 })) })

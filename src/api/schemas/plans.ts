@@ -4,30 +4,33 @@ import { planStates } from '../../model/sweep/plans.ts'
 import { closed, component, limit, may, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
 
 export const planBody = closed({
-  backend: may(textOrNull({ minLength: 1, maxLength: 100, description: 'Missing or null: every backend of the project.' })),
-  project: may(textOrNull({ minLength: 1, maxLength: 100, description: "Missing or null: the token's own, else `default`." })),
+  backend: may(textOrNull({ minLength: 1, maxLength: 100, description: 'Missing or null: all backends of the project.' })),
+  project: may(textOrNull({ minLength: 1, maxLength: 100, description: "Missing or null: the token's project, otherwise `default`." })),
 })
 export const planQuery = closed({
-  project: may(text({ minLength: 1, description: 'Only of this project.' })),
-  backend: may(text({ minLength: 1, description: 'Only of this backend.' })),
-  state: may(oneOf(planStates, { description: 'Only in this state.' })),
+  project: may(text({ minLength: 1, description: 'Filter by project.' })),
+  backend: may(text({ minLength: 1, description: 'Filter by backend.' })),
+  state: may(oneOf(planStates, { description: 'Filter by state.' })),
   limit: limit(),
 })
-export const planId = closed({ id: text({ minLength: 1, description: 'The id, or at least the first 12 characters of its hash.' }) })
+export const planId = closed({ id: text({ minLength: 1, description: 'The plan id, or at least the first 12 characters of its hash.' }) })
 export const approveBody = closed({
-  reason: text({ minLength: 1, maxLength: 500, description: 'Why; kept in the audit.' }),
+  reason: text({ minLength: 1, maxLength: 500, description: 'The reason, recorded in the audit log.' }),
 })
 
 export const PlannedRemoval = component(
   'PlannedRemoval',
   {
-    target: text({ description: '`provider/location/native-id` of what leads its group.' }),
+    target: text({ description: '`provider/location/native-id` of the group’s primary resource.' }),
     provider: text(),
     kind: text(),
-    rule: text({ description: 'The reason of its verdict.' }),
+    rule: text({ description: 'The reason code of the verdict.' }),
     fingerprint: text(),
     states: may(
-      text({ description: 'What its provider said of each member then. A stop or a start before it begins drops it from the plan.' }),
+      text({
+        description:
+          'The provider state of each member at planning time. A member that stops or starts before the removal begins drops the target from the plan.',
+      }),
     ),
     name: text(),
     ref: text(),
@@ -35,27 +38,29 @@ export const PlannedRemoval = component(
     firstSeenAt: time(),
     lastSeenAt: time(),
     timesSeen: whole(),
-    proof: Type.Array(text(), { description: 'What the verdict stands on.' }),
+    proof: Type.Array(text(), { description: 'The evidence for the verdict.' }),
   },
-  'One group that a plan takes back. If anything of it changes before it begins, it is dropped from the plan.',
+  'One resource group that the plan deletes. The group is dropped from the plan if it changes before its removal starts.',
 )
 
 export const Plan = component(
   'Plan',
   {
-    id: text({ description: '`pl_` and the SHA-256 of what it takes back.' }),
+    id: text({ description: '`pl_` followed by the SHA-256 of the plan’s targets.' }),
     project: text(),
     backend: text(),
     provider: text(),
     scope: text(),
     state: oneOf(planStates),
-    why: textOrNull({ description: 'Which limit it is beyond; null: a person asked for it.' }),
+    why: textOrNull({ description: 'The limit that the plan exceeds; null: the plan was requested manually.' }),
     removals: Type.Array(ref(PlannedRemoval)),
-    pending: Type.Array(text(), { description: 'Targets that were neither begun nor dropped yet.' }),
-    dropped: Type.Array(text(), { description: 'Targets that changed, or were held, before they could begin.' }),
-    held: Type.Array(Type.Object({ target: text(), by: text() }), { description: 'Those of them that a hold stopped, and which.' }),
-    warning: may(text({ description: 'Of one just approved: what stops its removals for now.' })),
-    oursInScope: whole({ description: 'Groups of ours in the account when it was made.' }),
+    pending: Type.Array(text(), { description: 'Targets that have not been started or dropped yet.' }),
+    dropped: Type.Array(text(), { description: 'Targets that changed, or were blocked by a hold, before their removal started.' }),
+    held: Type.Array(Type.Object({ target: text(), by: text() }), {
+      description: 'The dropped targets that a hold blocked, each with its hold.',
+    }),
+    warning: may(text({ description: 'For a newly approved plan, what currently blocks its removals.' })),
+    oursInScope: whole({ description: 'The number of managed resource groups in the account at planning time.' }),
     madeBy: text(),
     madeAt: time(),
     seenAt: time(),
@@ -64,7 +69,7 @@ export const Plan = component(
     approvalReason: textOrNull(),
     settledAt: timeOrNull(),
   },
-  'What would be taken back, exactly; it begins when somebody approves it.',
+  'An exact list of resources to delete. Deletion starts after approval.',
 )
 
 export const planComponents = [PlannedRemoval, Plan]

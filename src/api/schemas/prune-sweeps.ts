@@ -6,7 +6,7 @@ import { answer, closed, flag, oneOf, orNull, text, textOrNull, time, timeOrNull
 const texts = (description: string) => Type.Array(text(), { description })
 
 const item = Type.Object({
-  target: text({ description: '`swarm/CLUSTER/RELEASE`, as holds and receipts name it.' }),
+  target: text({ description: '`swarm/CLUSTER/RELEASE`, as used in holds and receipts.' }),
   release: text(),
   application: textOrNull(),
   rule: orNull(oneOf(pruneRules)),
@@ -17,8 +17,8 @@ const item = Type.Object({
     Type.Object({ kind: oneOf(['service', 'network', 'config', 'secret', 'record']), name: text(), id: text(), gone: flag() }),
   ),
   volumes: Type.Array(text()),
-  notes: texts('What stays, and why.'),
-  proof: texts('What its removal stands on.'),
+  notes: texts('The objects that are retained, with reasons.'),
+  proof: texts('The evidence for the removal.'),
   finding: textOrNull(),
   removal: textOrNull(),
 })
@@ -36,20 +36,20 @@ export const pruneSweep = Type.Object({
   swarm: text(),
   clusterId: text(),
   sweptAt: time(),
-  mode: oneOf(['report', 'delete'], { description: 'The opt-in of the controller; applications have their own.' }),
+  mode: oneOf(['report', 'delete'], { description: 'The controller-level opt-in. Applications have their own.' }),
   gate: oneOf(['open', 'needs-approval', 'held', 'unknown']),
   why: text(),
   heldBy: Type.Array(hold),
   plan: orNull(Type.Object({ id: text(), why: text(), command: text() })),
   items: Type.Array(item),
-  pruned: texts('Applications that left the app set, and of which everything is gone.'),
-  residual: texts('Those of which everything is gone that could go.'),
-  orphaned: texts('Those that still have something here.'),
+  pruned: texts('Applications that left the app set and are fully deleted.'),
+  residual: texts('Applications whose deletable resources are all deleted.'),
+  orphaned: texts('Applications that still have resources on this Swarm.'),
 })
 
 export const byKey = closed({
   key: text({ minLength: 1, maxLength: 300, description: 'An application, a release, an object by name or id, a finding or a removal.' }),
 })
-export const explained = answer('Where it stands, then its removals.', { items: Type.Array(item) })
-export const letPassBody = closed({ reason: text({ minLength: 1, maxLength: 500, description: 'Why; kept in the audit.' }) })
-export const passed = answer('Sweeps go on without it.', { application: text(), endsAt: time() })
+export const explained = answer('The current state, followed by the removals.', { items: Type.Array(item) })
+export const letPassBody = closed({ reason: text({ minLength: 1, maxLength: 500, description: 'The reason, recorded in the audit log.' }) })
+export const passed = answer('The application no longer blocks prune.', { application: text(), endsAt: time() })

@@ -6,8 +6,12 @@ import { reason } from './prune.ts'
 
 const name = (description: string) => text({ minLength: 1, maxLength: 255, description })
 
-export const volumesQuery = closed({ release: Type.Optional(name('All removals of this release, also those that have ended.')) })
-export const acknowledgeBody = closed({ release: name('That is being removed.'), node: name('Its id or host name.'), reason: reason() })
+export const volumesQuery = closed({ release: Type.Optional(name('Return all removals of this release, including finished ones.')) })
+export const acknowledgeBody = closed({
+  release: name('The release being removed.'),
+  node: name('The node id or host name.'),
+  reason: reason(),
+})
 
 export const VolumeCoverage = component(
   'VolumeCoverage',
@@ -31,5 +35,5 @@ export const VolumeCoverage = component(
     begunAt: time(),
     askedAt: time(),
   },
-  'On which nodes the removal of a release has dealt with its volumes.',
+  'The per-node status of volume cleanup for a release removal.',
 )

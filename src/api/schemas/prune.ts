@@ -33,7 +33,7 @@ const applicationName = () =>
   text({ pattern: '^[a-z0-9][a-z0-9._-]{0,62}$', [expected]: 'the name of an application: lower-case letters, digits, ".", "_" and "-"' })
 export const byApplication = closed({ name: applicationName() })
 export const applicationQuery = closed({
-  swarm: may(text({ maxLength: 63, description: 'Only those that go to this Swarm: its name in the settings, or the id of the cluster.' })),
+  swarm: may(text({ maxLength: 63, description: 'Filter by destination Swarm: its configured name or cluster id.' })),
   sync: may(oneOf(syncs)),
   health: may(oneOf(healths)),
   drift: may(oneOf(drifts)),
@@ -44,31 +44,32 @@ export const applyBody = closed({
     Type.Unsafe<string | null>({
       type: ['string', 'null'],
       ...hash,
-      description: 'Exactly the plan of this hash, or nothing. Missing or null: whatever the plan is when it is carried out.',
+      description: 'Apply only the plan with this hash. Missing or null: apply the plan that is current when the sync runs.',
     }),
   ),
 })
 export const planBody = closed({
-  application: may(textOrNull({ minLength: 1, maxLength: 63, description: 'Missing or null: all of them.' })),
+  application: may(textOrNull({ minLength: 1, maxLength: 63, description: 'Missing or null: all applications.' })),
 })
-const swarm = () =>
-  may(textOrNull({ maxLength: 63, description: 'As the settings call it. Missing or null: the one that is meant where none is named.' }))
-export const reason = () => text({ minLength: 1, maxLength: 500, description: 'Why; kept in the audit.' })
+const swarm = () => may(textOrNull({ maxLength: 63, description: 'The configured Swarm name. Missing or null: the default Swarm.' }))
+export const reason = () => text({ minLength: 1, maxLength: 500, description: 'The reason, recorded in the audit log.' })
 export const reclaimBody = closed({
-  instance: text({ minLength: 1, maxLength: 100, description: 'The instance that holds the id now, as the status shows it.' }),
+  instance: text({ minLength: 1, maxLength: 100, description: 'The instance that currently owns the id, as shown in the status.' }),
   swarm: swarm(),
   reason: reason(),
 })
 export const adoptControllerBody = closed({
-  from: text({ minLength: 1, maxLength: 40, description: 'The controller id whose releases move to this one.' }),
-  original: oneOf(['stopped'], { description: 'That the other controller runs nowhere any more: two would deploy one release in turn.' }),
+  from: text({ minLength: 1, maxLength: 40, description: 'The controller id whose releases are adopted.' }),
+  original: oneOf(['stopped'], {
+    description: 'Confirms that the other controller is no longer running. Two controllers would overwrite each other’s deployments.',
+  }),
   swarm: swarm(),
   reason: reason(),
 })
 
 export const claimBody = closed({
-  release: text({ minLength: 1, maxLength: 200, description: 'That the application declares.' }),
-  fingerprint: text({ minLength: 64, maxLength: 64, description: 'Of what is claimed, as the status shows it.' }),
+  release: text({ minLength: 1, maxLength: 200, description: 'A release that the application declares.' }),
+  fingerprint: text({ minLength: 64, maxLength: 64, description: 'The fingerprint of the revisions to claim, as shown in the status.' }),
   reason: reason(),
 })
 
@@ -81,9 +82,9 @@ const Fault = component(
     line: whole(),
     column: whole(),
     message: text(),
-    fix: textOrNull({ description: 'What to do; null: the message says it.' }),
+    fix: textOrNull({ description: 'The suggested fix; null: see the message.' }),
   },
-  'Something wrong in a file.',
+  'An error in a file.',
 )
 const faults = () => Type.Array(ref(Fault))
 
@@ -95,15 +96,15 @@ export const AppSet = component(
     commit: textOrNull(),
     loadedAt: Type.Unsafe<string | null>({
       ...timeOrNull(),
-      description: 'null: none loaded since the process that works began: nothing is known.',
+      description: 'null: unknown, because no app set has loaded since the active controller started.',
     }),
     triedAt: timeOrNull(),
-    faults: Type.Array(ref(Fault), { description: 'Of the newest try; empty: it loaded.' }),
-    stale: flag({ description: 'An older set runs, because what is in its place does not load.' }),
-    empty: flag({ description: 'It loaded, and has no application in it.' }),
+    faults: Type.Array(ref(Fault), { description: 'Errors from the latest load; empty: the load succeeded.' }),
+    stale: flag({ description: 'The previous app set is still in use because the current one failed to load.' }),
+    empty: flag({ description: 'The app set loaded and contains no applications.' }),
     applications: whole(),
   },
-  'Which applications there are, and from where that is known.',
+  'The app set and its source.',
 )
 
 const Rival = Type.Object({ controllerId: text(), instance: text(), appSet: text(), lastBeatAt: text() })
@@ -119,14 +120,14 @@ const Standing = Type.Union([
 export const SwarmPlace = component(
   'Swarm',
   {
-    name: text({ description: 'As the settings call it; empty: the one that is meant where none is named.' }),
-    clusterId: textOrNull({ description: 'As the Swarm itself says; null: it never answered.' }),
+    name: text({ description: 'The configured name; empty: the default Swarm.' }),
+    clusterId: textOrNull({ description: 'As reported by the Swarm; null: the Swarm has never responded.' }),
     nodes: wholeOrNull(),
-    error: textOrNull({ description: 'null: it answers, and may be worked with.' }),
+    error: textOrNull({ description: 'null: the Swarm is reachable and usable.' }),
     standing: orNull(Standing),
     lookedAt: timeOrNull(),
   },
-  'A Swarm that applications may go to, and whether this installation may write there.',
+  'A destination Swarm, and whether this installation may write to it.',
 )
 
 export const Leftovers = component(
@@ -135,26 +136,26 @@ export const Leftovers = component(
     swarm: text(),
     clusterId: text(),
     lookedAt: time(),
-    unknown: textOrNull({ description: 'Not null: nothing follows from the rest.' }),
+    unknown: textOrNull({ description: 'If not null, the other fields are not reliable.' }),
     left: Type.Array(Type.Object({ reason: oneOf(['departed', 'moved', 'orphaned']), release: text(), uid: text(), application: text() }), {
-      description: 'Releases of this controller that nobody declares there. They are shown, and not touched.',
+      description: 'Releases of this controller that no application declares on this Swarm. They are reported but not modified.',
     }),
     unclaimed: Type.Array(
       Type.Object({
         release: text(),
         application: text(),
-        controller: textOrNull({ description: 'Whose it is by its head; null: nobody’s.' }),
-        unstamped: Type.Array(whole(), { description: 'The numbers of its revisions that carry no stamp.' }),
-        fingerprint: textOrNull({ description: 'Stands for exactly these, for a claim; null: there are none.' }),
+        controller: textOrNull({ description: 'The owner according to the release’s head record; null: no owner.' }),
+        unstamped: Type.Array(whole(), { description: 'The numbers of the revisions without ownership labels.' }),
+        fingerprint: textOrNull({ description: 'Identifies exactly these revisions for a claim; null: there are none.' }),
       }),
-      { description: "Declared, and not the application's by their stamp. Nothing claims them by itself." },
+      { description: 'Declared releases whose ownership labels do not match the application. They are never claimed automatically.' },
     ),
     unmanaged: Type.Array(Type.Object({ release: text(), controller: textOrNull() }), {
-      description: 'Stacks that no record of this controller speaks of.',
+      description: 'Stacks that have no record from this controller.',
     }),
-    poison: Type.Array(Type.Object({ name: text(), code: text(), why: text() }), { description: "Records that can't be read." }),
+    poison: Type.Array(Type.Object({ name: text(), code: text(), why: text() }), { description: 'Unreadable records.' }),
   },
-  'What stands on a Swarm beside what is declared.',
+  'Resources on a Swarm that the app set does not account for.',
 )
 
 const Note = Type.Object({
@@ -168,32 +169,34 @@ export const Release = component(
     release: text(),
     wave: whole(),
     uid: textOrNull(),
-    revision: wholeOrNull({ description: 'The current one; null: none was committed.' }),
+    revision: wholeOrNull({ description: 'The current revision; null: none was committed.' }),
     sync: oneOf(syncs),
     health: oneOf(healths),
     drift: oneOf(drifts),
     actions: Type.Unsafe<Partial<Record<(typeof planActions)[number], number>>>({
       type: 'object',
       additionalProperties: { type: 'integer' },
-      description: 'How many objects of each action.',
+      description: 'The number of objects per action.',
     }),
-    orphaned: Type.Array(named, { description: 'Ours, and not declared any more: candidates, which are not touched.' }),
+    orphaned: Type.Array(named, {
+      description: 'Managed objects that are no longer declared. These are prune candidates; a sync does not modify them.',
+    }),
     notes: Type.Array(Note),
   },
-  'A release of an application, as the newest pass saw it.',
+  'A release of an application, as of the latest reconciliation.',
 )
 
 const request = {
   id: text(),
   by: text(),
   at: time(),
-  approve: textOrNull({ description: 'The hash of the plan that was approved; null: whatever the plan is.' }),
+  approve: textOrNull({ description: 'The hash of the approved plan; null: any plan.' }),
 }
-export const SyncRequest = component('SyncRequest', request, 'A sync that somebody asked for, and that has not ended.')
+export const SyncRequest = component('SyncRequest', request, 'A requested sync that has not finished.')
 export const EndedSyncRequest = component(
   'EndedSyncRequest',
   { ...request, endedAt: time(), outcome: oneOf(['applied', 'unchanged', 'changed', 'refused', 'failed']), text: text() },
-  'A sync that somebody asked for, and what became of it.',
+  'A requested sync and its outcome.',
 )
 
 const policy = Type.Object({
@@ -216,14 +219,14 @@ export const Application = component(
     clusterId: textOrNull(),
     source: Type.Object({ repoURL: text(), revision: text(), releaseFile: text() }),
     policy,
-    commit: textOrNull({ description: 'That the newest pass read.' }),
-    sync: oneOf(syncs, { description: 'What git says beside what is on record on the Swarm.' }),
+    commit: textOrNull({ description: 'The commit read by the latest reconciliation.' }),
+    sync: oneOf(syncs, { description: 'Git compared with the release records on the Swarm.' }),
     health: oneOf(healths),
-    drift: oneOf(drifts, { description: 'What is on the Swarm beside what was deployed there last.' }),
-    waitsForPerson: flag({ description: 'There is something to write, and the policy leaves it to a person.' }),
-    error: textOrNull({ description: 'Of the newest pass; null: it came to its end.' }),
+    drift: oneOf(drifts, { description: 'The live Swarm state compared with the last deployment.' }),
+    waitsForPerson: flag({ description: 'Changes are pending, and the policy requires a manual sync.' }),
+    error: textOrNull({ description: 'The error from the latest reconciliation; null: it completed.' }),
     faults: faults(),
-    failures: whole({ description: 'Passes that failed one after the other.' }),
+    failures: whole({ description: 'Consecutive failed reconciliations.' }),
     releases: Type.Array(ref(Release)),
     declared: listOrNull(text()),
     planHash: textOrNull(),
@@ -234,13 +237,15 @@ export const Application = component(
     ended: orNull(ref(EndedSyncRequest)),
     updatedAt: time(),
   },
-  'An application of the app set, and where it stands.',
+  'An application in the app set and its status.',
 )
 
 const pruneHold = Type.Object({
   application: text(),
   reason: oneOf(holdReasons),
-  clusterId: textOrNull({ description: 'Where it holds; null: everywhere, because it is not known which Swarm it means.' }),
+  clusterId: textOrNull({
+    description: 'The Swarm on which prune is blocked; null: all Swarms, because the application’s destination is unknown.',
+  }),
   why: text(),
 })
 
@@ -248,19 +253,19 @@ export const PruneStatus = component(
   'PruneStatus',
   {
     controllerId: text(),
-    holder: textOrNull({ description: 'The process that works; null: none does now.' }),
+    holder: textOrNull({ description: 'The process that runs the active controller; null: none.' }),
     holderUntil: timeOrNull(),
     appSet: ref(AppSet),
     swarms: Type.Array(ref(SwarmPlace)),
     leftovers: Type.Array(ref(Leftovers)),
     pruneHeldBy: Type.Array(pruneHold, {
-      description: 'Who may be about to declare what is left over: nothing of it is judged there meanwhile.',
+      description: 'Applications that block prune because they may be about to declare the leftover resources.',
     }),
-    sweeps: Type.Array(pruneSweep, { description: 'What prune would do and does, by the newest sweep of each Swarm.' }),
+    sweeps: Type.Array(pruneSweep, { description: 'Planned and running prune actions, from the latest sweep of each Swarm.' }),
     applications: Type.Array(ref(Application)),
     updatedAt: timeOrNull(),
   },
-  'All applications of this installation, and the Swarms that they go to.',
+  'All applications of this installation and their destination Swarms.',
 )
 
 const PlanEntry = Type.Object({
@@ -280,12 +285,12 @@ export const ReleasePlan = component(
     uid: textOrNull(),
     action: oneOf(['unchanged', 'install', 'upgrade', 'refused', 'unknown']),
     entries: Type.Array(PlanEntry),
-    missing: Type.Array(named, { description: 'External ones that are not there.' }),
+    missing: Type.Array(named, { description: 'External resources that do not exist.' }),
     unknown: Type.Array(Type.Object({ kind: oneOf(kinds), why: text() })),
     notes: Type.Array(Note),
     text: text(),
   },
-  'What an apply would do to one release.',
+  'The changes that a sync would make to one release.',
 )
 export const ApplicationPlan = component(
   'ApplicationPlan',
@@ -294,15 +299,17 @@ export const ApplicationPlan = component(
     swarm: text(),
     clusterId: text(),
     commit: text(),
-    hash: text({ description: 'SHA-256: names exactly this plan, on this Swarm as it is.' }),
+    hash: text({ description: 'A SHA-256 hash of this exact plan and the current Swarm state.' }),
     madeAt: time(),
-    releases: Type.Array(ref(ReleasePlan), { description: 'In the order in which they would be applied.' }),
-    orphaned: Type.Array(text(), { description: 'Releases of this application that the file names no more: not touched.' }),
-    changes: flag({ description: 'Whether an apply would write anything.' }),
-    refused: Type.Array(text(), { description: 'Not empty: an apply would be refused, and why.' }),
+    releases: Type.Array(ref(ReleasePlan), { description: 'In apply order.' }),
+    orphaned: Type.Array(text(), {
+      description: 'Releases that the application’s release file no longer lists. A sync does not modify them.',
+    }),
+    changes: flag({ description: 'Whether a sync would change anything.' }),
+    refused: Type.Array(text(), { description: 'The reasons why a sync would be refused; empty: none.' }),
     text: text(),
   },
-  'What an apply would do, if it was begun now.',
+  'The changes that a sync would make now.',
 )
 export const PlanAnswer = Type.Union([
   Type.Object({ kind: Type.Literal('prune'), sweep: pruneSweep }),
@@ -313,14 +320,14 @@ export const Diff = component(
   'ApplicationDiff',
   {
     application: text(),
-    planned: flag({ description: 'false: no plan was ever made, so nothing is known, and `releases` is null.' }),
+    planned: flag({ description: 'false: no plan has been computed yet, and `releases` is null.' }),
     plannedAt: timeOrNull(),
     commit: textOrNull(),
     hash: textOrNull(),
     releases: listOrNull(ref(ReleasePlan)),
     text: textOrNull(),
   },
-  'The plan of the newest pass.',
+  'The plan from the latest reconciliation.',
 )
 const Revision = Type.Object({
   release: text(),
@@ -338,28 +345,28 @@ export const History = component(
     application: text(),
     clusterId: text(),
     revisions: Type.Array(Revision, { description: 'By release, newest first.' }),
-    doubts: Type.Array(text(), { description: 'Why something of it may be missing.' }),
+    doubts: Type.Array(text(), { description: 'The reasons why the history may be incomplete.' }),
   },
   'The revisions of an application, from the records on its Swarm.',
 )
 
-export const applied = answer('It is asked for; poll the application until `ended` has its id.', {
+export const applied = answer('The sync was requested; poll the application until `ended` has the request id.', {
   request: ref(SyncRequest),
-  coalesced: flag({ description: 'The same was asked for already, and waits.' }),
+  coalesced: flag({ description: 'An identical request is already queued.' }),
 })
-export const reclaimed = answer('From its next look on, within seconds, this installation writes there.', {
+export const reclaimed = answer('This installation can write to the Swarm from its next check, within seconds.', {
   swarm: text(),
   clusterId: text(),
   epoch: whole(),
 })
-export const adopted = answer('Which releases are this controller’s now, and which are not, and why.', {
+export const adopted = answer('The releases that were adopted, and those that were not, with reasons.', {
   swarm: text(),
   clusterId: text(),
   moved: Type.Array(text()),
   left: Type.Array(Type.Object({ release: text(), why: text() })),
 })
 
-export const claimed = answer('The revisions that carry their stamp again. The next look finds them.', {
+export const claimed = answer('The revisions whose ownership labels were restored. The next reconciliation picks them up.', {
   swarm: text(),
   clusterId: text(),
   uid: text(),

@@ -4,18 +4,24 @@ import { removalStates } from '../../model/removal/state.ts'
 import { closed, component, flag, limit, may, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
 
 export const removalQuery = closed({
-  project: may(text({ minLength: 1, description: 'Only of this project.' })),
-  stuck: may(flag({ description: 'Only those that go no further without a person, as far as anybody can tell.' })),
+  project: may(text({ minLength: 1, description: 'Filter by project.' })),
+  stuck: may(flag({ description: 'Return only removals that appear to need manual review.' })),
   limit: limit(),
 })
 export const removalId = closed({ id: text({ minLength: 1 }) })
-const reason = () => text({ minLength: 1, maxLength: 500, description: 'Why; kept in the audit.' })
+const reason = () => text({ minLength: 1, maxLength: 500, description: 'The reason, recorded in the audit log.' })
 export const acknowledgeBody = closed({
-  fingerprint: text({ minLength: 1, maxLength: 64, description: 'Of the removal as it was looked at, or at least its first 12 digits.' }),
+  fingerprint: text({
+    minLength: 1,
+    maxLength: 64,
+    description: 'The fingerprint of the removal as reviewed, or at least its first 12 digits.',
+  }),
   reason: reason(),
 })
 export const closeBody = closed({
-  fingerprint: may(text({ minLength: 1, maxLength: 64, description: 'Of the removal as it was looked at; missing: as it is.' })),
+  fingerprint: may(
+    text({ minLength: 1, maxLength: 64, description: 'The fingerprint of the removal as reviewed; missing: its current state.' }),
+  ),
   reason: reason(),
 })
 
@@ -26,9 +32,11 @@ export const RemovalMember = component(
     kind: text(),
     nativeID: text(),
     immutableID: text(),
-    state: oneOf(['left', 'gone', 'missing'], { description: 'gone: proved; missing: not found, and nothing of ours explains that.' }),
+    state: oneOf(['left', 'gone', 'missing'], {
+      description: 'gone: deletion verified; missing: not found, and no action of this installation explains the absence.',
+    }),
   },
-  'One resource of a group that is taken back.',
+  'One resource in a group being deleted.',
 )
 
 export const Removal = component(
@@ -46,27 +54,27 @@ export const Removal = component(
     ref: text(),
     instanceID: text(),
     leaseID: textOrNull(),
-    owner: textOrNull({ description: 'Of its lease.' }),
+    owner: textOrNull({ description: 'The owner of the lease.' }),
     cause: text(),
     openedAt: time(),
     ageSeconds: whole(),
-    failures: whole({ description: 'In a row.' }),
-    reason: textOrNull({ description: 'Why it stands still, or its last failure.' }),
+    failures: whole({ description: 'Consecutive failures.' }),
+    reason: textOrNull({ description: 'The reason why the removal is blocked, or its last error.' }),
     retryAt: timeOrNull(),
     waitsUntil: timeOrNull(),
     heldBy: textOrNull(),
-    stuck: flag({ description: 'It goes no further without a person, as far as anybody can tell.' }),
+    stuck: flag({ description: 'The removal appears to need manual review before it can continue.' }),
     nextStep: text(),
-    members: Type.Array(ref(RemovalMember), { description: 'In the order in which they go.' }),
-    fingerprint: text({ description: 'Stands for exactly what is shown here.' }),
-    left: Type.Array(text(), { description: 'By name what is not proved gone, as far as anybody knows.' }),
+    members: Type.Array(ref(RemovalMember), { description: 'In deletion order.' }),
+    fingerprint: text({ description: 'Identifies the exact state shown here.' }),
+    left: Type.Array(text(), { description: 'The names of known resources whose deletion is unverified.' }),
     leftSeenAt: timeOrNull(),
-    missing: Type.Array(text(), { description: 'What is gone without an explanation.' }),
+    missing: Type.Array(text(), { description: 'Resources that are missing without explanation.' }),
     closedAt: timeOrNull(),
     closedBy: textOrNull(),
     closedReason: textOrNull(),
   },
-  'The durable act of taking back what one attempt made.',
+  'A durable operation that deletes the resources created by one attempt.',
 )
 
 export const removalComponents = [RemovalMember, Removal]

@@ -5,32 +5,32 @@ import type { ExplanationNodeView, SweepCellView, SweepOrphanView, SweepPlanView
 import { closed, component, flagOrNull, limit, may, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
 
 const project = (description: string) => may(text({ minLength: 1, description }))
-const backend = may(text({ minLength: 1, description: 'Only of this backend.' }))
+const backend = may(text({ minLength: 1, description: 'Filter by backend.' }))
 
 export const sweepBody = closed({
-  backend: may(textOrNull({ minLength: 1, maxLength: 100, description: 'Missing or null: every backend of the project.' })),
-  project: may(textOrNull({ minLength: 1, maxLength: 100, description: "Missing or null: the token's own, else `default`." })),
+  backend: may(textOrNull({ minLength: 1, maxLength: 100, description: 'Missing or null: all backends of the project.' })),
+  project: may(textOrNull({ minLength: 1, maxLength: 100, description: "Missing or null: the token's project, otherwise `default`." })),
   letPass: may(
     textOrNull({
       minLength: 1,
       maxLength: 500,
       description:
-        'Why the implausible counts that the open finding `counts-implausible` of this one backend shows may pass. For this sweep only, and for exactly those counts.',
+        'The reason for overriding this backend’s open `counts-implausible` finding. Applies only to this sweep and to exactly the counts in that finding.',
     }),
   ),
-  dryRun: may(flagOrNull({ description: 'Looks, judges and plans, and writes nothing.' })),
+  dryRun: may(flagOrNull({ description: 'List, classify and plan without writing anything.' })),
 })
-export const sweepQuery = closed({ backend, project: project('Only of this project.'), limit: limit() })
+export const sweepQuery = closed({ backend, project: project('Filter by project.'), limit: limit() })
 export const sweepId = closed({ id: text({ minLength: 1, description: 'The id of a sweep.' }) })
 export const explainKey = closed({
   key: text({
     minLength: 1,
-    description: 'Any id, a slug, a ref, `provider/location/native-id` (URL-encoded), or a native id that only one resource has.',
+    description: 'Any id, a slug, a ref, `provider/location/native-id` (URL-encoded), or a unique native id.',
   }),
 })
 export const findingFilters = {
   code: may(
-    Type.Array(oneOf(Object.keys(findingCodes) as FindingCode[]), { description: 'Only of these; repeated, or separated by commas.' }),
+    Type.Array(oneOf(Object.keys(findingCodes) as FindingCode[]), { description: 'Filter by these values, repeated or comma-separated.' }),
   ),
   backend,
 }
@@ -41,26 +41,26 @@ export const SweepCell = component(
     location: text(),
     kind: text(),
     state: oneOf(['complete', 'partial', 'denied']),
-    why: textOrNull({ description: 'Why it is partial, or which permission is missing.' }),
+    why: textOrNull({ description: 'The reason for a partial listing, or the missing permission.' }),
     pages: whole(),
     resources: whole(),
     cleanAt: timeOrNull(),
     pageChain: textOrNull({
-      description: 'The hash of its last page: SHA-256 of the hash before (empty at first) and each immutable id behind a newline.',
+      description: 'The hash of the last page: SHA-256 of the previous hash (initially empty) and each immutable id preceded by a newline.',
     }),
     probe: Type.Unsafe<SweepCellView['probe']>({
       type: ['string', 'null'],
       enum: ['allowed', 'denied', null],
-      description: 'What a probe of its permission was answered right before the listing.',
+      description: 'The result of the permission probe run immediately before the listing.',
     }),
   },
-  'One location and kind of a listing. Absence is concluded from complete cells only.',
+  'One location and resource kind in a listing. Only complete cells count as evidence of absence.',
 )
 
 export const HeldBack = component(
   'HeldBack',
   { what: text(), until: timeOrNull() },
-  'What keeps something from happening; `until` null: not by time alone.',
+  'A condition that blocks an action; `until` null: it does not expire.',
 )
 
 export const SweepOrphan = component(
@@ -70,15 +70,15 @@ export const SweepOrphan = component(
     name: text(),
     reason: text(),
     findingID: textOrNull(),
-    removalID: textOrNull({ description: 'Its removal, once one is open.' }),
+    removalID: textOrNull({ description: 'The removal, once one has started.' }),
     eligibleAt: timeOrNull(),
     heldBack: Type.Array(ref(HeldBack)),
   },
-  'Ours by two facts, and wanted by nobody.',
+  'A resource whose ownership is verified by two independent facts and that is no longer needed.',
 )
 
 const plan = Type.Unsafe<SweepPlanView | null>({
-  description: 'What is taken back, under the limits; null: nothing. Of a dry run in report mode: what delete mode would do.',
+  description: 'The deletions planned within the limits; null: none. For a dry run in report mode: what delete mode would do.',
   type: ['object', 'null'],
   required: ['kind', 'id', 'removals', 'waiting', 'why', 'whatToDo'],
   properties: {
@@ -100,29 +100,29 @@ export const Sweep = component(
     provider: textOrNull(),
     scope: textOrNull(),
     mode: oneOf(['report', 'delete', 'off']),
-    state: oneOf(['ended', 'pending', 'dry-run'], { description: '`pending`: asked for, and not ended yet.' }),
-    reasons: Type.Array(text(), { description: 'Why it listed.' }),
+    state: oneOf(['ended', 'pending', 'dry-run'], { description: '`pending`: requested and not finished yet.' }),
+    reasons: Type.Array(text(), { description: 'What triggered the sweep.' }),
     startedAt: timeOrNull(),
     endedAt: timeOrNull(),
     outcome: Type.Unsafe<'clean' | 'unsettled' | 'failed' | null>({ enum: ['clean', 'unsettled', 'failed', null] }),
-    why: Type.Array(text(), { description: 'Why it is not clean.' }),
+    why: Type.Array(text(), { description: 'The reasons why the sweep is not clean.' }),
     error: textOrNull(),
-    guard: textOrNull({ description: '`passed`, or why the counts are implausible.' }),
+    guard: textOrNull({ description: '`passed`, or the reason why the inventory sanity check failed.' }),
     cells: Type.Array(ref(SweepCell), { description: 'The coverage matrix.' }),
     counts: Type.Object({ listed: whole(), expected: whole(), seen: whole(), groups: whole(), oursInScope: whole() }),
     verdicts: numbers(),
     plan,
     orphans: Type.Unsafe<SweepOrphanView[] | null>({
-      description: 'The open orphans, 200 at most; null where an earlier sweep is read.',
+      description: 'Up to 200 open orphans; null for an earlier sweep.',
       type: ['array', 'null'],
       items: ref(SweepOrphan),
     }),
   },
-  'One sweep of one backend, with its certificate.',
+  'The report of one sweep of one backend.',
 )
 
 const Node = Type.Unsafe<ExplanationNodeView>({
-  description: 'A fact, who says so, since when, and what it rests on: nodes of the same form.',
+  description: 'A fact with its source, its time and its supporting evidence as nested nodes.',
   type: 'object',
   required: ['fact', 'source', 'at', 'children'],
   properties: {
@@ -137,7 +137,7 @@ export const Explanation = component(
   'Explanation',
   {
     key: text(),
-    type: text({ description: 'What the key names.' }),
+    type: text({ description: 'The subject that the key identifies.' }),
     subject: text(),
     project: textOrNull(),
     verdict: text(),
@@ -147,7 +147,7 @@ export const Explanation = component(
     heldBack: Type.Array(ref(HeldBack)),
     change: text({ description: 'What would change this verdict.' }),
   },
-  'Why something is as it is.',
+  'The explanation of a verdict or state.',
 )
 
 export const sweepComponents = [SweepCell, HeldBack, SweepOrphan, Sweep, Explanation]

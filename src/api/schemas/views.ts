@@ -11,7 +11,7 @@ export const targetTypes = ['resource', 'instance', 'lease', 'project', 'scope']
 
 export const ErrorAnswer = Type.Unsafe<ErrorView>({
   $id: 'Error',
-  description: 'Every error: a stable code, and what happened, to what, and what to do next.',
+  description: 'An error: a stable code and a message with the cause and the next step.',
   type: 'object',
   required: ['error', 'message'],
   properties: {
@@ -37,14 +37,14 @@ export const Attempt = component(
     deadlineAt: time(),
     error: textOrNull(),
   },
-  'One try to create a resource for an instance.',
+  'One attempt to create a resource for an instance.',
 )
 
 export const Instance = component(
   'Instance',
   {
     id: text(),
-    ref: text({ description: 'Owned by this instance for ever, and written on everything that is created for it.' }),
+    ref: text({ description: 'Permanently assigned to this instance and set on every resource created for it.' }),
     name: text(),
     state: oneOf(instanceStates),
     project: text(),
@@ -53,7 +53,7 @@ export const Instance = component(
     scope: textOrNull(),
     location: textOrNull(),
     leaseID: textOrNull(),
-    fleet: textOrNull({ description: 'The fleet that it is of.' }),
+    fleet: textOrNull({ description: 'The fleet that the instance belongs to.' }),
     cloudID: textOrNull(),
     cloudImmutableID: textOrNull(),
     createdAt: time(),
@@ -64,10 +64,10 @@ export const Instance = component(
     attempts: Type.Array(ref(Attempt)),
     unknown: unknowns(),
   },
-  'The record that provisions.',
+  'The provisioning record of a box.',
 )
 
-export const Target = component('Target', { type: text(), id: text(), name: text() }, 'What something is about.')
+export const Target = component('Target', { type: text(), id: text(), name: text() }, 'The subject of an event or finding.')
 
 export const Event = component(
   'Event',
@@ -83,11 +83,11 @@ export const Event = component(
     targets: Type.Array(ref(Target)),
     payload: anything(),
   },
-  'Something that happened.',
+  'An entry in the event feed.',
 )
 
 const Quarantine = Type.Unsafe<QuarantineView | null>({
-  description: 'How far an orphan is from the time at which it may be taken back; null for everything else.',
+  description: 'An orphan’s progress toward being eligible for deletion; null for other findings.',
   type: ['object', 'null'],
   required: ['since', 'timesSeen', 'lastSeenAt', 'eligibleAt'],
   properties: { since: time(), timesSeen: whole({ description: 'Complete inventories.' }), lastSeenAt: time(), eligibleAt: time() },
@@ -102,7 +102,7 @@ export const Finding = component(
     project: textOrNull(),
     backend: textOrNull(),
     ref: textOrNull(),
-    reason: textOrNull({ description: 'The reason code of the verdict that a sweep found it by.' }),
+    reason: textOrNull({ description: 'The reason code of the sweep verdict that raised this finding.' }),
     quarantine: Quarantine,
     target: ref(Target),
     message: text(),
@@ -113,7 +113,7 @@ export const Finding = component(
     resolvedAt: timeOrNull(),
     unknown: unknowns(),
   },
-  'Something that was seen and needs time or a person.',
+  'An observed condition that is waiting or needs manual review.',
 )
 
 export const Token = component(
@@ -122,7 +122,7 @@ export const Token = component(
     id: text(),
     name: text(),
     role: oneOf(roles),
-    project: textOrNull({ description: 'null: every project.' }),
+    project: textOrNull({ description: 'null: all projects.' }),
     createdAt: time(),
     expiresAt: timeOrNull(),
     revokedAt: timeOrNull(),
@@ -133,7 +133,7 @@ export const Token = component(
 export const Project = component(
   'Project',
   { name: text(), createdAt: time(), deletedAt: timeOrNull(), defaultBackend: textOrNull() },
-  'Who owns.',
+  'A project, which owns backends and leases.',
 )
 
 export const Backend = component(
@@ -142,7 +142,7 @@ export const Backend = component(
     name: text(),
     project: text(),
     provider: text(),
-    scope: textOrNull({ description: 'The account behind it, as the provider reports it.' }),
+    scope: textOrNull({ description: 'The account, as reported by the provider.' }),
     isDefault: flag(),
     config: anything({ description: 'Secrets are shown as `***`.' }),
     createdAt: time(),
@@ -158,16 +158,19 @@ export const Fleet = component(
     project: text(),
     backend: text(),
     state: oneOf(['running', 'paused', 'held', 'draining'], {
-      description: 'held: boxes ended one after the other without having served, so no more are made until it is scaled or resumed.',
+      description:
+        'held: the churn breaker tripped because consecutive boxes ended unused. No boxes are created until the fleet is scaled or resumed.',
     }),
-    size: whole({ description: 'How many are to be ready.' }),
+    size: whole({ description: 'The desired number of ready boxes.' }),
     ready: whole(),
-    coming: whole({ description: 'Under way, being wiped, or not looked at lately.' }),
-    taken: whole({ description: 'Those that leases have, or that a release retained.' }),
+    coming: whole({ description: 'Boxes that are provisioning, being wiped or not recently checked.' }),
+    taken: whole({ description: 'Boxes that are leased, or were retained on release.' }),
     ending: whole(),
-    setAside: whole({ description: 'Neither given out nor counted: a stop of this database, a hold, or a contradiction.' }),
+    setAside: whole({
+      description: 'Boxes excluded from leasing and from the count by a database safety stop, a hold or an ownership conflict.',
+    }),
     setAsideWhy: textOrNull(),
-    ttlSeconds: whole({ description: 'What each must still be able to give; one with less life left is replaced.' }),
+    ttlSeconds: whole({ description: 'The lease TTL that each ready box must still support. A box with less lifetime left is replaced.' }),
     labels: texts(),
     createdBy: text(),
     createdAt: time(),
@@ -177,7 +180,7 @@ export const Fleet = component(
     heldWhy: textOrNull(),
     deletedAt: timeOrNull(),
   },
-  'Boxes of a backend that are kept ready.',
+  'A warm pool of boxes on one backend.',
 )
 
 export const Hold = component(
@@ -192,15 +195,15 @@ export const Hold = component(
     createdAt: time(),
     until: timeOrNull(),
     removedAt: timeOrNull(),
-    warning: may(text({ description: 'Of one just added on what nobody has seen yet.' })),
+    warning: may(text({ description: 'Set when a new hold targets a resource that has not been seen yet.' })),
   },
-  'A person\'s "not this": what it is on is not removed.',
+  'Protects its target from deletion.',
 )
 
 export const Freeze = component(
   'Freeze',
-  { scope: text({ description: '`*` stops every scope.' }), reason: text(), createdBy: text(), createdAt: time() },
-  'The stop switch of removals.',
+  { scope: text({ description: '`*` freezes all scopes.' }), reason: text(), createdBy: text(), createdAt: time() },
+  'An emergency stop for removals.',
 )
 
 export const Audit = component(
@@ -216,18 +219,18 @@ export const Audit = component(
     expiresAt: time(),
     retainUntil: timeOrNull(),
     debt: Type.Array(text(), {
-      description: 'cleanup-error, cleanup-open, gave-up, may-exist, retained-overdue, removal-closed; state: asked for by its state.',
+      description: 'cleanup-error, cleanup-open, gave-up, may-exist, retained-overdue, removal-closed; state: matched the state filter.',
     }),
     cleanupAttempts: whole(),
     cleanupError: textOrNull(),
     cleanupRetryAt: timeOrNull(),
     cloudStatus: oneOf(['found', 'missing', 'error'], {
-      description: 'What the provider says now. A failed read is error, never missing.',
+      description: 'The current provider status. A failed read is reported as error, never as missing.',
     }),
     cloudState: textOrNull(),
     message: textOrNull(),
   },
-  'A lease beside what its provider says of it.',
+  'A lease and its provider status.',
 )
 
 const Replica = component(
@@ -239,46 +242,46 @@ const Replica = component(
     version: text(),
     startedAt: time(),
     aliveAt: time(),
-    clockSkewMs: whole({ description: "Its wall clock minus the database's clock, at its last word." }),
+    clockSkewMs: whole({ description: "The replica's wall clock minus the database clock, at its last heartbeat." }),
     self: flag(),
     locks: whole(),
     locksOf: Type.Array(
       Type.Object({ pipeline: oneOf(['provision', 'expire', 'remove', 'sweep', 'fleet']), count: whole(), oldestRenewedAt: time() }),
     ),
   },
-  'A process that works on this database.',
+  'A coordinator process that uses this database.',
 )
 export const Circuit = component(
   'Circuit',
   { provider: text(), scope: text(), failures: whole(), failedAt: time(), openUntil: timeOrNull(), error: text() },
-  'An account whose listings fail. From the third failure in a row on it is left alone for 5, 15, 45, then 60 minutes.',
+  'An account whose listings are failing. From the third consecutive failure, sweeps back off for 5, 15, 45, then 60 minutes.',
 )
 const Budget = component(
   'Budget',
   {
     provider: text(),
     scope: text(),
-    operation: oneOf(['all', 'create', 'read', 'delete'], { description: '`all`: the account as a whole, by a setting.' }),
+    operation: oneOf(['all', 'create', 'read', 'delete'], { description: '`all`: the configured limit for the whole account.' }),
     callsPerSecond: Type.Union([Type.Number(), Type.Null()]),
-    left: Type.Number({ description: 'Calls saved up; below 0: made on credit.' }),
+    left: Type.Number({ description: 'Available calls in the token bucket; negative when overdrawn.' }),
     blockedUntil: timeOrNull(),
     throttledAt: timeOrNull(),
-    throttles: whole({ description: 'Throttled answers since its rate was last free.' }),
+    throttles: whole({ description: 'Throttled responses since the rate was last unrestricted.' }),
   },
-  'How many calls an account gets now.',
+  'The current rate limit of an account.',
 )
 const SweepMode = component(
   'SweepMode',
   {
     provider: text(),
     mode: oneOf(['report', 'delete', 'off']),
-    origin: text({ description: '`default`, or the variable that says so.' }),
+    origin: text({ description: '`default`, or the variable that sets the value.' }),
     intervalSeconds: Type.Number(),
     graceSeconds: Type.Number(),
-    canList: flag({ description: 'false: it can not be swept at all.' }),
+    canList: flag({ description: 'false: the provider does not support sweeps.' }),
     backends: whole(),
   },
-  'How the sweeps of a provider run here.',
+  'The effective sweep settings of a provider.',
 )
 const Trouble = component(
   'Trouble',
@@ -289,11 +292,11 @@ const Trouble = component(
     backend: text(),
     leaseID: textOrNull(),
     state: oneOf(['preparing', 'removing', 'verifying', 'gone', 'gave-up', 'closed']),
-    failures: whole({ description: 'In a row.' }),
+    failures: whole({ description: 'Consecutive failures.' }),
     error: textOrNull(),
     retryAt: timeOrNull(),
   },
-  'A removal that fails or was given up.',
+  'A removal that is failing or has exhausted its retries.',
 )
 export const Status = component(
   'Status',
@@ -307,21 +310,21 @@ export const Status = component(
     freezes: Type.Array(ref(Freeze)),
     stops: Type.Array(ref(Stop)),
     circuits: Type.Array(ref(Circuit)),
-    budgets: Type.Array(ref(Budget), { description: 'Only what a setting or a provider limits.' }),
+    budgets: Type.Array(ref(Budget), { description: 'Only accounts limited by a setting or by their provider.' }),
     waiting: Type.Object({ creates: whole(), removals: whole(), sweeps: whole() }),
     sweeps: Type.Array(ref(SweepMode)),
-    troubles: Type.Array(ref(Trouble), { description: 'Newest failure first, 20 at most.' }),
+    troubles: Type.Array(ref(Trouble), { description: 'Latest failure first, at most 20.' }),
     findingsByCode: numbers(),
-    forPerson: Type.Array(text(), { description: 'Which of these codes only a person makes better.' }),
+    forPerson: Type.Array(text(), { description: 'The codes among these that need manual review.' }),
     replicas: Type.Array(ref(Replica)),
     counts: Type.Object({ leases: numbers(), instances: numbers(), removals: numbers(), findings: whole() }),
   },
-  'The coordinator about itself.',
+  'The coordinator status.',
 )
 export const Check = component(
   'Check',
   { name: text(), level: oneOf(['ok', 'warning', 'error']), message: text(), remedy: textOrNull() },
-  'One thing that the doctor looked at.',
+  'The result of one doctor check.',
 )
 
 export const shared = [

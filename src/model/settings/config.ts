@@ -55,17 +55,17 @@ const readToken = text(/^[\x21-\x7e]+$/, 'must be printable ASCII without spaces
 const readPort = (value: string): Read<number> => {
   const port = /^\d{1,5}$/.test(value) ? Number(value) : Number.NaN
   const fromKubernetes = value.startsWith('tcp://')
-    ? ' (Kubernetes sets it for a service called "leasehold": set it yourself, or enableServiceLinks: false)'
+    ? ' (Kubernetes sets this variable for a service named "leasehold": set it explicitly, or use enableServiceLinks: false)'
     : ''
-  return port <= 65_535 ? good(port) : bad(`must be a port number from 0 (any free one) to 65535${fromKubernetes}`)
+  return port <= 65_535 ? good(port) : bad(`must be a port number from 0 (any free port) to 65535${fromKubernetes}`)
 }
 
 const readUrl = (value: string): Read<string> => {
   if (value === 'none') return good(value)
   const url = URL.canParse(value) ? new URL(value) : null
   if (url === null || !['http:', 'https:'].includes(url.protocol)) return bad('must be an http:// or https:// address, or none')
-  if (url.username !== '' || url.password !== '') return bad('must not hold a user or password: the token goes in LEASEHOLD_TOKEN')
-  if (url.search !== '' || url.hash !== '') return bad('must not hold a query or fragment')
+  if (url.username !== '' || url.password !== '') return bad('must not contain a user or password: put the token in LEASEHOLD_TOKEN')
+  if (url.search !== '' || url.hash !== '') return bad('must not contain a query or fragment')
   return good(`${url.origin}${url.pathname}`.replace(/\/+$/, ''))
 }
 
@@ -92,7 +92,7 @@ const readWhole =
   (value: string): Read<number> =>
     /^\d{1,9}$/.test(value) && Number(value) >= least && Number(value) <= most
       ? good(Number(value))
-      : bad(`must be a whole number from ${least} to ${most}`)
+      : bad(`must be an integer from ${least} to ${most}`)
 
 const readSwitch = (value: string): Read<boolean> => {
   const on = switchOf(value)
@@ -107,7 +107,7 @@ const readInterval = (value: string): Read<number> => {
 
 const readControllerId = (value: string): Read<string> => {
   const problem = controllerIdProblem(value) ?? controllerNameProblem(value)
-  return problem === null ? good(value) : bad(`is none: ${problem}`)
+  return problem === null ? good(value) : bad(`is invalid: ${problem}`)
 }
 
 const readEngines = (what: 'Swarm' | 'node', value: string): Read<string> => {
@@ -143,7 +143,7 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     environment: 'LEASEHOLD_DATA',
     flag: '--data',
     isPath: true,
-    read: text(/^[^\0]+$/, 'must be a folder'),
+    read: text(/^[^\0]+$/, 'must be a directory'),
     fallback: ({ environment, home }) => {
       const state = environment['XDG_STATE_HOME']
       // The XDG specification: a relative path there is to be ignored.
@@ -163,7 +163,7 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     flag: null,
     secret: 'whole',
     emptyIsGiven: true,
-    read: (value) => (value.trim() === '' ? bad('is set, and empty: give it a token, or unset it') : readToken(value)),
+    read: (value) => (value.trim() === '' ? bad('is set but empty: set it to a token or unset it') : readToken(value)),
     fallback: () => null,
   },
   databaseUrl: { environment: 'LEASEHOLD_DATABASE_URL', flag: null, secret: 'password', read: readDatabaseUrl, fallback: () => null },
@@ -208,13 +208,13 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
   appsetRevision: {
     environment: 'LEASEHOLD_APPSET_REVISION',
     flag: '--appset-revision',
-    read: text(/^[^\s\0]+$/, 'must be a branch, a tag, or a whole commit id'),
+    read: text(/^[^\s\0]+$/, 'must be a branch, a tag, or a full commit id'),
     fallback: () => null,
   },
   appsetPath: {
     environment: 'LEASEHOLD_APPSET_PATH',
     flag: '--appset-path',
-    read: text(/^[^\0]+$/, 'must be a path in the folder or the repository'),
+    read: text(/^[^\0]+$/, 'must be a path inside the directory or repository'),
     fallback: () => null,
   },
   appsetIntervalSeconds: {
@@ -302,13 +302,13 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
   for (const entry of sources.file?.entries ?? []) {
     const place = `${sources.file?.path}:${entry.line}`
     if (!Object.hasOwn(definitions, entry.key)) {
-      return { ok: false, problem: `${place}: unknown key "${entry.key}"; known are ${settingNames.join(', ')}` }
+      return { ok: false, problem: `${place}: unknown key "${entry.key}"; valid keys: ${settingNames.join(', ')}` }
     }
     // `port:` with nothing behind it is the default, as everywhere.
     if (entry.value === null) continue
     const isMapping = typeof entry.value === 'object' && !Array.isArray(entry.value)
     if (!isPlain(entry.value) && !(isMapping && definitions[entry.key as SettingName].mapping))
-      return { ok: false, problem: `${place}: ${entry.key} must be one plain value` }
+      return { ok: false, problem: `${place}: ${entry.key} must be a single scalar value` }
     entries.set(entry.key, entry)
   }
   const settings: Partial<Record<SettingName, Setting<unknown>>> = {}

@@ -67,12 +67,12 @@ export const unknownVariables = (environment: Environment, providers: readonly s
 }
 
 export const unknownVariableText = ({ name, nearest: near }: UnknownVariable): string =>
-  `the environment variable ${name} is read by nobody${near === null ? '' : `: is ${near} meant?`}`
+  `unknown environment variable ${name}${near === null ? '' : `: did you mean ${near}?`}`
 
 /** The start is refused by it; null: nothing looks like that. */
 export const refusedVariables = (unknown: readonly UnknownVariable[]): string | null => {
   const unsafe = unknown.filter((one) => one.safety)
   if (unsafe.length === 0) return null
   const said = unsafe.map(unknownVariableText).join('; ')
-  return `${said}${said.endsWith('?') ? '' : '.'} It looks as if it decided what is deleted: correct it or unset it; "leasehold config" lists what is read`
+  return `${said}${said.endsWith('?') ? '' : '.'} The name resembles a setting that controls deletion: correct it or unset it; "leasehold admin config" lists the valid settings`
 }

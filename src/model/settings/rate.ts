@@ -10,7 +10,7 @@ const defaults: Readonly<Record<string, number>> = { aws: 20, azure: 10, gcp: 20
 export const defaultCallsPerSecond = (provider: string): number | null => defaults[provider] ?? null
 
 const highest = 100_000
-const expected = `any, or a number of calls a second from 0.1 to ${highest}`
+const expected = `any, or a number of calls per second from 0.1 to ${highest}`
 
 export type RateResult = { ok: true; rate: Setting<number | null> } | { ok: false; problem: string }
 
@@ -31,8 +31,12 @@ export const rateSetting = (environment: Environment, provider: string): RateRes
 export const rateVariables = (providers: readonly string[]): SweepVariable[] => [
   {
     name: ofAll,
-    text: 'How many calls a second an account gets from all replicas together; `any`: no limit until its provider throttles.',
+    text: 'Provider calls per second for each account, across all replicas; `any`: unlimited until the provider throttles.',
     fallback: '`any`; 20 on aws and gcp, 10 on azure',
   },
-  ...providers.map((provider) => ({ name: ofOne(provider), text: 'The same for the accounts of this provider.', fallback: 'that of all' })),
+  ...providers.map((provider) => ({
+    name: ofOne(provider),
+    text: 'The rate limit for accounts of this provider.',
+    fallback: 'the global rate',
+  })),
 ]

@@ -31,23 +31,31 @@ export interface SweepVariable {
 const ofAll: readonly SweepVariable[] = [
   {
     name: `${prefix}MODE`,
-    text: 'What becomes of what sweeps find: `report` tells of it, `delete` takes back what has stood for the grace, `off` stops sweeps and beats everything.',
+    text: 'The sweep mode: `report` only reports orphans, `delete` deletes them after the grace period, `off` disables sweeps and overrides all other sweep settings.',
     fallback: '`report`',
   },
   { name: `${prefix}INTERVAL_SECONDS`, text: 'How often each backend is swept.', fallback: '900; 3600 on aws and azure' },
   {
     name: `${prefix}GRACE_SECONDS`,
-    text: 'How long an orphan must stand before `delete` takes it back. 0 in `delete` mode needs `serve --allow-zero-grace`.',
+    text: 'The grace period before `delete` mode deletes an orphan. 0 in `delete` mode requires `serve --allow-zero-grace`.',
     fallback: '900',
   },
-  { name: `${prefix}REPORT_EVERY_SECONDS`, text: 'How often a standing finding is told again; 0: at every sweep.', fallback: '86400' },
+  { name: `${prefix}REPORT_EVERY_SECONDS`, text: 'How often an open finding is reported again; 0: at every sweep.', fallback: '86400' },
 ]
 
 const ofOne = (provider: string): SweepVariable[] => [
-  { name: providerVariable(provider, 'ENABLED'), text: 'Off: this provider is not swept, whatever else is set.', fallback: 'on' },
-  { name: providerVariable(provider, 'DELETE'), text: 'On: `delete` for this provider; off: `report`.', fallback: 'the mode of all' },
-  { name: providerVariable(provider, 'INTERVAL_SECONDS'), text: 'How often its backends are swept.', fallback: 'the interval of all' },
-  { name: providerVariable(provider, 'GRACE_SECONDS'), text: 'How long its orphans must stand.', fallback: 'the grace of all' },
+  { name: providerVariable(provider, 'ENABLED'), text: 'Off: never sweep this provider, regardless of other settings.', fallback: 'on' },
+  { name: providerVariable(provider, 'DELETE'), text: 'On: `delete` for this provider; off: `report`.', fallback: 'the global mode' },
+  {
+    name: providerVariable(provider, 'INTERVAL_SECONDS'),
+    text: 'How often this provider’s backends are swept.',
+    fallback: 'the global interval',
+  },
+  {
+    name: providerVariable(provider, 'GRACE_SECONDS'),
+    text: 'The grace period for this provider’s orphans.',
+    fallback: 'the global grace period',
+  },
 ]
 
 /** Every variable that the settings of sweeps are read from: those of all providers, then those of each. */
@@ -156,7 +164,7 @@ export const sweepSettings = (environment: Environment, provider: string, allowZ
   if (settings.mode.value === 'delete' && settings.graceMs.value === 0 && !allowZeroGrace)
     return {
       ok: false,
-      problem: `${settings.graceMs.origin}: a grace of 0 in delete mode (${settings.mode.origin}) takes orphans back at their second sighting; pass --allow-zero-grace if you mean it`,
+      problem: `${settings.graceMs.origin}: a grace period of 0 in delete mode (${settings.mode.origin}) deletes orphans the second time they are seen; pass --allow-zero-grace to confirm`,
     }
   return { ok: true, settings }
 }

@@ -64,14 +64,14 @@ export const request = async <T>(client: Client, call: Call, signal: AbortSignal
     try {
       await sleep(milliseconds, signal)
     } catch {
-      throw new CloudError({ kind: 'interrupted' }, `${place(call)}: the call was ended before its answer came`)
+      throw new CloudError({ kind: 'interrupted' }, `${place(call)}: the call was aborted before the response arrived`)
     }
   }
-  if (signal.aborted) throw new CloudError({ kind: 'interrupted' }, `${place(call)}: the call was ended before it began`)
+  if (signal.aborted) throw new CloudError({ kind: 'interrupted' }, `${place(call)}: the call was aborted before it started`)
   const { hang, slowMs, lagMs, lie, retryAfterMs } = strike(cloud.database, call)
   if (hang !== null) {
     await wait(hang.lengthMs ?? patienceMs)
-    throw new CloudError({ kind: 'interrupted' }, `${place(call)}: no answer came`)
+    throw new CloudError({ kind: 'interrupted' }, `${place(call)}: no response`)
   }
   // A read that is slow reads late; a change is taken at once and done late, whoever still waits for it.
   const reads = call.operation === 'list' || call.operation === 'get'

@@ -156,7 +156,7 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
   const describe = (one: Row, at: number): Resource => resourceAt(one, targetsOf(one.seq), at)
   const existing = (id: string, at: number): Row => {
     const found = byId(id, at)
-    if (found === undefined) throw new NotFoundError(`there is no resource ${id} in ${path}`)
+    if (found === undefined) throw new NotFoundError(`resource ${id} not found in ${path}`)
     return found
   }
   const call = <T>(body: (at: number) => T): T =>

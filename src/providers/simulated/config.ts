@@ -44,7 +44,7 @@ const locationsOf = (value: unknown): string[] => {
   const given = value ?? [...defaultLocations]
   const valid = (one: unknown): one is string => typeof one === 'string' && /^[a-z0-9][a-z0-9-]{0,39}$/.test(one)
   if (!Array.isArray(given) || given.length === 0 || !given.every(valid) || new Set(given).size !== given.length)
-    throw new ConfigError('locations must be a list of different names of lower-case letters, digits and -, at most 40 characters each')
+    throw new ConfigError('locations must be a list of unique names of lower-case letters, digits and -, at most 40 characters each')
   return [...given]
 }
 
@@ -53,7 +53,7 @@ export const defaultPath = (dataFolder: string): string => resolve(join(dataFold
 
 const pathOf = (value: unknown, dataFolder: string): string => {
   if (value === undefined || value === null) return defaultPath(dataFolder)
-  if (typeof value !== 'string' || value === '' || value.includes('\0')) throw new ConfigError('path must be the name of a file')
+  if (typeof value !== 'string' || value === '' || value.includes('\0')) throw new ConfigError('path must be a file name')
   return isAbsolute(value) ? value : resolve(dataFolder, value)
 }
 
@@ -74,7 +74,7 @@ export const parseSimulatedConfig = (config: unknown, dataFolder: string): Simul
   const given = (config ?? {}) as Record<string, unknown>
   const size = given['pageSize'] ?? 100
   if (typeof size !== 'number' || !Number.isInteger(size) || size < 1 || size > 10_000)
-    throw new ConfigError('pageSize must be a whole number from 1 to 10000')
+    throw new ConfigError('pageSize must be an integer from 1 to 10000')
   const parsed: SimulatedConfig = {
     path: pathOf(given['path'], dataFolder),
     locations: locationsOf(given['locations']),
@@ -89,6 +89,7 @@ export const parseSimulatedConfig = (config: unknown, dataFolder: string): Simul
     atDeadline: oneOf('atDeadline', given['atDeadline'], ['terminate', 'stop']),
   }
   const surplus = Object.keys(given).find((key) => !(key in parsed))
-  if (surplus !== undefined) throw new ConfigError(`unknown key '${surplus}'; a simulated backend knows ${Object.keys(parsed).join(', ')}`)
+  if (surplus !== undefined)
+    throw new ConfigError(`unknown key '${surplus}'; valid keys for a simulated backend: ${Object.keys(parsed).join(', ')}`)
   return parsed
 }

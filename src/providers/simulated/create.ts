@@ -34,9 +34,9 @@ export const createGroup = async (
     return {
       kind: 'rejected',
       code: 'location_unknown',
-      message: `this backend has no location ${request.location}, only ${config.locations.join(', ')}`,
+      message: `this backend has no location ${request.location}; available: ${config.locations.join(', ')}`,
     }
-  if (signal.aborted) return { kind: 'rejected', code: 'aborted', message: 'the call was ended before anything was asked for' }
+  if (signal.aborted) return { kind: 'rejected', code: 'aborted', message: 'the call was aborted before any request was sent' }
   const tags = {
     ...request.labels,
     [tag.ref]: request.ref,
@@ -81,8 +81,12 @@ export const createGroup = async (
         }
         const known = repeated ? client.cloud.byToken(request.attemptToken) : null
         return known === 'coming'
-          ? { kind: 'uncertain', message: 'a create with this token is under way', resource: null }
-          : { kind: 'rejected', code: 'token_used', message: 'what was made with this token has ended, and the token makes nothing again' }
+          ? { kind: 'uncertain', message: 'a create with this token is in progress', resource: null }
+          : {
+              kind: 'rejected',
+              code: 'token_used',
+              message: 'the resource created with this token has been terminated, and the token cannot be reused',
+            }
       },
     )
   } catch (error) {

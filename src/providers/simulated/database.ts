@@ -77,10 +77,9 @@ export class Database {
       this.#handle.exec(`pragma user_version = ${formatVersion}`)
       return
     }
-    if (version !== 0)
-      throw new Error(`${this.path} was written by another version of Leasehold (format ${version}); use a file of its own`)
+    if (version !== 0) throw new Error(`${this.path} was written by another version of Leasehold (format ${version}); use a separate file`)
     if (this.all('select name from sqlite_schema').length > 0)
-      throw new Error(`${this.path} is another program's database; use a file of its own`)
+      throw new Error(`${this.path} is another program's database; use a separate file`)
     this.#handle.exec(schema)
     this.run('insert into account (id, requests) values (?, 0)', randomBytes(6).toString('hex'))
     this.#handle.exec(`pragma user_version = ${formatVersion}`)

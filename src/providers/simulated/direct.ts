@@ -19,10 +19,10 @@ export const relabelMachine = async (
   try {
     return await request(client, { operation: 'tag', location, kind, page: null }, signal, (): RelabelOutcome => {
       const now = client.cloud.get(id)
-      if (now === null) return { kind: 'ended', why: `the cloud answers "not found" for ${id}` }
+      if (now === null) return { kind: 'ended', why: `the cloud returned "not found" for ${id}` }
       const why = differs(resource, now)
       if (why !== null) return { kind: 'replaced', why }
-      if (now.tags === null) return { kind: 'unknown', error: `the tags of ${id} can't be read` }
+      if (now.tags === null) return { kind: 'unknown', error: `cannot read the tags of ${id}` }
       if (!isDirect(now.tags)) return { kind: 'replaced', why: `${id} is not a direct machine` }
       if (now.state !== 'running' && now.state !== 'pending') return { kind: 'ended', why: `${id} is ${now.state}` }
       client.cloud.addTags(id, labels)

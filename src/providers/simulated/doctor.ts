@@ -8,20 +8,20 @@ export const checkCloud = (open: () => Cloud, path: string): DoctorCheck[] => {
     const account: DoctorCheck = {
       name: 'simulated: account',
       level: 'ok',
-      message: `account ${cloud.account()} in ${path} holds ${cloud.all().length} resources`,
+      message: `account ${cloud.account()} in ${path} has ${cloud.all().length} resources`,
       remedy: null,
     }
     if (faults.length === 0) return [account]
     const list = faults.map((fault) => `${fault.operation} ${fault.effect}`).join(', ')
-    const remedy = `"leasehold simulate fault clear --path ${path}" makes it honest again`
-    return [account, { name: 'simulated: faults', level: 'warning', message: `the cloud is told to misbehave: ${list}`, remedy }]
+    const remedy = `run "leasehold admin simulate fault clear --path ${path}" to clear the faults`
+    return [account, { name: 'simulated: faults', level: 'warning', message: `fault injection is active: ${list}`, remedy }]
   } catch (error) {
     return [
       {
         name: 'simulated: account',
         level: 'error',
-        message: `${path} can't be used: ${error instanceof Error ? error.message : String(error)}`,
-        remedy: 'let the user that runs Leasehold write it, or give the backend another path',
+        message: `cannot use ${path}: ${error instanceof Error ? error.message : String(error)}`,
+        remedy: 'make the file writable by the user that runs Leasehold, or configure another path for the backend',
       },
     ]
   }

@@ -54,10 +54,10 @@ const takesLength: readonly Effect[] = [...needsLength, 'hang', 'throttle']
 export const faultProblem = (fault: FaultSpec): string | null => {
   const operations = onlyFor[fault.effect]
   if (operations && !operations.includes(fault.operation))
-    return `${fault.effect} is for ${operations.join(' and ')}, not for ${fault.operation}`
-  if (fault.lengthMs === null && needsLength.includes(fault.effect)) return `${fault.effect} needs its length`
-  if (fault.lengthMs !== null && !takesLength.includes(fault.effect)) return `${fault.effect} has no length`
-  if (fault.page !== null && fault.operation !== 'list') return 'only a list has pages'
+    return `${fault.effect} applies to ${operations.join(' and ')}, not to ${fault.operation}`
+  if (fault.lengthMs === null && needsLength.includes(fault.effect)) return `${fault.effect} requires a duration`
+  if (fault.lengthMs !== null && !takesLength.includes(fault.effect)) return `${fault.effect} does not take a duration`
+  if (fault.page !== null && fault.operation !== 'list') return 'only the list operation has pages'
   return null
 }
 

@@ -28,7 +28,7 @@ const tagsOf = ({ tags }: Resource): OwnershipTags => ({
   mac: tags?.[tag.mac] ?? null,
 })
 
-const noGuard = { kind: 'none', why: 'nothing runs on a simulated machine, so only "leasehold cleanup" ends it' } as const
+const noGuard = { kind: 'none', why: 'a simulated machine runs no watchdog, so only "leasehold cleanup" deletes it' } as const
 
 export const foundOf = (resource: Resource, scope: ScopeId): FoundResource => ({
   resource: identityOf(resource, scope),
@@ -48,8 +48,8 @@ const sameGroup = (resource: Resource, peer: Neighbour): boolean =>
 const whyReportOnly = (resource: Resource, neighbours: readonly Neighbour[]): string | null => {
   const foreign = neighbours.find((peer) => !sameGroup(resource, peer))
   if (foreign) {
-    const other = `${foreign.kind} ${foreign.id}, which is not of its group`
-    return foreign.side === 'under' ? `it is attached to ${other}` : `attached to it is ${other}`
+    const other = `${foreign.kind} ${foreign.id}, which is outside its group`
+    return foreign.side === 'under' ? `it is attached to ${other}` : `it has an attachment: ${other}`
   }
   const cascade = neighbours.find((peer) => peer.onEnd === 'delete')
   if (cascade === undefined) return null

@@ -135,9 +135,9 @@ export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: 
       const { client, scope } = open(given)
       // The cloud answers in this very turn: nothing comes between.
       signal.throwIfAborted()
-      if (!stands()) throw new Error(`the clock of ${resource.nativeId} was not moved: whoever asked may have lost it meanwhile`)
+      if (!stands()) throw new Error(`the expiry of ${resource.nativeId} was not extended: the caller may no longer own it`)
       if (resource.scope !== scope || !client.cloud.rearm(resource.immutableId, lifetimeSeconds * 1000))
-        throw new Error(`the clock of ${resource.nativeId} can't be moved: the machine does not run`)
+        throw new Error(`cannot extend the expiry of ${resource.nativeId}: the machine is not running`)
     },
     async relabel(resource, request, given, { signal }) {
       try {
@@ -165,8 +165,8 @@ export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: 
         }
       },
     },
-    manualRemoval: (resource) => `leasehold simulate remove ${resource.immutableId}`,
-    access: (resource) => ({ kind: 'none', why: `${resource.nativeId} is a simulated machine: nothing runs on it, so no command can` }),
+    manualRemoval: (resource) => `leasehold admin simulate remove ${resource.immutableId}`,
+    access: (resource) => ({ kind: 'none', why: `${resource.nativeId} is a simulated machine and cannot run commands` }),
     doctor: async (given) => {
       const { path } = configOf(given)
       return checkCloud(() => opener.at(path), path)

@@ -79,7 +79,7 @@ export async function* readCell(cell: Cell, pages: Pages): AsyncGenerator<{ list
       return
     }
     if (asked.has(page.next)) {
-      yield worth({ kind: 'partial', why: `page ${count} asks for a page that was read before` })
+      yield worth({ kind: 'partial', why: `page ${count} points back to a page that was already read` })
       return
     }
     asked.add(page.next)
@@ -146,6 +146,6 @@ export const findMachines = async (
     .map(({ resource }) => `${resource.kind} ${resource.nativeId} in ${resource.location}`)
   const resources = existing.filter((one) => one.labels !== null)
   if (unreadable.length > 0)
-    return { kind: 'incomplete', why: `the tags of ${unreadable.join(', ')} can not be read`, unreadable, found: resources }
+    return { kind: 'incomplete', why: `cannot read the tags of ${unreadable.join(', ')}`, unreadable, found: resources }
   return { kind: 'complete', found: resources, contradictions: [] }
 }

@@ -16,9 +16,9 @@ interface Named {
 /** The identity as this cloud can have given it, or why it can't have. */
 export const named = (resource: ResourceIdentity, scope: ScopeId): Named | string => {
   const { kind, location, nativeId, immutableId } = resource
-  if (resource.scope !== scope) return `${nativeId} is of ${resource.scope}, and this is ${scope}`
+  if (resource.scope !== scope) return `${nativeId} belongs to ${resource.scope}, but the current scope is ${scope}`
   if (!isKind(kind) || parseId(nativeId)?.kind !== kind || nativeId !== immutableId)
-    return `${kind} ${nativeId} (${immutableId}) is no identity of this cloud`
+    return `${kind} ${nativeId} (${immutableId}) is not a valid resource identity in this cloud`
   return { id: immutableId, kind, location }
 }
 
@@ -26,7 +26,7 @@ export const named = (resource: ResourceIdentity, scope: ScopeId): Named | strin
 export const differs = (resource: ResourceIdentity, now: Resource): string | null => {
   if (now.location !== resource.location) return `${now.id} is in ${now.location}, not in ${resource.location}`
   const token = resource.facts['clientToken']
-  return token !== undefined && token !== now.clientToken ? `${now.id} was made by another request` : null
+  return token !== undefined && token !== now.clientToken ? `${now.id} was created by another request` : null
 }
 
 export const readResource = async (
@@ -44,7 +44,7 @@ export const readResource = async (
       signal,
       (): ReadOutcome => {
         const look = client.cloud.look(target.id)
-        if (look === null) return { kind: 'absent', proof: `the cloud answers "not found" for ${target.id}`, contradictions: [] }
+        if (look === null) return { kind: 'absent', proof: `the cloud returned "not found" for ${target.id}`, contradictions: [] }
         const now = look.resource
         const why = differs(resource, now)
         if (why !== null) return { kind: 'replaced', why }
@@ -69,7 +69,7 @@ export const removeResource = async (
 ): Promise<RemoveOutcome> => {
   const target = named(resource, scope)
   if (typeof target === 'string') return { kind: 'blocked', by: target }
-  if (signal.aborted) return { kind: 'retryLater', why: 'the call was ended before anything was done', afterSeconds: null }
+  if (signal.aborted) return { kind: 'retryLater', why: 'the call was aborted before any change', afterSeconds: null }
   try {
     return await request(
       client,
@@ -83,7 +83,7 @@ export const removeResource = async (
         for (const one of along) {
           const current = client.cloud.get(one.nativeId)?.version
           if (current !== undefined && String(current) !== one.version)
-            return { kind: 'changed', why: `${one.nativeId}, which goes along, has version ${current} by now` }
+            return { kind: 'changed', why: `${one.nativeId}, which would also be deleted, has changed to version ${current}` }
         }
         // Only a machine takes its time.
         const durationMs = target.kind === 'machine' ? config.deleteSeconds * 1000 : 0
@@ -94,7 +94,7 @@ export const removeResource = async (
           case 'blocked':
             return ending
           case 'changed':
-            return { kind: 'changed', why: `${target.id} has version ${ending.version} by now` }
+            return { kind: 'changed', why: `${target.id} has changed to version ${ending.version}` }
           case 'accepted':
             return { kind: 'accepted', requestId: ending.requestId }
           case 'ended':

@@ -8,7 +8,7 @@ import { states } from './words.ts'
 /** Why it is not the machine that was made, or null. */
 const wrong = (client: Client, resource: ResourceIdentity, id: string): string | null => {
   const now = client.cloud.get(id)
-  if (now === null) return `there is no ${id}`
+  if (now === null) return `${id} was not found`
   return differs(resource, now) ?? (states[now.state] === 'exists' ? null : `${id} is ${now.state}`)
 }
 
@@ -28,9 +28,9 @@ export const clearMachine = async (
       ({ lie }): WipeOutcome => {
         const why = wrong(client, resource, target.id)
         if (why !== null) return { kind: 'failed', why }
-        if (!stands()) return { kind: 'failed', why: 'whoever wiped it may have lost it meanwhile' }
+        if (!stands()) return { kind: 'failed', why: 'the caller may no longer own the box' }
         if (lie === 'ignore') return { kind: 'wiped' }
-        return client.cloud.wipe(target.id) ? { kind: 'wiped' } : { kind: 'failed', why: `${target.id} does not run` }
+        return client.cloud.wipe(target.id) ? { kind: 'wiped' } : { kind: 'failed', why: `${target.id} is not running` }
       },
     )
   } catch (error) {
@@ -55,7 +55,7 @@ export const leftoversOf = async (
       (): LeftoverOutcome => {
         const why = wrong(client, resource, target.id)
         return why === null
-          ? { kind: 'complete', left: client.cloud.contents(target.id), looked: `all that was left on ${target.id}` }
+          ? { kind: 'complete', left: client.cloud.contents(target.id), looked: `all remaining contents of ${target.id}` }
           : { kind: 'incomplete', why }
       },
     )

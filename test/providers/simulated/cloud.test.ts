@@ -66,7 +66,7 @@ describe('ids and names', () => {
     expect(copy).toMatchObject({ kind: 'machine', tags: original?.tags, name: original?.name, clientToken: null, attachedTo: [] })
     expect(copy.id).not.toBe(machine.nativeId)
     expect(original?.clientToken).toMatch(/^[0-9a-f]{32}$/)
-    expect(() => account.cloud.copy('i-0000ffff')).toThrow(/no resource/)
+    expect(() => account.cloud.copy('i-0000ffff')).toThrow(/i-0000ffff not found/)
   })
 })
 
@@ -145,11 +145,11 @@ describe('the dead-man clock', () => {
     expect(await read(resource)).toBe('running')
     account.advance(1)
     expect(await read(resource)).toBe('absent')
-    await expect(account.provider.rearm?.(resource, 500, account.config, rearming())).rejects.toThrow(/does not run/)
+    await expect(account.provider.rearm?.(resource, 500, account.config, rearming())).rejects.toThrow(/not running/)
     const other = await account.make()
     await expect(
       account.provider.rearm?.({ ...other.resource, scope: 'simulated:x' as never }, 500, account.config, rearming()),
-    ).rejects.toThrow(/does not run/)
+    ).rejects.toThrow(/not running/)
   })
 
   it('can stop the machine instead: it is there, and can be removed', async () => {
@@ -277,7 +277,7 @@ describe('the configuration', () => {
 describe('a simulated machine', () => {
   it('can not be entered, and says why', async () => {
     const { resource } = await account.make()
-    expect(account.provider.access(resource, account.config)).toEqual({ kind: 'none', why: expect.stringContaining('nothing runs on it') })
+    expect(account.provider.access(resource, account.config)).toEqual({ kind: 'none', why: expect.stringContaining('cannot run commands') })
   })
 
   it('is reported by doctor with the faults that strike it, and how to clear them', async () => {

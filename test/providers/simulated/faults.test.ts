@@ -70,7 +70,7 @@ describe('a create', () => {
     ended.abort()
     expect(await pending).toMatchObject({ kind: 'uncertain', resource: null })
     expect(await foundBy(request.ref)).toEqual([])
-    expect(await create(request)).toMatchObject({ kind: 'uncertain', message: expect.stringContaining('under way') })
+    expect(await create(request)).toMatchObject({ kind: 'uncertain', message: expect.stringContaining('in progress') })
     account.advance(599)
     expect(await foundBy(request.ref)).toEqual([])
     account.advance(1)
@@ -210,9 +210,9 @@ describe('a fault', () => {
       ...['lag', 'fail-page', 'empty-page', 'repeat-page'].map((effect) => `wipe ${effect}`),
       ...['lag', 'ignore', 'fail-page', 'empty-page', 'repeat-page'].map((effect) => `tag ${effect}`),
     ])
-    expect(faultProblem({ ...spec, operation: 'get', effect: 'slow', lengthMs: null })).toMatch(/needs its length/)
-    expect(faultProblem({ ...spec, operation: 'get', effect: 'denied', lengthMs: 5 })).toMatch(/has no length/)
-    expect(faultProblem({ ...spec, operation: 'get', effect: 'denied', lengthMs: null, page: 2 })).toMatch(/only a list has pages/)
+    expect(faultProblem({ ...spec, operation: 'get', effect: 'slow', lengthMs: null })).toMatch(/requires a duration/)
+    expect(faultProblem({ ...spec, operation: 'get', effect: 'denied', lengthMs: 5 })).toMatch(/does not take a duration/)
+    expect(faultProblem({ ...spec, operation: 'get', effect: 'denied', lengthMs: null, page: 2 })).toMatch(/only the list operation/)
     expect(() => account.fault('create', 'ignore')).toThrow(/ignore is for delete/)
   })
 })

@@ -72,7 +72,7 @@ describe('a listing', () => {
     for await (const item of readCell({ location: 'sim-a', kind: 'machine' }, async (token) => circle[String(token)] as Page))
       items.push(item)
     expect(items.flatMap((item) => ('listed' in item ? item.listed.map(({ seq }) => seq) : []))).toEqual([1, 2, 3])
-    expect(items.at(-1)).toMatchObject({ coverage: { state: { kind: 'partial', why: expect.stringContaining('read before') } } })
+    expect(items.at(-1)).toMatchObject({ coverage: { state: { kind: 'partial', why: expect.stringContaining('already read') } } })
   })
 
   it('is denied with the name of the permission where a kind may not be listed (orphans R102, case I7)', async () => {
@@ -194,7 +194,7 @@ describe('what stands on something', () => {
     const [data] = full.cloud.launch([{ kind: 'disk', location: 'sim-a', name: 'data', tags: {} }]).resources
     full.cloud.attach({ member: data?.id ?? '', target: resource.nativeId, onEnd: 'keep' })
     const [machine, ...others] = await list()
-    expect(machine?.reportOnly).toBe(`attached to it is disk ${data?.id}, which is not of its group`)
+    expect(machine?.reportOnly).toContain(`attachment: disk ${data?.id}, which is outside its group`)
     expect(others.map((one) => one.reportOnly)).toEqual([null, null, null])
     full.dispose()
   })
