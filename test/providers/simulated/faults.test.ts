@@ -213,6 +213,6 @@ describe('a fault', () => {
     expect(faultProblem({ ...spec, operation: 'get', effect: 'slow', lengthMs: null })).toMatch(/requires a duration/)
     expect(faultProblem({ ...spec, operation: 'get', effect: 'denied', lengthMs: 5 })).toMatch(/does not take a duration/)
     expect(faultProblem({ ...spec, operation: 'get', effect: 'denied', lengthMs: null, page: 2 })).toMatch(/only the list operation/)
-    expect(() => account.fault('create', 'ignore')).toThrow(/ignore is for delete/)
+    expect(() => account.fault('create', 'ignore')).toThrow(/ignore applies to delete/)
   })
 })
