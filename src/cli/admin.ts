@@ -12,6 +12,7 @@ import { emptyText } from './support/report-options.ts'
 import { relative, stateStyle } from './support/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
+  examples(command, 'admin token create ci --expires 30d', 'admin removals list --stuck', 'admin audit verify')
   defineAudit(command.command('lease-audit'), cli)
   const leases = command
     .command('leases')
@@ -55,7 +56,7 @@ const defineAudit = (command: Command, cli: Cli): void => {
     // Each row is looked up at its provider.
     const read = async (query: Record<string, string | number | undefined>): Promise<AuditRow[]> =>
       (await client.get<{ audits: AuditRow[] }>('/v1/admin/lease-audit', { query, deadlineMs: 300_000 })).audits
-    const audits = await read({ ...filter, limit: flags['limit'] as number | undefined })
+    const audits = await cli.waiting(flags, 'Checking providers', read({ ...filter, limit: flags['limit'] as number | undefined }))
     const now = cli.io.now()
     cli.list(
       flags,
@@ -113,9 +114,8 @@ const defineDelete = (command: Command, cli: Cli): void => {
   examples(command, 'admin delete lh_0123456789ab')
   act(command, async (flags, id = '') => {
     const { client } = await cli.session(flags)
-    const { lease } = (
-      await client.call<{ lease: LeaseView }>('POST', `/v1/admin/leases/${segment(id)}/delete`, { body: {}, deadlineMs: 300_000 })
-    ).body
+    const deleting = client.call<{ lease: LeaseView }>('POST', `/v1/admin/leases/${segment(id)}/delete`, { body: {}, deadlineMs: 300_000 })
+    const { lease } = (await cli.waiting(flags, 'Deleting the box', deleting)).body
     cli.show(flags, lease, () => describeLease(cli, lease))
     if (lease.cleanup.state === 'failed')
       throw new CliError(`the removal of ${lease.id} failed: ${lease.cleanup.error ?? 'no reason given'}`, exitCodes.removalFailed)

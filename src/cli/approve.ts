@@ -1,4 +1,4 @@
-/** `leasehold approve HASH`: begins exactly one plan. */
+/** `leasehold plans approve HASH`: begins exactly one plan. */
 import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -45,7 +45,7 @@ export const define = (command: Command, cli: Cli): void => {
     .argument('[hash]', "the plan's id, or at least the first 12 characters of its hash; without it a terminal shows what waits, and asks")
     .option('--reason <text>', 'why (needed); kept in the audit')
   withJson(withConnection(command))
-  examples(command, 'approve', 'approve pl_3f9a1c0b7d22 --reason "the test cluster of May"')
+  examples(command, 'plans approve', 'plans approve pl_3f9a1c0b7d22 --reason "the test cluster of May"')
   act(command, async (flags, given) => {
     const { client } = await cli.session(flags)
     const { hash, reason } = given === undefined ? await askWhich(cli, client, flags['reason']) : { hash: given, reason: flags['reason'] }

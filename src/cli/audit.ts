@@ -1,4 +1,4 @@
-/** `leasehold audit list|verify`: what was deleted and by whom switches were moved, and whether anything of it was changed since. */
+/** `leasehold admin audit list|verify`: what was deleted and by whom switches were moved, and whether anything of it was changed since. */
 import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import { parsePoint, pointText } from '../model/audit-chain.ts'
@@ -88,7 +88,7 @@ const describe = (cli: Cli, one: AuditVerificationView): string => {
   ])
   const keep =
     one.ok && one.head.seq > 0
-      ? `\nKeep the head somewhere else; later this shows that nothing up to it was changed or cut off:\n  leasehold audit verify --expect ${pointText(one.head)}\n`
+      ? `\nKeep the head somewhere else; later this shows that nothing up to it was changed or cut off:\n  leasehold admin audit verify --expect ${pointText(one.head)}\n`
       : ''
   return `${fields}${danglingText(cli, one)}${keep}`
 }
@@ -102,18 +102,13 @@ const defineVerify = (command: Command, cli: Cli): void => {
     .option('--expect <seq:hash>', 'a head that was kept elsewhere: the chain must have it')
     .option('--from <seq:hash>', 'verified before: go on from there')
   withJson(withConnection(command))
-  examples(command, 'audit verify', 'audit verify --json', `audit verify --expect 1042:${'0a'.repeat(32)}`)
+  examples(command, 'admin audit verify', 'admin audit verify --json', `admin audit verify --expect 1042:${'0a'.repeat(32)}`)
   act(command, async (flags) => {
     const given = { from: point('from', flags['from']), expect: point('expect', flags['expect']) }
     const { client } = await cli.session(flags)
-    const shown = cli.io.terminal === true && !flags.json
-    let told = false
-    const result = await verifyAll(client, given, (now) => {
-      if (!shown || now.complete || !now.ok) return
-      told = true
-      cli.io.err(`\r${now.to.seq} of ${now.head.seq} records verified`)
-    })
-    if (told) cli.io.err('\r\x1b[K')
+    let progress = 'Verifying the audit log'
+    const verifying = verifyAll(client, given, (now) => (progress = `Verified ${now.to.seq} of ${now.head.seq} records`))
+    const result = await cli.waiting(flags, () => progress, verifying)
     cli.show(flags, result, (one) => describe(cli, one))
     if (!result.ok) throw new CliError(result.problem?.message ?? 'the audit is not whole')
   })
@@ -165,7 +160,7 @@ const defineList = (command: Command, cli: Cli): void => {
     .option('--project <project>', 'only of this project')
     .option('--limit <n>', 'at most so many (default 100)', wholeNumber(1, 500))
   withJson(withConnection(command))
-  examples(command, 'audit list', 'audit list --removal rm_0190f3c2a1b47d4c8e5f60718293a4b5 --json')
+  examples(command, 'admin audit list', 'admin audit list --removal rm_0190f3c2a1b47d4c8e5f60718293a4b5 --json')
   act(command, async (flags) => {
     const { project, ...rest } = flags
     const { client } = await cli.session(rest)

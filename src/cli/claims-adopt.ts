@@ -1,4 +1,4 @@
-/** `leasehold claims adopt`: shows the evidence on a direct box that has no claim here, asks, and writes the claim. */
+/** `leasehold admin claims adopt`: shows the evidence on a direct box that has no claim here, asks, and writes the claim. */
 import type { Command } from 'commander'
 import type { AdoptionEvidence } from '../model/direct/adopt.ts'
 import { decideDirect } from '../model/direct/table.ts'
@@ -18,7 +18,7 @@ export const defineAdopt = (command: Command, cli: Cli): void => {
     .option('--provider <provider>', 'where to look (default: every provider that was used from here)')
     .option('--yes', "don't ask")
   withJson(withConnection(command))
-  examples(command, 'claims adopt lh_0123456789ab', 'claims adopt lh_0123456789ab --provider docker --yes')
+  examples(command, 'admin claims adopt lh_0123456789ab', 'admin claims adopt lh_0123456789ab --provider docker --yes')
   act(command, async (flags, leaseID = '') => {
     if (!isLeaseId(leaseID)) throw usageError(`${JSON.stringify(leaseID)} is not a lease id; "leasehold cleanup --dry-run" shows the ids`)
     const { direct } = await cli.direct(await cli.settings(flags))

@@ -1,4 +1,4 @@
-/** `leasehold claims`: the local claim files. `list` and `show` take no locks and ask nobody (leases R115). */
+/** `leasehold admin claims`: the local claim files. `list` and `show` take no locks and ask nobody (leases R115). */
 import type { Command } from 'commander'
 import { sharedSlug, type Claim } from '../model/direct/claim-file.ts'
 import { isLeaseId } from '../model/ids.ts'
@@ -15,7 +15,7 @@ export const define = (command: Command, cli: Cli): void => {
     .summary('list local claims')
     .description('Lists the claims of this machine, and what is wrong with any of their files; exit code 2 if anything is.')
   withJson(withConnection(list))
-  examples(list, 'claims list', 'claims list --json')
+  examples(list, 'admin claims list', 'admin claims list --json')
   act(list, async (flags) => {
     const settings = await cli.settings(flags)
     const { claims, problems, problemsOmitted } = openClaims(settings.data.value).list()
@@ -63,10 +63,11 @@ const findClaim = (store: ClaimStore, key: string): Claim | undefined => {
 const defineShow = (command: Command, cli: Cli): void => {
   command.summary('show one claim').description('Shows one claim as its file has it.').argument('<id|slug>')
   withJson(withConnection(command))
-  examples(command, 'claims show brave-otter', 'claims show lh_0123456789ab --json')
+  examples(command, 'admin claims show brave-otter', 'admin claims show lh_0123456789ab --json')
   act(command, async (flags, key = '') => {
     const claim = findClaim(openClaims((await cli.settings(flags)).data.value), key)
-    if (!claim) throw new CliError(`there is no claim "${key}" on this machine; "leasehold claims list" shows all`, exitCodes.notFound)
+    if (!claim)
+      throw new CliError(`there is no claim "${key}" on this machine; "leasehold admin claims list" shows all`, exitCodes.notFound)
     cli.show(flags, claim, () =>
       cli.fields([
         ['lease', `${claim.leaseID} (${claim.slug})`],

@@ -4,7 +4,7 @@ import type { Settings } from '../model/settings/config.ts'
 import type { CleanupReport, CleanupRow } from '../model/direct/cleanup.ts'
 import { act, type Cli } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'
-import { examples, positiveDuration, withConnection } from './support/options.ts'
+import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { proofMs } from './support/release-after-run.ts'
 import { findCoordinator, readAdminToken } from './support/session.ts'
 import { printable } from './support/text.ts'
@@ -18,8 +18,7 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--provider <provider>', 'only this provider (default: every one that was used from here)')
     .option('--dry-run', 'print the same decisions, and change nothing')
     .option('--wait-timeout <duration>', 'wait at most so long for the proof of each removal (default 30s)', positiveDuration)
-    .option('--json', 'print the decisions as JSON, nothing else')
-  withConnection(command)
+  withJson(withConnection(command))
   examples(command, 'cleanup --dry-run', 'cleanup', 'cleanup --provider docker --json')
   command.addHelpText(
     'after',
@@ -29,11 +28,15 @@ export const define = (command: Command, cli: Cli): void => {
     const settings = await cli.settings(flags)
     refuseCoordinator(settings)
     const { direct } = await cli.direct(settings)
-    const report = await direct.cleanup({
-      mode: flags['dryRun'] ? 'report' : 'delete',
-      provider: flags['provider'] as string | undefined,
-      waitMs: (flags['waitTimeout'] as number | undefined) ?? proofMs,
-    })
+    const report = await cli.waiting(
+      flags,
+      'Checking direct boxes',
+      direct.cleanup({
+        mode: flags['dryRun'] ? 'report' : 'delete',
+        provider: flags['provider'] as string | undefined,
+        waitMs: (flags['waitTimeout'] as number | undefined) ?? proofMs,
+      }),
+    )
     cli.exitCode = exitCodeOf(report)
     cli.show(flags, report, () => report.decisions.map(lineOf).join(''))
     if (flags.json) return

@@ -1,4 +1,4 @@
-/** `leasehold config`: every setting, its value and where it comes from. Secrets are `***`. */
+/** `leasehold admin config`: every setting, its value and where it comes from. Secrets are `***`. */
 import { Option, type Command } from 'commander'
 import { unknownVariables, unknownVariableText } from '../model/settings/environment.ts'
 import { environmentOf, settingNames, shownValue } from '../model/settings/config.ts'
@@ -37,7 +37,7 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--project <project>', 'project of new leases')
     .option('--allow-zero-grace', 'as for serve: a grace of 0 in delete mode is meant')
   withJson(withConnection(withAppSet(command)))
-  examples(command, 'config', 'config --json')
+  examples(command, 'admin config', 'admin config --json')
   act(command, async (flags) => {
     const settings = await cli.settings(flags)
     const coordinator = findCoordinator(settings)

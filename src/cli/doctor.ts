@@ -26,7 +26,7 @@ export const define = (command: Command, cli: Cli): void => {
     const checks = [
       ...localChecks(settings),
       environmentCheck(cli),
-      ...(await (direct ? directChecks(cli, settings, provider) : coordinatorChecks(settings))),
+      ...(await cli.waiting(flags, 'Running checks', direct ? directChecks(cli, settings, provider) : coordinatorChecks(settings))),
     ]
     if (checks.some(({ level }) => level === 'error')) cli.exitCode = exitCodes.failure
     cli.list(
@@ -93,7 +93,7 @@ const claimsCheck = (data: string): DoctorCheck => {
     name: 'local claims',
     level: 'warning',
     message: `${counted(bad, 'claim file')} can't be used`,
-    remedy: 'see "leasehold claims list"',
+    remedy: 'see "leasehold admin claims list"',
   }
 }
 
@@ -129,14 +129,14 @@ const coordinatorChecks = async (settings: Settings): Promise<DoctorCheck[]> => 
 }
 
 const troubleOf = (error: unknown): { message: string; remedy: string } => {
-  if (!(error instanceof CliError)) return { message: messageOf(error), remedy: 'see "leasehold config"' }
+  if (!(error instanceof CliError)) return { message: messageOf(error), remedy: 'see "leasehold admin config"' }
   if (error instanceof ApiError && error.status === 401)
     return {
       message: error.what,
-      remedy: 'the token may have expired or been revoked: set LEASEHOLD_TOKEN to a valid one; see "leasehold config"',
+      remedy: 'the token may have expired or been revoked: set LEASEHOLD_TOKEN to a valid one; see "leasehold admin config"',
     }
   if (error instanceof ApiError && error.status === 403)
     return { message: error.what, remedy: 'the token may not ask this: use one with the role operator or admin' }
   if (error instanceof ApiError) return { message: error.what, remedy: "see the coordinator's log" }
-  return { message: error.what, remedy: error.remedy ?? 'see "leasehold config"' }
+  return { message: error.what, remedy: error.remedy ?? 'see "leasehold admin config"' }
 }

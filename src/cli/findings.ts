@@ -1,30 +1,58 @@
-/** `leasehold findings`: what was seen and needs time or a person. */
+/** `leasehold findings`: orphans, and problems that need review. */
 import type { Command } from 'commander'
+import { findingCodes } from '../model/codes.ts'
 import type { FindingView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from './support/report-options.ts'
+import type { Column } from './support/table.ts'
 import { relative, stateStyle } from './support/text.ts'
 
 /** A resource by its key, as everywhere: its name is what somebody wrote on it, and a copy has that of its original. */
 const targetText = ({ target }: FindingView): string =>
   target.type === 'resource' ? target.id : `${target.type}:${target.name || target.id}`
 
-export const define = (command: Command, cli: Cli): void => {
-  command.option('--state <state>', 'open (default), resolved or all')
+const limit = 500
+
+/** Time alone deletes nothing: a complete sweep must confirm the orphan after its grace period. */
+const eligible = ({ quarantine: one }: FindingView, nowMs: number): string | null =>
+  one && (Date.parse(one.eligibleAt) > nowMs ? relative(one.eligibleAt, nowMs) : 'next complete sweep')
+
+const quarantineColumns = (nowMs: number): Column<FindingView>[] => [
+  { title: 'QUARANTINE', cell: ({ quarantine: one }) => one && `${one.timesSeen}x since ${relative(one.since, nowMs)}` },
+  { title: 'ELIGIBLE', cell: (one) => eligible(one, nowMs) },
+]
+
+/** @param only limits the command to these codes */
+export const defineFindings = (command: Command, cli: Cli, only?: readonly string[]): void => {
+  const codes = only ?? Object.keys(findingCodes)
+  command
+    .option('--state <state>', 'open (default), resolved or all')
+    .option('--code <code>', `filter by code: ${codes.join(', ')}`)
+    .option('--backend <backend>', 'filter by backend')
   withReportFilters(command, 'first seen')
   withJson(withConnection(command))
-  examples(command, 'findings', 'findings --state all --json', 'findings --project web --label team=ci')
+  examples(
+    command,
+    'findings',
+    'findings --code orphan --older-than 2h',
+    'findings --state all -o json',
+    'findings --project web --label team=ci',
+  )
   act(command, async (flags) => {
-    const state = (flags['state'] as string | undefined) ?? 'open'
+    const state = flags['all'] ? 'all' : ((flags['state'] as string | undefined) ?? 'open')
     if (!['open', 'resolved', 'all'].includes(state)) throw usageError('--state must be open, resolved or all')
+    const code = flags['code'] as string | undefined
+    if (code !== undefined && !codes.includes(code)) throw usageError(`--code must be one of ${codes.join(', ')}`)
     const { project: _, ...rest } = flags
     const { client } = await cli.session(rest)
-    const read = async (query: Record<string, string | number | undefined>): Promise<FindingView[]> =>
-      (await client.get<{ findings: FindingView[] }>('/v1/findings', { query })).findings
-    const asked = state === 'all' ? {} : { state }
-    const findings = await read({ ...asked, ...reportQuery(flags) })
+    const read = async (filter: Record<string, string | number | undefined>): Promise<FindingView[]> => {
+      const query = { ...filter, state: state === 'all' ? undefined : state, code: filter['code'] ?? only?.join(','), limit }
+      return (await client.get<{ findings: FindingView[] }>('/v1/findings', { query })).findings
+    }
+    const filter = { ...reportQuery(flags), code, backend: flags['backend'] as string | undefined }
+    const findings = await read(filter)
     const kind = state === 'all' ? 'finding' : `${state} finding`
     const now = cli.io.now()
     cli.list(
@@ -35,14 +63,20 @@ export const define = (command: Command, cli: Cli): void => {
         { title: 'CODE', cell: (one) => one.code },
         { title: 'STATE', cell: (one) => one.state, style: (one) => stateStyle(one.state) },
         { title: 'TARGET', cell: targetText },
+        { title: 'REASON', cell: (one) => one.reason },
         { title: 'FIRST SEEN', cell: (one) => relative(one.firstSeenAt, now) },
         { title: 'LAST SEEN', cell: (one) => relative(one.lastSeenAt, now) },
         { title: 'TIMES', cell: (one) => one.timesSeen, align: 'right' },
+        ...(findings.some((one) => one.quarantine !== null) ? quarantineColumns(now) : []),
         ...unknownColumn(findings),
         { title: 'MESSAGE', cell: (one) => one.message },
       ],
-      await emptyText(flags, findings, reportQuery(flags), { none: `no ${kind}s`, one: kind }, (limit) => read({ ...asked, limit })),
+      await emptyText(flags, findings, filter, { none: `no ${kind}s`, one: kind }, () => read({})),
     )
     sayUnknown(cli, findings)
+    if (findings.length === limit)
+      cli.warn(`showing only the ${limit} most recently seen findings; filter with --code, --backend or --project`)
   })
 }
+
+export const define = (command: Command, cli: Cli): void => defineFindings(command, cli)

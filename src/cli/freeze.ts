@@ -1,22 +1,33 @@
 /** `leasehold freeze`: the stop switch. No removal begins in a frozen scope. */
 import type { Command } from 'commander'
 import type { FreezeView } from '../model/wire/status.ts'
-import { act, type Cli } from './support/cli.ts'
+import { act, type Cli, type Flags } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
-import type { Client } from './support/http.ts'
+import { segment, type Client } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { guardNotHeld, printable, relative } from './support/text.ts'
 
 const listFreezes = async (client: Client): Promise<FreezeView[]> => (await client.get<{ freezes: FreezeView[] }>('/v1/freezes')).freezes
+
+export const lift = async (cli: Cli, flags: Flags): Promise<void> => {
+  const { client } = await cli.session(flags)
+  const scope = (flags['scope'] as string | undefined) ?? '*'
+  const options = flags['reason'] === undefined ? {} : { body: { reason: flags['reason'] } }
+  const answer = (await client.call<{ freeze?: FreezeView }>('DELETE', `/v1/freezes/${segment(scope)}`, options)).body
+  cli.show(flags, answer.freeze ?? answer, () => `Lifted ${scope === '*' ? 'the global freeze' : `the freeze of ${scope}`}.\n`)
+}
 
 export const define = (command: Command, cli: Cli): void => {
   command
     .option('--scope <scope>', 'only this scope (default: every one)')
     .option('--reason <text>', 'why; shown wherever it stops something')
     .option('--list', 'show what is frozen, and freeze nothing')
+    .option('--lift', 'lift the freeze and resume deletions')
   withJson(withConnection(command))
-  examples(command, 'freeze --reason "provider outage"', 'freeze --list', 'unfreeze')
+  examples(command, 'freeze --reason "provider outage"', 'freeze --list', 'freeze --lift')
   act(command, async (flags) => {
+    if (flags['lift'] && flags['list']) throw usageError('--lift and --list cannot be combined')
+    if (flags['lift']) return await lift(cli, flags)
     if (!flags['list'] && !flags['reason']) throw usageError('say why: --reason TEXT')
     if (flags['list'] && (flags['reason'] !== undefined || flags['scope'] !== undefined))
       throw usageError('--list only shows: leave out --scope and --reason')
@@ -31,7 +42,7 @@ export const define = (command: Command, cli: Cli): void => {
       const what = scope === '*' ? 'every scope' : scope
       cli.show(flags, answer.freeze ?? answer, () =>
         before === undefined
-          ? `${what} is frozen: no removal begins until "leasehold unfreeze"\n`
+          ? `${what} is frozen: no removal begins until "leasehold freeze --lift"\n`
           : `${what} was frozen already, by ${printable(before.createdBy)} since ${before.createdAt} (${printable(before.reason)}); this reason replaces that one\n`,
       )
       return

@@ -6,5 +6,5 @@ import { examples } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   defineHeartbeat(command, cli)
-  examples(command, 'heartbeat brave-otter', 'touch lh_0123456789ab --idle 1h')
+  examples(command, 'heartbeat brave-otter', 'heartbeat lh_0123456789ab --idle 1h')
 }

@@ -1,4 +1,4 @@
-/** `leasehold installation`: which database this is, and a person's word on which one is the true one. */
+/** `leasehold admin installation`: which database this is, and a person's word on which one is the true one. */
 import type { Command } from 'commander'
 import type { InstallationView } from '../model/wire/installation.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -33,12 +33,12 @@ const describe = (cli: Cli, view: InstallationView): string => {
     ],
     view.stops,
   )
-  return `${head}\n${stops}\nIf this database goes on: leasehold installation adopt --original-is-stopped --reason TEXT\nIf another one does:      leasehold installation fork --reason TEXT\n`
+  return `${head}\n${stops}\nIf this database goes on: leasehold admin installation adopt --original-is-stopped --reason TEXT\nIf another one does:      leasehold admin installation fork --reason TEXT\n`
 }
 
 const defineShow = (command: Command, cli: Cli): void => {
   withJson(withConnection(command))
-  examples(command, 'installation', 'installation --json')
+  examples(command, 'admin installation', 'admin installation --json')
   act(command, async (flags) => {
     const { client } = await cli.session(flags)
     const { installation } = await client.get<Answer>('/v1/installation')
@@ -74,7 +74,7 @@ export const define = (command: Command, cli: Cli): void => {
     path: '/v1/installation/adopt',
     description:
       'This is the database that goes on: removals go on here. Two coordinators with one identity may both delete what the other one holds, so stop the one on the other database first, for good, and say so.',
-    example: 'installation adopt --original-is-stopped --reason "restored after the disk of the old machine failed"',
+    example: 'admin installation adopt --original-is-stopped --reason "restored after the disk of the old machine failed"',
     told: (view) => `this database goes on as installation ${view.installation}, epoch ${view.epoch}: removals go on\n`,
   }).option('--original-is-stopped', 'that no coordinator runs on the other database any more (required)')
   defineAct(command, cli, {
@@ -82,7 +82,7 @@ export const define = (command: Command, cli: Cli): void => {
     path: '/v1/installation/fork',
     description:
       'Another database goes on: this one becomes a new installation, which holds nothing. What it held stays as history and is never touched; its live leases end here.',
-    example: 'installation fork --reason "a copy for trying the new version"',
+    example: 'admin installation fork --reason "a copy for trying the new version"',
     told: (view) =>
       `this database is installation ${view.installation} from now on and holds nothing; its coordinator begins anew. Nothing of ${view.former.at(-1) ?? 'the other one'} is touched\n`,
   }).option('--always', 'also if removals are not stopped')
@@ -90,7 +90,7 @@ export const define = (command: Command, cli: Cli): void => {
     name: 'rotate-key',
     path: '/v1/installation/keys',
     description: 'Make a new key for the keyed tag. What older keys made is verified on.',
-    example: 'installation rotate-key --reason "somebody left"',
+    example: 'admin installation rotate-key --reason "somebody left"',
     told: (view) => `key ${view.keys.find((key) => key.retiredAt === null)?.id ?? 'none'} makes new tags from now on\n`,
   })
 }

@@ -1,4 +1,4 @@
-/** `leasehold instances [ID]`: what provisions, and each try to create it. */
+/** `leasehold admin instances [ID]`: what provisions, and each try to create it. */
 import type { Command } from 'commander'
 import type { InstanceView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -16,10 +16,10 @@ export const define = (command: Command, cli: Cli): void => {
   withJson(withConnection(command))
   examples(
     command,
-    'instances',
-    'instances --state busy --json',
-    'instances --owner ann --older-than 1d',
-    'instances in_0190f3c2a1b47d4c8e5f60718293a4b5',
+    'admin instances',
+    'admin instances --state busy --json',
+    'admin instances --owner ann --older-than 1d',
+    'admin instances in_0190f3c2a1b47d4c8e5f60718293a4b5',
   )
   act(command, async (flags, identifier) => {
     const { project: _, ...rest } = flags

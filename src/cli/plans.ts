@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { shortPlanId } from '../model/sweep/limits.ts'
 import type { PlanView } from '../model/wire/index.ts'
-import { approvalReason } from './approve.ts'
+import { approvalReason, define as defineApprove } from './approve.ts'
 import { act, type Cli } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
@@ -17,8 +17,13 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--project <project>', 'only of this project')
     .option('--state <state>', 'only waiting, approved, begun or dropped')
     .option('--limit <n>', 'at most so many (default 100)', wholeNumber(1, 500))
+  defineApprove(
+    command.command('approve').summary('Approve a plan').description('Approve the deletions that a plan lists, and no others.'),
+    cli,
+  )
   const drop = command
-    .command('drop')
+    .command('cancel')
+    .alias('drop')
     .summary('take a plan back, as far as nothing of it was called')
     .description(
       'Takes back a plan that waits, or that was approved: what did not begin never does, and each removal that began without a call is closed. What it named is an orphan again, counted from the beginning. What was called already goes on; "freeze" stops that.',
@@ -26,7 +31,7 @@ export const define = (command: Command, cli: Cli): void => {
     .argument('<hash>', "the plan's id, or at least the first 12 characters of its hash")
     .option('--reason <text>', 'why (needed); kept in the audit')
   withJson(withConnection(drop))
-  examples(drop, 'plans drop pl_3f9a1c0b7d22 --reason "the wrong cluster"')
+  examples(drop, 'plans cancel pl_3f9a1c0b7d22 --reason "the wrong cluster"')
   act(drop, async (flags, hash = '') => {
     const body = { reason: approvalReason(flags['reason']) }
     const { client } = await cli.session(flags)
@@ -34,7 +39,8 @@ export const define = (command: Command, cli: Cli): void => {
     cli.show(
       flags,
       plan,
-      () => `plan ${shortPlanId(plan.id)} is taken back; "leasehold removals" shows what of it was called already, and goes on\n`,
+      () =>
+        `plan ${shortPlanId(plan.id)} is taken back; "leasehold admin removals list" shows what of it was called already, and goes on\n`,
     )
   })
 

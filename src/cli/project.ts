@@ -1,4 +1,4 @@
-/** `leasehold project create|list|delete`. */
+/** `leasehold admin project create|list|delete`. */
 import type { Command } from 'commander'
 import type { ProjectView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -9,7 +9,7 @@ import { relative } from './support/text.ts'
 export const define = (command: Command, cli: Cli): void => {
   const create = command.command('create').summary('make a project').description('Makes a project.').argument('<name>')
   withJson(withConnection(create))
-  examples(create, 'project create web')
+  examples(create, 'admin project create web')
   act(create, async (flags, name = '') => {
     const { client } = await cli.session(flags)
     const { project } = (await client.call<{ project: ProjectView }>('POST', '/v1/projects', { body: { name } })).body
@@ -18,7 +18,7 @@ export const define = (command: Command, cli: Cli): void => {
 
   const list = command.command('list').summary('list projects').description('Lists projects.')
   withJson(withConnection(list))
-  examples(list, 'project list --json')
+  examples(list, 'admin project list --json')
   act(list, async (flags) => {
     const { client } = await cli.session(flags)
     const { projects } = await client.get<{ projects: ProjectView[] }>('/v1/projects')
@@ -42,7 +42,7 @@ export const define = (command: Command, cli: Cli): void => {
     .description('Deletes a project that owns nothing live any more.')
     .argument('<name>')
   withJson(withConnection(remove))
-  examples(remove, 'project delete web')
+  examples(remove, 'admin project delete web')
   act(remove, async (flags, name = '') => {
     const { client } = await cli.session(flags)
     const { body } = await client.call<{ project?: ProjectView }>('DELETE', `/v1/projects/${segment(name)}`)

@@ -22,7 +22,7 @@ export const define = (command: Command, cli: Cli): void => {
     )
     if (!receipt.whole)
       throw new CliError(
-        'this receipt proves nothing: audit records are missing, or were changed; "leasehold audit verify" shows where the chain breaks',
+        'this receipt proves nothing: audit records are missing, or were changed; "leasehold admin audit verify" shows where the chain breaks',
       )
   })
 }

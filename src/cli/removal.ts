@@ -1,4 +1,4 @@
-/** `leasehold removal show|acknowledge-absence|close`: what a person says of a removal that stands still. */
+/** `leasehold admin removals show|acknowledge|close`: what a person says of a removal that stands still. */
 import type { Command } from 'commander'
 import type { RemovalView } from '../model/wire/removals.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -38,7 +38,7 @@ export const define = (command: Command, cli: Cli): void => {
     .description('Shows a removal with its members and its next step.')
     .argument('<id>')
   withJson(withConnection(show))
-  examples(show, 'removal show rm_0190f3c2a1b47d4c8e5f60718293a4b5')
+  examples(show, 'admin removals show rm_0190f3c2a1b47d4c8e5f60718293a4b5')
   act(show, async (flags, id = '') => {
     const { client } = await cli.session(flags)
     const { removal } = await client.get<{ removal: RemovalView }>(`/v1/removals/${segment(id)}`)
@@ -46,7 +46,8 @@ export const define = (command: Command, cli: Cli): void => {
   })
 
   const acknowledge = command
-    .command('acknowledge-absence')
+    .command('acknowledge')
+    .alias('acknowledge-absence')
     .summary('answer for what is gone, so that the removal goes on')
     .description('Says that you know why a member of the group is gone. Each absence is read once more before anything else is touched.')
     .argument('<id>')
@@ -55,7 +56,7 @@ export const define = (command: Command, cli: Cli): void => {
   withJson(withConnection(acknowledge))
   examples(
     acknowledge,
-    'removal acknowledge-absence rm_0190f3c2a1b47d4c8e5f60718293a4b5 --fingerprint 3f9a1c0b7d22 --reason "replaced by hand"',
+    'admin removals acknowledge rm_0190f3c2a1b47d4c8e5f60718293a4b5 --fingerprint 3f9a1c0b7d22 --reason "replaced by hand"',
   )
   act(acknowledge, async (flags, id = '') => {
     const body = { fingerprint: needed(flags['fingerprint'], '--fingerprint HASH'), reason: needed(flags['reason'], '--reason TEXT') }
@@ -75,7 +76,7 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--reason <text>', 'why (needed); kept in the audit')
     .option('--fingerprint <hash>', 'of the removal as you looked at it; without it, as it is')
   withJson(withConnection(close))
-  examples(close, 'removal close rm_0190f3c2a1b47d4c8e5f60718293a4b5 --reason "the account is closed"')
+  examples(close, 'admin removals close rm_0190f3c2a1b47d4c8e5f60718293a4b5 --reason "the account is closed"')
   act(close, async (flags, id = '') => {
     const fingerprint = flags['fingerprint']
     const body = { reason: needed(flags['reason'], '--reason TEXT'), ...(typeof fingerprint === 'string' ? { fingerprint } : {}) }

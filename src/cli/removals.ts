@@ -1,18 +1,31 @@
-/** `leasehold removals`: what is being taken back and is not proved gone yet; what is stuck comes first. */
+/** `leasehold admin removals`: unfinished removals. Lists them when no subcommand is given. */
 import type { Command } from 'commander'
 import type { RemovalView } from '../model/wire/removals.ts'
+import { define as defineSingle } from './removal.ts'
 import { act, type Cli } from './support/cli.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
 import { emptyText } from './support/report-options.ts'
 import { relative, stateStyle } from './support/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
+  defineList(
+    command
+      .command('list')
+      .summary('List unfinished removals')
+      .description('List removals whose deletion is not verified yet, stuck ones first.'),
+    cli,
+  )
+  defineSingle(command, cli)
+  defineList(command, cli)
+}
+
+const defineList = (command: Command, cli: Cli): void => {
   command
     .option('--stuck', 'only those that go no further without a person')
     .option('--project <project>', 'only of this project')
     .option('--limit <n>', 'at most so many (default 100)', wholeNumber(1, 500))
   withJson(withConnection(command))
-  examples(command, 'removals', 'removals --stuck --json')
+  examples(command, 'admin removals list', 'admin removals list --stuck -o json')
   act(command, async (flags) => {
     const { project, ...rest } = flags
     const { client } = await cli.session(rest)

@@ -52,6 +52,7 @@ const run = async (cli: Cli, flags: Flags, words: string[]): Promise<number> => 
   if (words[0] === '') throw usageError("the command's name is empty: leasehold run [options] -- COMMAND")
   refuseContradictions(flags)
   const session = await cli.session(flags).catch(ownFailure)
+  if (session.direct) say(cli, flags, 'running in direct mode (no coordinator)')
   const keeper = keepClaims(cli, session)
   const interrupts = catchInterrupts()
   try {
@@ -113,7 +114,7 @@ const refuseContradictions = (flags: Flags): void => {
 
 const create = async (cli: Cli, session: Session, keeper: ClaimKeeper, flags: Flags, interrupts: Interrupts): Promise<LeaseView> => {
   const request = leaseRequest(flags, session.settings)
-  const { lease } = await createLease({ cli, ...session, keeper, request, fixedID: null, signal: interrupts.abortOnNext() })
+  const { lease } = await createLease(flags, { cli, ...session, keeper, request, fixedID: null, signal: interrupts.abortOnNext() })
   say(cli, flags, `lease ${lease.id} (${lease.slug})`)
   return lease
 }

@@ -1,5 +1,5 @@
 /**
- * `leasehold simulate`: by hand in the simulated cloud, as somebody with the account's console would be. It works on the account's file and needs no
+ * `leasehold admin simulate`: by hand in the simulated cloud, as somebody with the account's console would be. It works on the account's file and needs no
  * coordinator.
  */
 import { existsSync } from 'node:fs'
@@ -98,7 +98,7 @@ const pathOf = async (cli: Cli, flags: Flags): Promise<string> => {
 
 const noAccount = async (cli: Cli, flags: Flags): Promise<never> => {
   throw new CliError(
-    `there is no simulated account in ${await pathOf(cli, flags)}; "leasehold simulate launch" makes one`,
+    `there is no simulated account in ${await pathOf(cli, flags)}; "leasehold admin simulate launch" makes one`,
     exitCodes.notFound,
   )
 }
@@ -155,14 +155,18 @@ export const define = (command: Command, cli: Cli): void => {
     `
 The provider "simulated" keeps its cloud in a file, and "simulate" changes it behind the coordinator's back. In short:
   $ leasehold backend add sim --provider simulated
-  $ leasehold simulate launch --kind machine --location sim-a --name stranger
-  $ leasehold simulate fault add --op delete --effect ignore`,
+  $ leasehold admin simulate launch --kind machine --location sim-a --name stranger
+  $ leasehold admin simulate fault add --op delete --effect ignore`,
   )
   defineList(command.command('list'), cli)
   defineLaunch(command.command('launch'), cli)
   defineCopy(command.command('copy'), cli)
   defineRemove(command.command('remove'), cli)
-  const fault = command.command('fault').summary('make the cloud misbehave').description('Makes the cloud misbehave, and honest again.')
+  const fault = command
+    .command('fault')
+    .helpCommand(false)
+    .summary('make the cloud misbehave')
+    .description('Makes the cloud misbehave, and honest again.')
   defineFaultAdd(fault.command('add'), cli)
   defineFaultList(fault.command('list'), cli)
   defineFaultClear(fault.command('clear'), cli)
@@ -174,7 +178,7 @@ const defineList = (command: Command, cli: Cli): void => {
       .summary('list everything in it')
       .description("Lists everything in the cloud, also what carries no tag, and what the provider's listings don't show yet."),
   )
-  examples(command, 'simulate list', 'simulate list --json --path ./cloud.db')
+  examples(command, 'admin simulate list', 'admin simulate list --json --path ./cloud.db')
   act(command, async (flags) => {
     const resources = ((await withCloud(cli, flags, 'look', (cloud) => cloud.all())) ?? []).map(resourceView)
     const now = cli.io.now()
@@ -208,9 +212,9 @@ const defineLaunch = (command: Command, cli: Cli): void => {
   withPath(command)
   examples(
     command,
-    'simulate launch --kind machine --location sim-a --name stranger',
-    'simulate launch --kind disk --location sim-b --name data --tag team=web --tag keep=true',
-    'simulate launch --kind machine --location sim-a --name ghost --ref r0123456789a',
+    'admin simulate launch --kind machine --location sim-a --name stranger',
+    'admin simulate launch --kind disk --location sim-b --name data --tag team=web --tag keep=true',
+    'admin simulate launch --kind machine --location sim-a --name ghost --ref r0123456789a',
   )
   act(command, async (flags) => {
     const [name, ref] = [text(flags, 'name'), flags['ref']]
@@ -233,7 +237,7 @@ const defineCopy = (command: Command, cli: Cli): void => {
     .description('Makes the same again under an id of its own. Tags are copied; what was fixed at creation is not, nor attachments.')
     .argument('<id>')
   withPath(command)
-  examples(command, 'simulate copy i-00000001')
+  examples(command, 'admin simulate copy i-00000001')
   act(command, async (flags, id = '') => {
     const made = (await withCloud(cli, flags, 'look', (cloud) => cloud.copy(id))) ?? (await noAccount(cli, flags))
     cli.show(flags, resourceView(made), (one) => shown(cli, one))
@@ -248,7 +252,7 @@ const defineRemove = (command: Command, cli: Cli): void => {
     )
     .argument('<id>')
   withPath(command)
-  examples(command, 'simulate remove i-00000001')
+  examples(command, 'admin simulate remove i-00000001')
   act(command, async (flags, id = '') => {
     const ending = (await withCloud(cli, flags, 'look', (cloud) => cloud.end(id))) ?? (await noAccount(cli, flags))
     if (ending.kind === 'absent') throw new CliError(`there is no resource ${id} in ${await pathOf(cli, flags)}`, exitCodes.notFound)
@@ -280,9 +284,9 @@ const defineFaultAdd = (command: Command, cli: Cli): void => {
   withPath(command)
   examples(
     command,
-    'simulate fault add --op create --effect error-after --count 1',
-    'simulate fault add --op list --effect fail-page --page 2 --kind disk',
-    'simulate fault add --op delete --effect slow --for 20s',
+    'admin simulate fault add --op create --effect error-after --count 1',
+    'admin simulate fault add --op list --effect fail-page --page 2 --kind disk',
+    'admin simulate fault add --op delete --effect slow --for 20s',
   )
   command.addHelpText(
     'after',
@@ -329,7 +333,7 @@ const describe = (one: FaultView): string => {
 
 const defineFaultList = (command: Command, cli: Cli): void => {
   withPath(command.summary('list faults').description('Lists the faults that still strike.'))
-  examples(command, 'simulate fault list')
+  examples(command, 'admin simulate fault list')
   act(command, async (flags) => {
     const faults = ((await withCloud(cli, flags, 'look', (cloud) => cloud.faults())) ?? []).map(faultView)
     cli.list(
@@ -353,7 +357,7 @@ const defineFaultList = (command: Command, cli: Cli): void => {
 
 const defineFaultClear = (command: Command, cli: Cli): void => {
   withPath(command.summary('remove all faults').description('Removes all faults: the cloud is honest again.'))
-  examples(command, 'simulate fault clear')
+  examples(command, 'admin simulate fault clear')
   act(command, async (flags) => {
     const cleared = (await withCloud(cli, flags, 'look', (cloud) => cloud.clearFaults())) ?? 0
     cli.show(flags, { cleared }, () => `${cleared} ${cleared === 1 ? 'fault is' : 'faults are'} cleared\n`)

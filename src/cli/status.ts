@@ -45,7 +45,7 @@ const ofLease = async (cli: Cli, flags: Flags, identifier: string): Promise<void
   const keeper = keepClaims(cli, session)
   const first = await getLease(session.client, identifier, keeper.store)
   const limitMs = (flags['waitTimeout'] as number | undefined) ?? defaultWaitMs
-  const { lease, settled } = await waitUntilSettled(session, first, limitMs)
+  const { lease, settled } = await cli.waiting(flags, `Waiting for ${first.id}`, waitUntilSettled(session, first, limitMs))
   cli.show(flags, lease, () => describeLease(cli, lease))
   await settleAll(keeper, [lease])
   if (!settled)
@@ -146,7 +146,7 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
     ['frozen', status.freezes.map(({ scope, reason }) => `${scope === '*' ? 'everything' : scope} (${reason})`).join(', ')],
     ...status.stops.map((one): [string, string] => [
       'stopped',
-      `removals in ${one.scope === '*' ? 'every scope' : printable(one.scope)}: ${printable(one.why)}; see "leasehold installation"`,
+      `removals in ${one.scope === '*' ? 'every scope' : printable(one.scope)}: ${printable(one.why)}; see "leasehold admin installation"`,
     ]),
     ...status.budgets.map((one): [string, string] => ['rate', printable(budgetText(one, now))]),
     ['wait for a rate', waitingText(status.waiting)],

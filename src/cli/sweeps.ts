@@ -1,8 +1,8 @@
-/** `leasehold sweeps [ID]`: the certificates of sweeps; one of them whole. */
+/** `leasehold sweep list|show`, and their hidden alias `sweeps [ID]`: reports of past sweeps. */
 import type { Command } from 'commander'
 import { briefDuration } from '../lib/duration.ts'
 import type { SweepView } from '../model/wire/index.ts'
-import { act, type Cli } from './support/cli.ts'
+import { act, type Cli, type Flags } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
 import { describeSweep, outcomeStyle } from './support/sweep-text.ts'
@@ -19,22 +19,32 @@ const orphans = (one: SweepView): number =>
     .filter(([reason]) => reason.startsWith('orphan.'))
     .reduce((sum, [, count]) => sum + count, 0)
 
-export const define = (command: Command, cli: Cli): void => {
+const show = async (cli: Cli, { project: _, ...flags }: Flags, id: string): Promise<void> => {
+  const { client } = await cli.session(flags)
+  const { sweep } = await client.get<{ sweep: SweepView }>(`/v1/sweeps/${segment(id)}`)
+  cli.show(flags, sweep, () => describeSweep(cli, sweep))
+}
+
+export const defineShow = (command: Command, cli: Cli): void => {
+  command.summary('Show a sweep report').description('Show the report of a past sweep.').argument('<id>')
+  withJson(withConnection(command))
+  examples(command, 'sweep show sw_0190f3c2a1b47d4c8e5f60718293a4b5')
+  act(command, (flags, id = '') => show(cli, flags, id))
+}
+
+export const define = (command: Command, cli: Cli): void => defineList(command.argument('[id]'), cli)
+
+export const defineList = (command: Command, cli: Cli): void => {
   command
-    .argument('[id]')
     .option('--backend <backend>', 'only of this backend')
     .option('--project <project>', 'only of this project')
     .option('--limit <n>', 'at most so many (default 100)', wholeNumber(1, 500))
   withJson(withConnection(command))
-  examples(command, 'sweeps', 'sweeps --backend sim --limit 5 --json', 'sweeps sw_0190f3c2a1b47d4c8e5f60718293a4b5')
+  examples(command, 'sweep list', 'sweep list --backend sim --limit 5 -o json')
   act(command, async (flags, id) => {
+    if (id !== undefined) return await show(cli, flags, id)
     const { project, ...rest } = flags
     const { client } = await cli.session(rest)
-    if (id !== undefined) {
-      const { sweep } = await client.get<{ sweep: SweepView }>(`/v1/sweeps/${segment(id)}`)
-      cli.show(flags, sweep, () => describeSweep(cli, sweep))
-      return
-    }
     const query = { backend: flags['backend'] as string, project: project as string, limit: flags['limit'] as number }
     const { sweeps } = await client.get<{ sweeps: SweepView[] }>('/v1/sweeps', { query })
     const now = cli.io.now()

@@ -1,4 +1,4 @@
-/** `leasehold token create|list|revoke`. A token's secret is shown once, when it is made. */
+/** `leasehold admin token create|list|revoke`. A token's secret is shown once, when it is made. */
 import type { Command } from 'commander'
 import { roles, type TokenView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -11,7 +11,7 @@ export const define = (command: Command, cli: Cli): void => {
   defineCreate(command.command('create'), cli)
   const list = command.command('list').summary('list tokens').description('Lists tokens, never their secrets.')
   withJson(withConnection(list))
-  examples(list, 'token list')
+  examples(list, 'admin token list')
   act(list, async (flags) => {
     const { client } = await cli.session(flags)
     const { tokens } = await client.get<{ tokens: TokenView[] }>('/v1/tokens')
@@ -33,7 +33,7 @@ export const define = (command: Command, cli: Cli): void => {
   })
   const revoke = command.command('revoke').summary('revoke a token').description('Revokes a token at once and for good.').argument('<id>')
   withJson(withConnection(revoke))
-  examples(revoke, 'token revoke tk_0190f3c2a1b47d4c')
+  examples(revoke, 'admin token revoke tk_0190f3c2a1b47d4c')
   act(revoke, async (flags, id = '') => {
     const { client } = await cli.session(flags)
     const { token } = (await client.call<{ token: TokenView }>('DELETE', `/v1/tokens/${segment(id)}`)).body
@@ -50,7 +50,7 @@ const defineCreate = (command: Command, cli: Cli): void => {
     .option('--project <project>', 'good for this project only')
     .option('--expires <duration>', 'good for so long (default: until it is revoked)', wholeSeconds)
   withJson(withConnection(command))
-  examples(command, 'token create ci --project default --expires 30d', 'token create ops --role operator --json')
+  examples(command, 'admin token create ci --project default --expires 30d', 'admin token create ops --role operator --json')
   act(command, async (flags, name = '') => {
     if (!roles.some((role) => role === flags['role'])) throw usageError(`--role must be one of ${roles.join(', ')}`)
     const { project, ...rest } = flags

@@ -1,5 +1,6 @@
-/** The log: JSON lines on stderr, with what looks like a secret replaced. Passed in where it is needed; the core never imports it. */
-import { pino, type Logger } from 'pino'
+/** The log: readable lines on a terminal and JSON lines elsewhere, with what looks like a secret replaced. Passed in where it is needed; the core never imports it. */
+import { isatty } from 'node:tty'
+import { pino, type DestinationStream, type Logger } from 'pino'
 import { redact } from '../lib/redact.ts'
 
 export type { Logger }
@@ -14,8 +15,22 @@ const redactDeep = (value: unknown, depth = 0): unknown => {
   )
 }
 
+/** Turns each JSON line into `TIME LEVEL message key=value`, without control characters. */
+export const readable = (out: DestinationStream): DestinationStream => ({
+  write(json) {
+    const { time, level, msg = '', ...fields } = JSON.parse(json) as { time: string; level: string; msg?: string }
+    const pairs = Object.entries(fields).map(([key, value]) => ` ${key}=${JSON.stringify(value).replace(/^"([^\s"]+)"$/, '$1')}`)
+    out.write(`${`${time} ${level.toUpperCase().padEnd(5)} ${msg}${pairs.join('')}`.replace(/\p{Cc}/gu, ' ')}\n`)
+  },
+})
+
+const streamOf = (descriptor: number): DestinationStream => {
+  const stream = pino.destination({ dest: descriptor, sync: true })
+  return isatty(descriptor) ? readable(stream) : stream
+}
+
 /** @param level trace, debug, info, warn, error or silent. @param destination default: stderr, written synchronously so that a crash loses no line */
-export const createLog = (level: string, destination: NodeJS.WritableStream | number = 2): Logger =>
+export const createLog = (level: string, destination: DestinationStream | number = 2): Logger =>
   pino(
     {
       level,
@@ -28,5 +43,5 @@ export const createLog = (level: string, destination: NodeJS.WritableStream | nu
         },
       },
     },
-    typeof destination === 'number' ? pino.destination({ dest: destination, sync: true }) : destination,
+    typeof destination === 'number' ? streamOf(destination) : destination,
   )

@@ -15,6 +15,14 @@ afterEach(async () => {
 
 const commands = [
   ['serve'],
+  ['sweep', 'list'],
+  ['sweep', 'show'],
+  ['plans', 'approve'],
+  ['plans', 'cancel'],
+  ['admin', 'removals', 'list'],
+  ['admin', 'removals', 'acknowledge'],
+  ['admin', 'token', 'create'],
+  ['admin', 'config'],
   ['run'],
   ['warmup'],
   ['lease', 'create'],
@@ -110,19 +118,55 @@ describe('every command', () => {
 })
 
 describe('the command line', () => {
-  it('lists every command in its help', async () => {
+  it('lists one spelling of each command, daily ones first', async () => {
     const { status, out } = await box.run(['--help'])
     expect(status).toBe(0)
-    for (const name of new Set(commands.map(([first]) => first))) expect(out).toMatch(new RegExp(`^  (\\w+\\|)?${name}\\b`, 'm'))
+    expect(out.match(/(?<=^ {2})[a-z]\S*/gm)?.join(' ')).toBe(
+      'run warmup list status heartbeat stop explain receipt events findings sweep plans hold freeze cleanup prune serve doctor backend fleet admin completion version',
+    )
   })
 
-  it.each([['stop'], ['release']])('%s says in its help that it removes a kept box too', async (name) => {
-    expect((await box.run([name, '--help'])).out.replace(/\s+/g, ' ')).toMatch(/also of a kept box/)
+  it.each([['sweep --backend sim'], ['plans pl_3f9a1c0b7d22'], ['admin removals --project web']])(
+    '%s --help prints help and sends no request',
+    async (line) => {
+      expect(await box.run([...line.split(' '), '--help'])).toMatchObject({ status: 0, out: expect.stringMatching(/^Usage:/) })
+      expect(coordinator.seen).toEqual([])
+    },
+  )
+
+  it.each([
+    ['sweep list --backend sim', 'sweeps --backend sim'],
+    ['sweep show sw_1', 'sweeps sw_1'],
+    ['sweep --override sim --reason r', 'sweep --let-pass sim --reason r'],
+    ['plans approve pl_1 --reason r', 'approve pl_1 --reason r'],
+    ['plans cancel pl_1 --reason r', 'plans drop pl_1 --reason r'],
+    ['freeze --lift --scope s --reason r', 'unfreeze --scope s --reason r'],
+    ['findings --state all --code orphan --backend sim', 'orphans --all --code orphan --backend sim'],
+    ['admin removals list --stuck', 'removals --stuck'],
+    ['admin removals acknowledge rm_1 --fingerprint f --reason r', 'removal acknowledge-absence rm_1 --fingerprint f --reason r'],
+    ['admin token list', 'token list'],
+  ])('%s sends the same request as %s', async (...lines) => {
+    for (const line of lines) await box.run(line.split(' '))
+    expect(coordinator.seen).toHaveLength(2)
+    expect(coordinator.seen[0]).toEqual(coordinator.seen[1])
   })
-  it.each([['run'], ['warmup']])('%s says in its help which command leaves a kept box', async (name) => {
-    expect((await box.run([name, '--help'])).out.replace(/\s+/g, ' ')).toMatch(
-      /"leasehold stop".* "?leasehold lease release|lease release" leaves/,
-    )
+
+  it('stop --retain releases without deleting', async () => {
+    await box.run(['warmup'])
+    expect((await box.run(['stop', 'brave-otter', '--retain'])).status).toBe(0)
+    expect(coordinator.calls('POST', /release$/).map(({ body }) => body)).toEqual([{ delete: false }])
+  })
+
+  it('-o json is --json, and -o text is the default', async () => {
+    await box.run(['warmup'])
+    expect(await box.run(['list', '-o', 'json'])).toEqual(await box.run(['list', '--json']))
+    expect(await box.run(['list', '--output=text'])).toEqual(await box.run(['list']))
+    expect(JSON.parse((await box.run(['version', '-ojson'])).out)).toEqual({ version: (await box.run(['--version'])).out.trim() })
+  })
+
+  it('leaves -o and --help after "run --" to the command', async () => {
+    expect((await box.run(['run', '--', 'sh', '-c', 'test "$*" = "-o json --help"', 'sh', '-o', 'json', '--help'])).status).toBe(0)
+    expect(coordinator.calls('POST', /release$/)).toHaveLength(1)
   })
 
   it('refuses a misspelt command of a command, with the one that is near', async () => {
@@ -134,7 +178,7 @@ describe('the command line', () => {
   })
 
   it('refuses an unknown command with exit 2', async () => {
-    expect(await box.run(['lsit'])).toEqual({ status: 2, out: '', err: "leasehold: unknown command 'lsit'\n(Did you mean list?)\n" })
+    expect(await box.run(['lsit'])).toEqual({ status: 2, out: '', err: "leasehold: unknown command 'lsit'; did you mean list?\n" })
   })
 
   it('takes the coordinator before and after the name of the command', async () => {
@@ -165,6 +209,11 @@ describe('the command line', () => {
     [['help', 'frobnicate'], /unknown command 'frobnicate'/],
     [['lease', 'frobnicate', '--help'], /unknown command 'frobnicate'/],
     [['freeze'], /--reason/],
+    [['freeze', '--lift', '--list'], /--lift and --list/],
+    [['stop', 'a', '--retain', '--delete'], /--retain.*--delete/],
+    [['list', '-o', 'yaml'], /text, json/],
+    [['completion', 'csh'], /bash, zsh, fish/],
+    [['sweep', 'lsit'], /did you mean list/],
     [['orphans', '--code', 'moon'], /--code must be one of orphan/],
     [['sweeps', '--limit', '0'], /from 1 to 500/],
     [['explain'], /missing required argument/],

@@ -4,6 +4,7 @@ import type { Settings } from '../../model/settings/config.ts'
 import type { DirectSession } from './direct.ts'
 import { usageError } from './errors.ts'
 import type { Io } from './io.ts'
+import { createProgress, type Progress } from './progress.ts'
 import type { Session, SettingFlags } from './session.ts'
 import { renderFields, renderTable, type Column } from './table.ts'
 import { printable } from './text.ts'
@@ -31,6 +32,7 @@ export interface Cli {
   /** A line for people, on stderr. */
   say(text: string): void
   warn(text: string): void
+  waiting: Progress['during']
   /** The exit code of a command that went through; 0 unless set. */
   exitCode: number
 }
@@ -69,6 +71,11 @@ const settingFlags = (flags: Flags): SettingFlags => {
 }
 
 export const createCli = (io: Io): Cli => {
+  const progress = createProgress(io)
+  const say = (text: string): void => {
+    progress.clear()
+    io.err(`leasehold: ${printable(text)}\n`)
+  }
   const cli: Cli = {
     io,
     exitCode: 0,
@@ -92,8 +99,9 @@ export const createCli = (io: Io): Cli => {
     },
     fields: (fields) => renderFields(fields, io.colours),
     table: (columns, rows) => renderTable(columns, rows, io.colours),
-    say: (text) => io.err(`leasehold: ${printable(text)}\n`),
-    warn: (text) => io.err(`leasehold: warning: ${printable(text)}\n`),
+    say,
+    warn: (text) => say(`warning: ${text}`),
+    waiting: progress.during,
   }
   return cli
 }

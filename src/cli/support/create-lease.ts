@@ -8,7 +8,7 @@ import type { Claim } from '../../model/direct/claim-file.ts'
 import { slugify } from '../../model/slug.ts'
 import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import type { ClaimKeeper } from './claim-keeper.ts'
-import type { Cli } from './cli.ts'
+import type { Cli, Flags } from './cli.ts'
 import type { Direct } from './direct.ts'
 import { CliError, messageOf } from './errors.ts'
 import { ApiError, NoAnswer, type Client } from './http.ts'
@@ -56,9 +56,11 @@ const answerDeadlineMs = 70_000
 const replayMs = 60_000
 
 /** Answers an active lease. Throws `Interrupted`, or a `CliError` that says what is left and how to look at it. */
-export const createLease = async (options: CreateOptions): Promise<Created> => {
-  const { direct, keeper, request, fixedID, signal } = options
-  if (direct) return await createDirectly(direct, options)
+export const createLease = (flags: Flags, options: CreateOptions): Promise<Created> =>
+  options.cli.waiting(flags, 'Creating the box', options.direct ? createDirectly(options.direct, options) : createRemotely(options))
+
+const createRemotely = async (options: CreateOptions): Promise<Created> => {
+  const { keeper, request, fixedID, signal } = options
   const id = fixedID ?? `lh_${hex(6)}`
   const key = fixedID === null ? `cat_${hex(16)}` : null
   const { claim, created } = await keeper.begin(id, key, request)

@@ -30,7 +30,7 @@ export const defineCreate = (command: Command, cli: Cli): void => {
     const interrupts = catchInterrupts()
     try {
       const request = leaseRequest(flags, session.settings)
-      const { lease, leaseToken } = await createLease({
+      const { lease, leaseToken } = await createLease(flags, {
         cli,
         ...session,
         keeper,

@@ -56,6 +56,7 @@ export const withConnection = (command: Command): Command =>
     .addOption(new Option('--direct', 'work without a coordinator, even if one is configured'))
     .addOption(new Option('--data <folder>', 'data folder'))
     .addOption(new Option('--config <file>', 'configuration file'))
+    .optionsGroup('Options:')
 
 /** Where the app set is and what it may reach: settings, for commands that follow it. */
 export const withAppSet = (command: Command): Command =>
@@ -85,7 +86,12 @@ export const withAppSet = (command: Command): Command =>
     .addOption(new Option('--prune-grace <duration>', 'how long prune watches first, and then waits at zero replicas (default 15m)'))
     .optionsGroup('Options:')
 
-export const withJson = (command: Command): Command => command.option('--json', "print the API's objects as JSON, nothing else")
+/** `--json`, and `-o json` as in kubectl. The later one wins. */
+export const withJson = (command: Command): Command =>
+  command
+    .option('--json', 'print JSON; same as -o json')
+    .addOption(new Option('-o, --output <format>', 'output format').choices(['text', 'json']))
+    .on('option:output', (format: string) => command.setOptionValue('json', format === 'json'))
 
 /** `--delete` and `--no-delete`. Both at once are refused: by itself the later one would win. */
 export const withDelete = (command: Command): Command => {

@@ -21,7 +21,7 @@ const nextStep = (plan: PlanView): string => {
   if (plan.project === noProject) return 'leasehold prune explain TARGET   says where one of them stands'
   switch (plan.state) {
     case 'waiting':
-      return `leasehold approve ${shortPlanId(plan.id)} --reason TEXT   begins exactly this, where sweeps run in mode delete; what changed until then is dropped`
+      return `leasehold plans approve ${shortPlanId(plan.id)} --reason TEXT   begins exactly this, where sweeps run in mode delete; what changed until then is dropped`
     case 'approved':
       return 'the next sweep begins it; "leasehold sweep" does so now'
     case 'begun':

@@ -54,20 +54,21 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
       if (!session.direct && !quiet) cli.say(`lease ${lease.id} is released; its removal goes on`)
       return
     }
-    const { lease: latest, final, held, over } = await waitForRemoval(session.client, released, proofMs, signal)
+    const removal = waitForRemoval(session.client, released, proofMs, signal)
+    const { lease: latest, final, held, over } = await cli.waiting({ quiet }, `Deleting the box of ${lease.id}`, removal)
     if (final) {
       await keeper.settle(latest)
       return
     }
     if (held) {
       cli.warn(
-        `lease ${lease.id} is released, its box is held back by ${latest.cleanup.heldBy ?? 'someone'}: ${session.direct ? '"leasehold cleanup" removes it' : 'it is removed'} once that is lifted ("leasehold hold list", "leasehold freeze --list", "leasehold installation")`,
+        `lease ${lease.id} is released, its box is held back by ${latest.cleanup.heldBy ?? 'someone'}: ${session.direct ? '"leasehold cleanup" removes it' : 'it is removed'} once that is lifted ("leasehold hold list", "leasehold freeze --list", "leasehold admin installation")`,
       )
       return
     }
     if (over) {
       cli.warn(
-        `lease ${lease.id} is released, and its removal is not tried any more${latest.cleanup.error === null ? '' : `: ${latest.cleanup.error}`}. Look with "leasehold removal show ${latest.cleanup.removalID ?? ''}"`,
+        `lease ${lease.id} is released, and its removal is not tried any more${latest.cleanup.error === null ? '' : `: ${latest.cleanup.error}`}. Look with "leasehold admin removals show ${latest.cleanup.removalID ?? ''}"`,
       )
       return
     }

@@ -90,7 +90,7 @@ const orphans = (cli: Cli, rows: readonly SweepOrphanView[], planId: string | nu
 /** The whole certificate. */
 export const describeSweep = (cli: Cli, sweep: SweepView): string => {
   const place = `backend ${sweep.project}/${sweep.backend}${sweep.provider === null ? '' : ` (${sweep.provider})`}`
-  if (sweep.state === 'pending') return `${printable(place)}: not ended yet; "leasehold sweeps" shows it later\n`
+  if (sweep.state === 'pending') return `${printable(place)}: not ended yet; "leasehold sweep list" shows it later\n`
   const outcome = paint(cli.io.colours, outcomeStyle(sweep.outcome) ?? 'dim', sweep.outcome ?? 'unknown')
   const took =
     sweep.startedAt !== null && sweep.endedAt !== null ? formatDuration(Date.parse(sweep.endedAt) - Date.parse(sweep.startedAt)) : null

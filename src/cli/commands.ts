@@ -1,0 +1,74 @@
+/** The command tree: names and summaries only, so that `--help` loads no command's file. */
+import type { Entry } from './support/mount.ts'
+
+/** Subcommands of `admin`. Release 0.1.0 had them at the top level. */
+const administration: readonly Entry[] = [
+  { name: 'instances', summary: 'List instances, or show one', direct: true, load: () => import('./instances.ts') },
+  { name: 'removals', summary: 'List, inspect and resolve unfinished removals', direct: true, load: () => import('./removals.ts') },
+  { name: 'claims', summary: "List, show or adopt this machine's lease claims", direct: true, load: () => import('./claims.ts') },
+  { name: 'audit', summary: 'List audit records or verify their hash chain', direct: true, load: () => import('./audit.ts') },
+  { name: 'config', summary: 'Show every setting and its source', load: () => import('./config.ts') },
+  {
+    name: 'installation',
+    summary: 'Show the installation; adopt or fork a copied or restored database',
+    direct: true,
+    load: () => import('./installation.ts'),
+  },
+  { name: 'project', summary: 'Create, list or delete projects', load: () => import('./project.ts') },
+  { name: 'token', summary: 'Create, list or revoke API tokens', load: () => import('./token.ts') },
+  { name: 'simulate', summary: 'Change the simulated cloud and inject faults', load: () => import('./simulate.ts') },
+]
+
+/** By help heading, daily commands first. */
+export const visible: Readonly<Record<string, readonly Entry[]>> = {
+  'Leases:': [
+    { name: 'run', summary: 'Run a command in a new box, then delete the box', direct: true, load: () => import('./run.ts') },
+    { name: 'warmup', summary: 'Create a lease for later use', direct: true, load: () => import('./warmup.ts') },
+    { name: 'list', summary: 'List leases', direct: true, load: () => import('./list.ts') },
+    { name: 'status', summary: 'Show a lease, or the state of the coordinator', direct: true, load: () => import('./status.ts') },
+    { name: 'heartbeat', alias: 'touch', summary: 'Renew a lease', direct: true, load: () => import('./heartbeat.ts') },
+    { name: 'stop', alias: 'release', summary: 'Release a lease and delete its box', direct: true, load: () => import('./stop.ts') },
+  ],
+  'Inspect:': [
+    { name: 'explain', summary: 'Show whether a resource will be deleted, when and why', load: () => import('./explain.ts') },
+    { name: 'receipt', summary: 'Show the audit trail of a deletion', direct: true, load: () => import('./receipt.ts') },
+    { name: 'events', summary: 'List or follow events', direct: true, load: () => import('./events.ts') },
+  ],
+  'Cleanup:': [
+    { name: 'findings', summary: 'List orphans and problems that need review', direct: true, load: () => import('./findings.ts') },
+    { name: 'sweep', summary: 'Scan backends for orphans now, or show past sweeps', load: () => import('./sweep.ts') },
+    { name: 'plans', summary: 'List, show, approve or cancel deletion plans', load: () => import('./plans.ts') },
+    { name: 'hold', summary: 'Protect resources from deletion', direct: true, load: () => import('./hold.ts') },
+    { name: 'freeze', summary: 'Pause or resume all deletions', direct: true, load: () => import('./freeze.ts') },
+    { name: 'cleanup', summary: 'Delete expired boxes in direct mode (no coordinator)', direct: true, load: () => import('./cleanup.ts') },
+  ],
+  'Swarm:': [{ name: 'prune', summary: 'Sync and prune Docker Swarm applications (GitOps)', load: () => import('./prune/index.ts') }],
+  'Operate:': [
+    { name: 'serve', summary: 'Run the coordinator', load: () => import('./serve/command.ts') },
+    { name: 'doctor', summary: 'Check this machine, the coordinator and its providers', load: () => import('./doctor.ts') },
+    { name: 'backend', summary: 'Add, list or remove backends', direct: true, load: () => import('./backend.ts') },
+    { name: 'fleet', summary: 'Manage warm pools of boxes', load: () => import('./fleet.ts') },
+    {
+      name: 'admin',
+      summary: 'Manage projects, tokens, removals, the audit log and the installation',
+      children: administration,
+      load: () => import('./admin.ts'),
+    },
+  ],
+  'Other:': [
+    { name: 'completion', summary: 'Print a completion script for bash, zsh or fish', load: () => import('./completion.ts') },
+    { name: 'version', summary: 'Print the version', load: () => import('./version.ts') },
+  ],
+}
+
+/** Released spellings. They keep working, but help and completion leave them out. */
+export const hidden: readonly Entry[] = [
+  ...administration,
+  { name: 'lease', summary: 'Create, list, show, renew or release leases', direct: true, load: () => import('./lease.ts') },
+  { name: 'machine', summary: 'Alias: use "leasehold cleanup"', direct: true, load: () => import('./machine.ts') },
+  { name: 'orphans', summary: 'List the findings of sweeps; see "leasehold findings"', load: () => import('./orphans.ts') },
+  { name: 'sweeps', summary: 'Alias: use "leasehold sweep list" or "leasehold sweep show"', load: () => import('./sweeps.ts') },
+  { name: 'approve', summary: 'Alias: use "leasehold plans approve"', load: () => import('./approve.ts') },
+  { name: 'removal', summary: 'Alias: use "leasehold admin removals"', direct: true, load: () => import('./removal.ts') },
+  { name: 'unfreeze', summary: 'Alias: use "leasehold freeze --lift"', direct: true, load: () => import('./unfreeze.ts') },
+]
