@@ -316,7 +316,7 @@ const defineFaultAdd = (command: Command, cli: Cli): void => {
         }
         const problem = faultProblem(spec)
         if (problem !== null)
-          throw usageError(spec.lengthMs === null && problem.includes('length') ? `${problem}: --for DURATION` : problem)
+          throw usageError(spec.lengthMs === null && problem.includes('duration') ? `${problem}: --for DURATION` : problem)
         return cloud.addFault(spec)
       },
     )

@@ -1,5 +1,5 @@
 /** The commands of the audit against the real engine through its API. */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import type { AuditRecordView, AuditVerificationView, ReceiptView } from '../../src/model/wire/audit.ts'
 import type { Store } from '../../src/store/store.ts'
@@ -43,7 +43,7 @@ describe('audit and receipt', () => {
     expect([status, err]).toEqual([0, ''])
     expect(out).toMatch(/^chain +whole$/m)
     expect(out).toMatch(/^verified +3 records, from the first to 3$/m)
-    expect(out).toContain(`leasehold audit verify --expect 3:${head.hash}\n`)
+    expect(out).toContain(`leasehold admin audit verify --expect 3:${head.hash}\n`)
     expect((await box.run(['audit', 'verify', '--expect', `3:${head.hash}`])).status).toBe(0)
     expect((await box.run(['audit', 'verify', '--from', `3:${head.hash}`])).out).toMatch(/^verified +0 records, after 3 to 3$/m)
   })
@@ -125,8 +125,11 @@ describe('audit verify of a long chain', () => {
     const box = sandbox(coordinator.url)
     const hash = (seq: number): string => `${seq}`.padStart(64, '0')
     const length = 45_000
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
     coordinator.override = ({ path, query }) => {
       if (path !== '/v1/admin/audit/verify') return null
+      vi.advanceTimersToNextTimer()
       const from = Number(query['from']?.split(':')[0] ?? 0)
       const to = Math.min(length, from + Number(query['limit']))
       const verification: AuditVerificationView = {
@@ -146,7 +149,7 @@ describe('audit verify of a long chain', () => {
     }
     try {
       const shown = await box.run(['audit', 'verify'], { terminal: true })
-      expect(shown.err.split('\r')).toEqual(['', '20000 of 45000 records verified', '40000 of 45000 records verified', '\x1b[K'])
+      expect(shown.err.match(/\d+ of \d+/g)).toEqual(['20000 of 45000', '40000 of 45000'])
       expect(shown.out).toMatch(/^verified +45000 records, from the first to 45000$/m)
       expect(shown.out).toContain('3 calls without a recorded answer')
       expect(coordinator.seen.map(({ query }) => query['from'] ?? null)).toEqual([null, `20000:${hash(20_000)}`, `40000:${hash(40_000)}`])

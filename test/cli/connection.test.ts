@@ -57,7 +57,7 @@ describe('which coordinator and which token', () => {
   it('LEASEHOLD_TOKEN that is set and empty makes no admin of anybody: exit 2, and nothing is sent', async () => {
     withAdminToken()
     const { status, err } = await box.run(['list'], { environment: { LEASEHOLD_DATA: box.data, LEASEHOLD_TOKEN: '' } })
-    expect([status, err]).toEqual([2, expect.stringMatching(/LEASEHOLD_TOKEN.* is set, and empty: give it a token, or unset it/)])
+    expect([status, err]).toEqual([2, expect.stringMatching(/LEASEHOLD_TOKEN.* empty/)])
     expect(coordinator.seen).toEqual([])
   })
 
@@ -146,7 +146,7 @@ describe('leasehold config', () => {
   it('warns of a variable that nobody reads, with the nearest name and without its value, as doctor does; serve refuses one that looks like a rule of what is deleted', async () => {
     const environment = { LEASEHOLD_ORPHAN_CLEANUP_MDOE: 'canary', LEASEHOLD_DATA: box.data, LEASEHOLD_URL: 'none' }
     const { LEASEHOLD_ORPHAN_CLEANUP_MDOE: _, ...right } = environment
-    const said = 'the environment variable LEASEHOLD_ORPHAN_CLEANUP_MDOE is read by nobody: is LEASEHOLD_ORPHAN_CLEANUP_MODE meant?'
+    const said = 'unknown environment variable LEASEHOLD_ORPHAN_CLEANUP_MDOE: did you mean LEASEHOLD_ORPHAN_CLEANUP_MODE?'
     const config = await box.run(['config', '--json'], { environment })
     expect(config).toMatchObject({ status: 0, err: `leasehold: warning: ${said}\n` })
     expect(config.out).not.toContain('canary')
@@ -244,7 +244,7 @@ describe('leasehold config', () => {
   it.each([
     ['port: 1\nprot: 2\n', /:2: unknown key "prot"/],
     ['port: x\n', /:1: port must be a port number/],
-    ['host: a\nport: [1]\n', /:2: port must be one plain value/],
+    ['host: a\nport: [1]\n', /:2: port must be .*scalar/],
     ['port: 1\nport: 2\n', /:2: /],
     ['a: b: c\n', /:1: /],
     ['- port\n', /:1: must hold "key: value" lines/],

@@ -97,7 +97,7 @@ describe('fleet', () => {
     [['fleet', 'create', 'ci'], '--size NUMBER'],
     [['fleet', 'create', 'ci', '--size', '-1'], 'whole number'],
     [['fleet', 'create', 'ci', '--size', '1001'], 'from 0 to 1000'],
-    [['fleet', 'create', 'Not A Name', '--size', '1'], 'a letter first'],
+    [['fleet', 'create', 'Not A Name', '--size', '1'], 'name: must be'],
     [['fleet', 'scale', 'ci'], 'say what changes'],
     [['fleet', 'scale', 'ci', 'many'], 'whole number'],
     [['fleet', 'scale', 'ci', '--pause', '--resume'], 'contradict'],

@@ -19,7 +19,7 @@ const view: InstallationView = {
   ],
 }
 
-describe('leasehold installation', () => {
+describe('leasehold admin installation', () => {
   let coordinator: FakeCoordinator
   let box: Sandbox
   beforeEach(async () => {
@@ -37,7 +37,9 @@ describe('leasehold installation', () => {
     expect(status).toBe(0)
     for (const part of ['k3f9a1bc', 'inode 131', 'inode 132', 'every scope', 'not the one that was used last', 'q4w8e1, 1 retired'])
       expect(out).toContain(part)
-    expect(out).toMatch(/leasehold installation adopt --original-is-stopped --reason TEXT\n.*leasehold installation fork --reason TEXT/)
+    expect(out).toMatch(
+      /leasehold admin installation adopt --original-is-stopped --reason TEXT\n.*leasehold admin installation fork --reason TEXT/,
+    )
     expect(JSON.parse((await box.run(['installation', '--json'])).out)).toEqual(view)
   })
 
@@ -57,6 +59,8 @@ describe('leasehold installation', () => {
 
   it('--help of each has an example', async () => {
     for (const words of [[], ['adopt'], ['fork'], ['rotate-key']])
-      expect((await box.run(['installation', ...words, '--help'])).out).toContain(`$ leasehold ${['installation', ...words].join(' ')}`)
+      expect((await box.run(['installation', ...words, '--help'])).out).toContain(
+        `$ leasehold admin ${['installation', ...words].join(' ')}`,
+      )
   })
 })

@@ -247,7 +247,7 @@ describe('lease release and stop', () => {
     }
     const { status, err } = await box.run(['stop', id])
     expect(status).toBe(7)
-    expect(err).toContain('It waits for a person, and is not tried again by itself: "leasehold removal show rm_1"')
+    expect(err).toContain('It waits for a person, and is not tried again by itself: "leasehold admin removals show rm_1"')
     expect(looks).toBe(3)
   })
 

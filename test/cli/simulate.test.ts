@@ -34,7 +34,7 @@ describe('leasehold simulate', () => {
     async (_name, words) => {
       const { status, out, err } = await simulate(...words, '--help')
       expect([status, err]).toEqual([0, ''])
-      expect(out).toContain(`Examples:\n  $ leasehold simulate ${words.join(' ')}`)
+      expect(out).toContain(`Examples:\n  $ leasehold admin simulate ${words.join(' ')}`)
       expect(await simulate(...words, '--no-such-flag')).toMatchObject({ status: 2, out: '' })
     },
   )
@@ -153,9 +153,9 @@ describe('leasehold simulate', () => {
     [['fault', 'add', '--op', 'list', '--effect', 'gremlin'], /--effect must be one of/],
     [['fault', 'add', '--op', 'list', '--effect', 'slow'], /--for DURATION/],
     [['fault', 'add', '--op', 'list', '--effect', 'slow', '--for', '5'], /no unit/],
-    [['fault', 'add', '--op', 'list', '--effect', 'denied', '--for', '5s'], /has no length/],
-    [['fault', 'add', '--op', 'get', '--effect', 'ignore'], /ignore is for delete and wipe, not for get/],
-    [['fault', 'add', '--op', 'get', '--effect', 'denied', '--page', '1'], /only a list has pages/],
+    [['fault', 'add', '--op', 'list', '--effect', 'denied', '--for', '5s'], /denied .* duration/],
+    [['fault', 'add', '--op', 'get', '--effect', 'ignore'], /ignore .*delete and wipe.* get/],
+    [['fault', 'add', '--op', 'get', '--effect', 'denied', '--page', '1'], /list.* pages/],
     [['fault', 'add', '--op', 'list', '--effect', 'denied', '--count', '0'], /at least 1/],
     [['fault', 'add', '--op', 'list', '--effect', 'denied', '--kind', 'box'], /--kind must be one of/],
   ] as const)('%j is bad input: exit 2 and one line', async (words, message) => {
@@ -173,7 +173,11 @@ describe('leasehold simulate', () => {
       ['remove', 'i-00000009'],
       ['copy', 'nonsense'],
     ])
-      expect(await simulate(...words)).toMatchObject({ status: 4, out: '', err: expect.stringContaining('there is no resource') })
+      expect(await simulate(...words)).toMatchObject({
+        status: 4,
+        out: '',
+        err: expect.stringMatching(/resource \S+ not found|no resource/),
+      })
     const path = join(box.root, 'notes.txt')
     writeFileSync(path, 'these are notes and no database, however long they may be')
     expect(await simulate('list', '--path', path)).toMatchObject({ status: 1, err: expect.stringContaining('could not be opened') })

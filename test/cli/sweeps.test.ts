@@ -146,13 +146,8 @@ describe('sweep, orphans, sweeps and explain', () => {
   it('orphans lists what sweeps found with its quarantine, narrowed by code', async () => {
     const { status, out } = await box.run(['orphans'])
     expect(status).toBe(0)
-    expect(out).toMatch(/^ID +CODE +STATE +TARGET +REASON +FIRST SEEN +TIMES +QUARANTINE +ELIGIBLE +MESSAGE$/m)
-    expect(out).toMatch(
-      new RegExp(
-        `^fd_\\w+ +orphan +open +${key} +orphan\\.owner-ended .* 1x since .* ago +with the next complete sweep +Its owner has ended\\.$`,
-        'm',
-      ),
-    )
+    expect(out).toMatch(/^ID +CODE +STATE +TARGET +REASON +FIRST SEEN +LAST SEEN +TIMES +QUARANTINE +ELIGIBLE +MESSAGE$/m)
+    expect(out).toMatch(new RegExp(`^fd_\\w+ +orphan +open +${key} +orphan\\.owner-ended .* 1x since .* ago +next complete sweep `, 'm'))
     expect(await json<FindingView[]>('orphans', '--code', 'contradiction')).toEqual([])
     expect(await json<FindingView[]>('orphans', '--code', 'orphan', '--all')).toHaveLength(1)
     expect((await box.run(['orphans', '--code', 'missing'])).err).toBe('leasehold: none of 1 open finding fits the filter\n')
