@@ -31,10 +31,10 @@ const ownNode = (root) => path.join(root, 'node_modules', '.bin', 'node')
 const whyInstall = (root) => {
   const modules = path.join(root, 'node_modules')
   const wanted = readJson(path.join(root, 'package-lock.json'))?.packages
-  if (wanted === undefined) throw new Error(`${path.join(root, 'package-lock.json')} is missing or is no JSON`)
+  if (wanted === undefined) throw new Error(`${path.join(root, 'package-lock.json')} is missing or is not valid JSON`)
   if (!fs.existsSync(modules)) return 'node_modules is missing'
   const present = readJson(path.join(modules, '.package-lock.json'))?.packages
-  if (present === undefined) return 'the last installation did not come to its end'
+  if (present === undefined) return 'the last installation did not finish'
   for (const [location, entry] of Object.entries(wanted)) {
     if (location === '') continue
     const found = present[location]
@@ -43,10 +43,10 @@ const whyInstall = (root) => {
       if (entry.optional || entry.devOptional) continue
       return `${location} is missing`
     }
-    if (found.version !== entry.version || found.integrity !== entry.integrity) return `${location} is not the one of package-lock.json`
+    if (found.version !== entry.version || found.integrity !== entry.integrity) return `${location} does not match package-lock.json`
     if (!fs.existsSync(path.join(root, location, 'package.json'))) return `${location} is incomplete`
   }
-  if ('node_modules/node' in wanted && !isExecutable(ownNode(root))) return 'the Node of the checkout is missing'
+  if ('node_modules/node' in wanted && !isExecutable(ownNode(root))) return "the checkout's Node.js is missing"
   return null
 }
 

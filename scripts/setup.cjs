@@ -38,7 +38,7 @@ const run = (command, args, folder) =>
     child.on('close', (code, signal) => {
       child = null
       if (code === 0) resolve()
-      else reject(new Error(`${path.basename(command)} ${args.join(' ')} ended with ${signal ?? `status ${code}`}`))
+      else reject(new Error(`${path.basename(command)} ${args.join(' ')} failed with ${signal ?? `status ${code}`}`))
     })
   })
 
@@ -66,7 +66,7 @@ const install = async (why) => {
   await run(command, [...first, 'ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error', '--engine-strict=false'], root)
   await bringNode()
   const still = whyInstall(root)
-  if (still !== null) throw new Error(`npm ci came to its end, and still ${still}`)
+  if (still !== null) throw new Error(`npm ci finished, but ${still}`)
 }
 
 const main = async () => {
@@ -89,7 +89,7 @@ const main = async () => {
 main().then(
   () => process.exit(0),
   (error) => {
-    say(`${error.message}. Nothing was started; run the same command again once this is solved.`)
+    say(`${error.message}. Fix this, then run the command again.`)
     process.exit(1)
   },
 )

@@ -1,5 +1,5 @@
 /**
- * The import rule of ARCHITECTURE.md, "Rooms", as a function. The linter holds the same rule in the editor; rooms.test.ts
+ * The import rule of ARCHITECTURE.md, "Modules", as a function. The linter holds the same rule in the editor; rooms.test.ts
  * proves that both say the same.
  */
 import { posix } from 'node:path'
