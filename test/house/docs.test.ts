@@ -8,7 +8,7 @@ import { resolveConfig, settingNames } from '../../src/model/settings/config.ts'
 
 const root = join(import.meta.dirname, '..', '..')
 const read = (file: string): string => readFileSync(join(root, file), 'utf8')
-const documents = [...globSync('*.md', { cwd: root }), ...globSync('docs/**/*.md', { cwd: root })].toSorted()
+const documents = globSync(['*.md', '{bin,docs,scripts,src,test}/**/*.md'], { cwd: root }).toSorted()
 
 /** Prints the help of a command as the program would. */
 const helpOf = async (words: readonly string[]): Promise<string> => {
@@ -57,22 +57,40 @@ describe('the generated pages', () => {
     for (const name of settingNames) {
       const flag = flagOf(name)
       if (flag === null) {
-        expect(await helpOf(['config'])).not.toContain(`--${name}`)
+        expect(await helpOf(['admin', 'config'])).not.toContain(`--${name}`)
         continue
       }
       const flags = { [name]: sample[name as keyof typeof sample] }
       const result = resolveConfig({ flags, environment: {}, file: null, home: '/h', absolute: (path) => path })
       expect(result.ok && result.settings[name].origin).toBe(`flag ${flag}`)
-      expect(await helpOf(['config'])).toContain(`${flag} `)
+      expect(await helpOf(['admin', 'config'])).toContain(`${flag} `)
     }
   })
 })
 
-/** Relative links of a page that lead nowhere. */
-const deadLinks = (file: string, text: string): string[] =>
+/** The relative links of a page, with paths from the root of the checkout. */
+const linksIn = (file: string, text: string): { link: string; path: string; anchor: string | undefined }[] =>
   [...text.matchAll(/\]\(([^)\s]+)\)/g)]
-    .map(([, target]) => (target as string).replace(/#.*$/, ''))
-    .filter((target) => target !== '' && !/^[a-z]+:/.test(target) && !existsSync(join(root, dirname(file), target)))
+    .map(([, link]) => link as string)
+    .filter((link) => !/^[a-z]+:/.test(link))
+    .map((link) => {
+      const [path, anchor] = link.split('#')
+      return { link, path: path ? join(dirname(file), path) : file, anchor }
+    })
+
+const anchorsOf = (text: string): string[] =>
+  [...text.matchAll(/^#+ (.*)/gm)].map(([, title]) =>
+    (title as string)
+      .toLowerCase()
+      .replace(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  )
+
+/** Links to a file or heading that does not exist. */
+const deadLinks = (file: string, text: string): string[] =>
+  linksIn(file, text)
+    .filter(({ path, anchor }) => !existsSync(join(root, path)) || (anchor !== undefined && !anchorsOf(read(path)).includes(anchor)))
+    .map(({ link }) => link)
 
 /** Paths in code marks that are not there. A name with a `*`, a `<` or a `…` stands for several. */
 const deadPaths = (text: string): string[] =>
@@ -89,31 +107,109 @@ const deadTests = (text: string): string[] =>
     .filter(({ file, name }) => !existsSync(join(root, file)) || !read(file).includes(name))
     .map(({ file, name }) => `${file}: ${name}`)
 
-/** First words of commands in code that is set off or marked: `leasehold hold add …` is `hold`. */
+/** The arguments of each `leasehold` command in a code block or span, up to a comment, a redirection or `--`. */
 const commandsIn = (text: string): string[] =>
-  [...text.matchAll(/(?:^ {4}|`)(?:bin\/)?leasehold ([a-z][a-z-]*)/gm)].map(([, name]) => name as string)
+  [...text.replaceAll('\\\n', '').matchAll(/(?:^ *|`|\| |^\w+=\S+ )(?:bin\/|npx )?leasehold ([a-z][^`\n#>]*)/gm)].map(([, line]) =>
+    (line as string).replace(/ -- .*/, '').trim(),
+  )
+
+/** The subcommands that a help text lists, without aliases. */
+const subcommandsIn = (help: string): string[] =>
+  help
+    .split(/\n\n+/)
+    .filter((section) => /^(?!Arguments|Examples)[A-Z][\w ]*:\n/.test(section))
+    .flatMap((section) => [...section.matchAll(/^ {2}([a-z][a-z-]*)(?:\|\S+)?(?: [[<]\S+)* {2,}\S/gm)].map(([, name]) => name as string))
+    .filter((name) => name !== 'help')
+
+/** The help of every visible command, by its words joined with spaces. */
+const allHelp = async (words: readonly string[] = [], found = new Map<string, string>()): Promise<Map<string, string>> => {
+  const help = await helpOf(words)
+  // An unknown subcommand prints its parent's help, which would recurse forever.
+  expect(help).toContain(['Usage: leasehold', ...words].join(' '))
+  found.set(words.join(' '), help)
+  for (const name of subcommandsIn(help)) await allHelp([...words, name], found)
+  return found
+}
+
+/** Whether `--help` shows the command and each of its flags. A lower-case word after a command group must be a subcommand. */
+const isVisible = (line: string, helps: ReadonlyMap<string, string>): boolean => {
+  const words = line.split(/ +/)
+  const depth = words.findLastIndex((_, index) => helps.has(words.slice(0, index + 1).join(' '))) + 1
+  const help = helps.get(words.slice(0, depth).join(' ')) as string
+  if (subcommandsIn(help).length > 0 && /^[a-z]/.test(words[depth] ?? '')) return false
+  const shown = new Set(help.match(/--[a-z-]+/g))
+  return words.filter((word) => word.startsWith('--')).every((flag) => shown.has(flag))
+}
+
+/** Paraphrases that the project has replaced with standard terms, such as "delete", "unmanaged", "immutable" and "boolean". */
+const jargon = [
+  /\b(takes?|taken|taking|took) (it |them )?(back|away)\b/i,
+  /\bproved gone\b/i,
+  /\bneeds a person\b/i,
+  /\ba person's word\b/i,
+  /\bstood on\b/i,
+  /\bheld back by\b/i,
+  /\bprovably ours\b/i,
+  /\bof ours\b/i,
+  /\bstrangers?\b/i,
+  /\bnobody holds\b/i,
+  /\b(mends?|mended)\b/i,
+  /\bguard on counts\b/i,
+  /\bfixed at (its )?creation\b/i,
+  /\bkeyed tag\b/i,
+  /\btruth value\b/i,
+]
+const jargonIn = (text: string): string[] => jargon.flatMap((pattern) => pattern.exec(text.replace(/\s+/g, ' '))?.[0] ?? [])
 
 describe('the documents', () => {
-  it.each(documents)('%s leads to what is there: links, paths and tests', (file) => {
+  it.each(documents)('%s names only links, paths and tests that exist', (file) => {
     const text = read(file)
     expect({ links: deadLinks(file, text), paths: deadPaths(text), tests: deadTests(text) }).toEqual({ links: [], paths: [], tests: [] })
   })
 
-  it('name commands that there are', async () => {
-    const help = await helpOf([])
-    const named = new Set(documents.flatMap((file) => commandsIn(read(file))))
-    expect(named.size).toBeGreaterThan(10)
-    const unknown = [...named].filter((name) => !new RegExp(`^  (?:[a-z-]+\\|)?${name}(?:\\||\\s)`, 'm').test(help))
-    expect(unknown).toEqual([])
+  it('link only to packaged files if they are packaged', () => {
+    const { files } = JSON.parse(read('package.json')) as { files: string[] }
+    const isPackaged = (path: string): boolean => ['README.md', 'LICENSE', ...files].includes(path.split('/')[0] as string)
+    const links = documents.filter(isPackaged).flatMap((file) => linksIn(file, read(file)))
+    expect(links.filter(({ path }) => !isPackaged(path))).toEqual([])
+  })
+
+  it('are all listed in the README', () => {
+    const listed = new Set(linksIn('README.md', read('README.md')).map(({ path }) => path))
+    expect(documents.filter((file) => file.startsWith('docs/') && !listed.has(file))).toEqual([])
+  })
+
+  it('name only commands and flags that --help shows', async () => {
+    const helps = await allHelp()
+    const named = documents.flatMap((file) => commandsIn(read(file)))
+    expect(named.length).toBeGreaterThan(100)
+    expect(named.filter((line) => !isVisible(line, helps))).toEqual([])
+    expect(['dance', 'admin dance', 'list --dance', 'orphans'].filter((line) => isVisible(line, helps))).toEqual([])
   })
 
   it('would not hide a dead link, path, test or command', () => {
     const text =
-      'a [x](nowhere.md#y) of `src/nothing.ts`, held by `test/house/docs.test.ts` "no such sentence here at all" and `leasehold dance`'
-    expect(deadLinks('README.md', text)).toEqual(['nowhere.md'])
+      'a [x](nowhere.md#y), [y](#no-heading) of `src/nothing.ts`, `test/house/docs.test.ts` "no such sentence here at all" and `leasehold dance`'
+    expect(deadLinks('README.md', text)).toEqual(['nowhere.md#y', '#no-heading'])
     expect(deadPaths(text)).toEqual(['src/nothing.ts'])
-    // Put together, so that this file does not hold what it looks for.
+    // Concatenated, so that this file does not contain the string it searches for.
     expect(deadTests(text.replace('no such', 'no'.concat('t one such')))).toHaveLength(1)
     expect(commandsIn(text)).toEqual(['dance'])
+  })
+})
+
+describe('standard terms', () => {
+  it('are used in every Markdown file', () => {
+    expect(documents.flatMap((file) => jargonIn(read(file)).map((phrase) => `${file}: ${phrase}`))).toEqual([])
+  })
+
+  it('are used in the help of every command', async () => {
+    const helps = await allHelp()
+    expect([...helps.keys()]).toContain('admin simulate fault add')
+    expect([...helps].flatMap(([command, help]) => jargonIn(help).map((phrase) => `${command} --help: ${phrase}`))).toEqual([])
+  })
+
+  it('are checked across line breaks', () => {
+    expect(jargonIn('The box is taken\n  back.')).toEqual(['taken back'])
   })
 })
