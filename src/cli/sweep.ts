@@ -7,7 +7,7 @@ import { exitCodes, usageError } from './support/errors.ts'
 import { alsoKnownAs, examples, withConnection, withJson } from './support/options.ts'
 import { findingsForPerson, personText } from './support/person-text.ts'
 import { describePlan } from './support/plan-text.ts'
-import { describeSweep } from './support/sweep-text.ts'
+import { describeSweep, reviewCount } from './support/sweep-text.ts'
 import { defineList, defineShow } from './sweeps.ts'
 
 /** The coordinator answers within 55 s, with what is known; a dry run answers when its listing has ended. */
@@ -16,13 +16,13 @@ const dryDeadlineMs = 290_000
 
 export const define = (command: Command, cli: Cli): void => {
   command
-    .option('--backend <backend>', 'only this backend (default: every one of the project)')
-    .option('--project <project>', 'the project (default: that of the token, else default)')
-    .option('--dry-run', 'look, judge and plan, and write nothing')
-    .option('--plan', 'write down what could be taken back now, with its proofs, and begin nothing')
+    .option('--backend <backend>', 'only this backend (default: all backends of the project)')
+    .option('--project <project>', 'project (default: the token\'s project, or "default")')
+    .option('--dry-run', 'show what a sweep would do, without changing anything')
+    .option('--plan', 'save a plan of the deletions that are due, with evidence, without starting them')
     .addOption(new Option('--approve <hash>').hideHelp())
-    .option('--override <backend>', 'sweep this backend, and let the implausible counts that it was last stopped by pass, once')
-    .option('--reason <text>', 'why, with --approve or --let-pass; kept in the audit')
+    .option('--override <backend>', 'sweep this backend and override its last failed inventory check once')
+    .option('--reason <text>', 'reason for --override, recorded in the audit log')
   alsoKnownAs(command, '--let-pass <backend>', String)
   withJson(withConnection(command))
   defineList(command.command('list').summary('List past sweeps').description('List past sweeps, newest first.'), cli)
@@ -37,16 +37,15 @@ export const define = (command: Command, cli: Cli): void => {
   )
   act(command, async (flags) => {
     const letPass = (flags['override'] ?? flags['letPass']) as string | undefined
-    if (letPass !== undefined && !flags['reason']) throw usageError('say why: --reason TEXT')
+    if (letPass !== undefined && !flags['reason']) throw usageError('--reason TEXT is required')
     const hash = flags['approve'] as string | undefined
-    if (letPass === undefined && hash === undefined && flags['reason'] !== undefined)
-      throw usageError('--reason goes with --approve or --let-pass')
+    if (letPass === undefined && hash === undefined && flags['reason'] !== undefined) throw usageError('--reason requires --override')
     if ([flags['dryRun'], flags['plan'], hash, letPass].filter((one) => one !== undefined).length > 1)
       throw usageError(`use only one of --dry-run, --plan${hash === undefined ? '' : ', --approve'} and --override`)
     if (hash !== undefined && (flags['backend'] !== undefined || flags['project'] !== undefined))
-      throw usageError('--approve names one plan, which has its backend: leave out --backend and --project')
+      throw usageError('--approve cannot be combined with --backend or --project: the plan determines both')
     if (letPass !== undefined && flags['backend'] !== undefined && flags['backend'] !== letPass)
-      throw usageError('--let-pass names the one backend that is swept: leave out --backend')
+      throw usageError('--override already names the backend: omit --backend')
     const { project, ...rest } = flags
     const { client } = await cli.session(rest)
     if (hash !== undefined) {
@@ -64,7 +63,7 @@ export const define = (command: Command, cli: Cli): void => {
       const { plans } = (await cli.waiting(flags, 'Planning', planning)).body
       cli.show(flags, plans, () =>
         plans.length === 0
-          ? 'nothing could be taken back now: a plan is only of what sweeps have seen, and what its quarantine has let go ("leasehold sweep" begins that). "leasehold findings" shows what is found, and what holds it back\n'
+          ? 'No deletions are due. A plan only includes orphans that "leasehold sweep" has found and whose quarantine has ended.\nSee "leasehold findings" for orphans and when they become eligible.\n'
           : plans.map((plan) => describePlan(cli, plan)).join('\n'),
       )
       return
@@ -78,9 +77,9 @@ export const define = (command: Command, cli: Cli): void => {
     }
     const sweeping = client.call<{ sweeps: SweepView[] }>('POST', '/v1/sweeps', { body, deadlineMs: dryRun ? dryDeadlineMs : deadlineMs })
     const { sweeps } = (await cli.waiting(flags, 'Sweeping', sweeping)).body
-    // A sweep that is clean has nothing to do, and what it can't decide may stand all the same.
     const standing = flags['json'] === true ? [] : await findingsForPerson(client, sweeps)
-    cli.show(flags, sweeps, () => `${sweeps.map((one) => describeSweep(cli, one)).join('\n')}${personText(cli, standing)}`)
+    const needsReview = standing.length > 0 || sweeps.some((one) => reviewCount(one) > 0)
+    cli.show(flags, sweeps, () => `${sweeps.map((one) => describeSweep(cli, one, needsReview)).join('\n')}${personText(cli, standing)}`)
     if (sweeps.some((one) => one.outcome === 'failed')) cli.exitCode = exitCodes.removalFailed
     else if (sweeps.some((one) => one.state === 'pending')) cli.exitCode = exitCodes.waitTimeout
   })

@@ -5,7 +5,7 @@ import type { SweepView } from '../model/wire/index.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
-import { describeSweep, outcomeStyle } from './support/sweep-text.ts'
+import { describeSweep, outcomeStyle, outcomeText } from './support/sweep-text.ts'
 import { relative } from './support/text.ts'
 
 const took = (one: SweepView): string =>
@@ -13,11 +13,6 @@ const took = (one: SweepView): string =>
 
 const coverage = (one: SweepView): string =>
   one.cells.length === 0 ? '' : `${one.cells.filter((cell) => cell.state === 'complete').length}/${one.cells.length} complete`
-
-const orphans = (one: SweepView): number =>
-  Object.entries(one.verdicts)
-    .filter(([reason]) => reason.startsWith('orphan.'))
-    .reduce((sum, [, count]) => sum + count, 0)
 
 const show = async (cli: Cli, { project: _, ...flags }: Flags, id: string): Promise<void> => {
   const { client } = await cli.session(flags)
@@ -36,9 +31,9 @@ export const define = (command: Command, cli: Cli): void => defineList(command.a
 
 export const defineList = (command: Command, cli: Cli): void => {
   command
-    .option('--backend <backend>', 'only of this backend')
-    .option('--project <project>', 'only of this project')
-    .option('--limit <n>', 'at most so many (default 100)', wholeNumber(1, 500))
+    .option('--backend <backend>', 'filter by backend')
+    .option('--project <project>', 'filter by project')
+    .option('--limit <n>', 'maximum number of rows (default 100)', wholeNumber(1, 500))
   withJson(withConnection(command))
   examples(command, 'sweep list', 'sweep list --backend sim --limit 5 -o json')
   act(command, async (flags, id) => {
@@ -54,16 +49,15 @@ export const defineList = (command: Command, cli: Cli): void => {
       [
         { title: 'ID', cell: (one) => one.id },
         { title: 'BACKEND', cell: (one) => `${one.project}/${one.backend}` },
-        { title: 'OUTCOME', cell: (one) => one.outcome, style: (one) => outcomeStyle(one.outcome) },
+        { title: 'OUTCOME', cell: (one) => outcomeText(one), style: (one) => outcomeStyle(outcomeText(one)) },
         { title: 'MODE', cell: (one) => one.mode },
         { title: 'STARTED', cell: (one) => relative(one.startedAt, now) },
         { title: 'TOOK', cell: took },
-        { title: 'LISTED', cell: (one) => one.counts.listed, align: 'right' },
+        { title: 'RESOURCES', cell: (one) => one.counts.listed, align: 'right' },
         { title: 'COVERAGE', cell: coverage },
-        { title: 'ORPHANS', cell: orphans, align: 'right' },
-        { title: 'BEGAN', cell: (one) => one.plan?.removals.length ?? 0, align: 'right' },
+        { title: 'DELETIONS STARTED', cell: (one) => one.plan?.removals.length ?? 0, align: 'right' },
         {
-          title: 'NOT CLEAN BECAUSE',
+          title: 'ISSUES',
           cell: (one) =>
             [
               ...(one.error === null ? [] : [one.error]),

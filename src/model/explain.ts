@@ -1,13 +1,14 @@
-/** Why something is judged as it is: the evidence as a tree, what holds it back and until when, and what would change the verdict. */
+/** Explains a sweep's verdict: the outlook, the evidence as a tree, what blocks deletion, and what would change the verdict. */
 import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
+import { verdictOutlook, type ExplainInput, type HeldBack, type Outlook } from './explain-outlook.ts'
 import type { Fact } from './sweep/evidence.ts'
-import type { PlanDecision } from './sweep/limits.ts'
+import { shortPlanId } from './sweep/limits.ts'
 import { eligibleAt, inventoriesMissing, isEligible, type Quarantine } from './sweep/quarantine.ts'
-import type { SweepMode } from './settings/sweep.ts'
 import { reasonOf } from './sweep/verdict-reasons.ts'
 import type { VerdictKind } from './sweep/verdict-reasons.ts'
-import type { Verdict } from './sweep/verdict-case.ts'
+
+export type { ExplainInput, HeldBack }
 
 export interface ExplanationNode {
   fact: string
@@ -18,31 +19,13 @@ export interface ExplanationNode {
   children: readonly ExplanationNode[]
 }
 
-export interface HeldBack {
-  what: string
-  /** ms; null: not by time alone. */
-  until: number | null
-}
-
 export interface Explanation {
   subject: string
   tree: ExplanationNode
   heldBack: readonly HeldBack[]
   change: string
-}
-
-export interface ExplainInput {
-  subject: string
-  verdict: Verdict
-  judgedAt: number
-  quarantine: Quarantine | null
-  mode: SweepMode
-  graceMs: number
-  /** The plan that it is, or would be, in; null: none was made. */
-  plan: PlanDecision | null
-  /** Who or what stops removals of it: a hold or a freeze (see `heldBy`). */
-  stoppedBy: string | null
-  now: number
+  /** Missing for subjects that are never deleted, such as an event or a sweep. */
+  outlook?: Outlook | undefined
 }
 
 const node = (source: string, at: number | null, fact: string, children: readonly ExplanationNode[] = []): ExplanationNode => ({
@@ -53,45 +36,47 @@ const node = (source: string, at: number | null, fact: string, children: readonl
 })
 
 const quarantineNode = (quarantine: Quarantine, input: ExplainInput): ExplanationNode =>
-  node('quarantine', quarantine.firstSeenAt, 'the same fingerprint has stood since', [
+  node('quarantine', quarantine.firstSeenAt, 'Quarantine started', [
     node(
       'quarantine',
       quarantine.lastSeenAt,
-      `${counted(quarantine.timesSeen, 'complete inventory', 'complete inventories')} showed it unchanged, the last one`,
+      `Unchanged in ${counted(quarantine.timesSeen, 'complete sweep', 'complete sweeps')} (latest)`,
     ),
-    node('quarantine', input.now, `grace is ${briefDuration(input.graceMs)}`),
+    node('quarantine', input.now, `Grace period is ${briefDuration(input.graceMs)}`),
   ])
 
 /** Why a verdict other than orphan takes nothing back: the rule, as the verdict's own text gives the case. */
 const rules: Record<Exclude<VerdictKind, 'orphan'>, string> = {
-  tracked: 'what an active instance has is never taken back',
-  held: 'what somebody holds is never taken back',
-  inFlight: 'nothing is taken back while somebody may be at work on it',
-  settling: 'nothing is judged so close to a change',
-  missing: 'nothing is taken back because something else is not shown',
-  foreign: 'what is not ours is never touched',
-  contradiction: 'what contradicts itself is never touched: a person decides',
-  protected: 'what is protected, or may be, is never taken back',
-  unseen: 'nothing is concluded from what a listing does not show',
+  tracked: 'use by an active instance',
+  held: 'a lease or another project that owns the resource',
+  inFlight: 'an operation in progress',
+  settling: 'a recent change that the listing may not reflect',
+  missing: 'a related resource that is missing from the listing',
+  foreign: 'ownership: unmanaged resources are never deleted',
+  contradiction: 'ownership: conflicting evidence needs manual review',
+  protected: 'a protection that applies, or may apply, to the resource',
+  unseen: 'an incomplete or inconsistent listing',
 }
 
-/** In the order in which it would have to be overcome. */
-const holdsBack = (input: ExplainInput): HeldBack[] => {
+/** The blockers, in the order in which they must be cleared. */
+const holdsBack = (input: ExplainInput, blocks: readonly HeldBack[]): readonly HeldBack[] => {
   const { verdict, quarantine, plan } = input
+  if (verdict.reason === 'protected.hold' && input.stops?.length) return blocks
   if (verdict.kind !== 'orphan') return [{ what: rules[verdict.kind], until: verdict.until }]
-  const held: HeldBack[] = []
-  if (input.stoppedBy !== null) held.push({ what: input.stoppedBy, until: null })
-  if (input.mode !== 'delete') held.push({ what: `the mode is ${input.mode}: sweeps remove nothing`, until: null })
-  if (quarantine === null) held.push({ what: 'it is in no quarantine yet: no complete inventory has counted it', until: null })
+  const held = [...blocks]
+  if (input.mode !== 'delete') held.push({ what: `sweep mode "${input.mode}", which deletes nothing`, until: null })
+  if (quarantine === null) held.push({ what: 'quarantine: not started, because no complete sweep has seen the resource', until: null })
   else if (!isEligible(quarantine, input.graceMs, input.now)) {
     const missing = inventoriesMissing(quarantine, input.graceMs)
     held.push({
-      what: `quarantine: ${counted(missing, 'more complete inventory', 'more complete inventories')} must show it unchanged, the last at or after its end`,
+      what: `quarantine: ${counted(missing, 'more complete sweep', 'more complete sweeps')} must find the resource unchanged; the grace period runs`,
       until: eligibleAt(quarantine, input.graceMs),
     })
   }
-  if (plan?.kind === 'wait') held.push({ what: `plan ${plan.id} is beyond the limits: ${plan.why}; ${plan.whatToDo}`, until: null })
-  if (plan?.kind === 'begin' && plan.why !== null && plan.later.length > 0) held.push({ what: `plan ${plan.id}: ${plan.why}`, until: null })
+  if (plan?.kind === 'wait')
+    held.push({ what: `plan ${shortPlanId(plan.id)} exceeds the deletion limits: ${plan.why}; ${plan.whatToDo}`, until: null })
+  if (plan?.kind === 'begin' && plan.why !== null && plan.later.length > 0)
+    held.push({ what: `plan ${shortPlanId(plan.id)}: ${plan.why}`, until: null })
   return held
 }
 
@@ -100,34 +85,15 @@ export const explain = (input: ExplainInput): Explanation => {
   const reason = reasonOf(verdict.reason)
   const facts = verdict.facts.map((fact: Fact) => node(fact.source, fact.at, fact.fact))
   const children = input.quarantine === null ? facts : [...facts, quarantineNode(input.quarantine, input)]
-  const heldBack = holdsBack(input)
+  const blocks = input.stops?.length ? input.stops : input.stoppedBy === null ? [] : [{ what: input.stoppedBy, until: null }]
+  const heldBack = holdsBack(input, blocks)
   const free = verdict.kind === 'orphan' && heldBack.length === 0
-  const change = free ? `${reason.change}; nothing holds it back, and the next sweep takes it` : reason.change
+  const change = free ? `${reason.change}; otherwise the next sweep deletes the resource` : reason.change
   return {
     subject: input.subject,
     tree: node('verdict', input.judgedAt, `${verdict.kind} (${verdict.reason}): ${reason.text}`, children),
     heldBack,
     change,
+    outlook: verdictOutlook(input, blocks),
   }
 }
-
-const iso = (ms: number): string => new Date(ms).toISOString()
-const oneLine = (text: string): string => text.replace(/[\s\p{Cc}]+/gu, ' ').trim()
-
-const when = (at: number, now: number): string =>
-  at <= now ? `${iso(at)}, ${briefDuration(now - at)} ago` : `${iso(at)}, in ${briefDuration(at - now)}`
-
-const nodeLines = (one: ExplanationNode, now: number, indent: string): string[] => [
-  `${indent}${oneLine(one.fact)} [${one.source}${one.at === null ? '' : `, ${when(one.at, now)}`}]`,
-  ...one.children.flatMap((child) => nodeLines(child, now, `${indent}  `)),
-]
-
-/** One fact a line, then what holds it back, and in the last line what would change the verdict. */
-export const renderExplanation = (explanation: Explanation, now: number): string[] => [
-  oneLine(explanation.subject),
-  ...nodeLines(explanation.tree, now, '  '),
-  ...explanation.heldBack.map((held) =>
-    oneLine(`Held back by: ${held.what}${held.until === null ? '' : `, until ${when(held.until, now)}`}`),
-  ),
-  oneLine(`What would change this verdict: ${explanation.change}`),
-]

@@ -1,5 +1,6 @@
 /** The commands of sweeps against the real engine through its API. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { outcomeText } from '../../src/cli/support/sweep-text.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import type { RemovalView } from '../../src/model/wire/removals.ts'
 import type { ExplanationView, FindingView, SweepView } from '../../src/model/wire/index.ts'
@@ -47,12 +48,12 @@ describe('sweep, orphans, sweeps and explain', () => {
   it('sweep --dry-run shows coverage, verdicts with their reasons and what holds each orphan back, and keeps nothing', async () => {
     const { status, out, err } = await box.run(['sweep', '--dry-run'])
     expect([status, err]).toEqual([0, ''])
-    expect(out).toContain('backend default/local (process): unsettled\n')
-    expect(out).toContain('dry run: nothing was written')
-    expect(out).toMatch(/^COVERAGE {2}box\nhere {6}complete \(1\)$/m)
-    expect(out).toMatch(/^ +1 {2}orphan\.owner-ended {2}Its owner has ended\.$/m)
-    expect(out).toMatch(/waits|WAITS FOR/)
-    expect(out).toMatch(new RegExp(`^${key} .*the mode is report.*; quarantine: 1 more complete inventory .*until 2029-12-31T23:16:`, 'm'))
+    expect(out).toContain('backend default/local (process): unsettled, 1 orphan\n')
+    expect(out).toContain('dry run')
+    expect(out).toMatch(/^COVERAGE {2}box\nhere {6}complete \(1 listed\)$/m)
+    expect(out).toMatch(/^ +1 {2}orphan\.owner-ended {2}\w/m)
+    expect(out).toMatch(/BLOCKED BY/)
+    expect(out).toMatch(new RegExp(`^${key} .*"report".*; quarantine: 1 more .*until 2029-12-31T23:16:`, 'm'))
     expect(await json<SweepView[]>('sweeps')).toEqual([])
   })
 
@@ -67,9 +68,9 @@ describe('sweep, orphans, sweeps and explain', () => {
     }, 'it failed')
     const id = removal?.id ?? ''
     const { out } = await box.run(['removals'])
-    expect(out).toMatch(/^ID +STATE +NAME +OWNER +CAUSE +SINCE +LEFT +REASON +NEXT STEP/m)
-    expect(out).toMatch(new RegExp(`^${id} .*wet-heron.*released.*HTTP 500.*the next try at 20`, 'm'))
-    expect((await box.run(['removals', '--stuck'])).err).toBe('leasehold: none of 1 open removal fits the filter\n')
+    expect(out).toMatch(/^ID +STATE +NAME +OWNER +CAUSE +SINCE +REMAINING +REASON +NEXT STEP/m)
+    expect(out).toMatch(new RegExp(`^${id} .*wet-heron.*released.*HTTP 500.* at 20`, 'm'))
+    expect((await box.run(['removals', '--stuck'])).err).toContain('1 open removal in total')
     const shown = await box.run(['removal', 'show', id])
     expect(shown.out).toContain(`fingerprint  ${removal?.fingerprint}`)
     for (const argv of [
@@ -88,14 +89,14 @@ describe('sweep, orphans, sweeps and explain', () => {
         .where('id', '=', id as never)
         .execute(),
     )
-    expect((await box.run(['list'])).out).not.toContain('may still be there')
+    expect((await box.run(['list'])).out).not.toContain('may still exist')
     const left = `box ${lease.cloudID} in ${lease.location}`
-    expect((await box.run(['removal', 'close', id, '--reason', 'ended by hand'])).out).toBe(
-      `removal ${id} is closed; nothing is proved by that\nit leaves behind: ${left}, and perhaps more (${lease.cloudID} could not be read: HTTP 500)\n`,
+    expect((await box.run(['removal', 'close', id, '--reason', 'ended by hand'])).out).toContain(
+      `${id} without verifying deletion.\nRemaining resources: ${left}, and perhaps more (${lease.cloudID} could not be read: HTTP 500)\n`,
     )
     // Closed is not gone: its lease stays in the list until somebody proves it.
     expect((await box.run(['list'])).out).toMatch(
-      new RegExp(`^${lease.id} .*closed by \\S+, ${left}, and perhaps more \\(.*\\) may still be there`, 'm'),
+      new RegExp(`^${lease.id} .*closed by \\S+, ${left}, and perhaps more \\(.*\\) may still exist`, 'm'),
     )
     expect(await json<RemovalView>('removal', 'show', id)).toMatchObject({ state: 'closed', closedReason: 'ended by hand' })
     expect((await box.run(['removal', 'show', 'rm_none'])).status).toBe(4)
@@ -104,7 +105,7 @@ describe('sweep, orphans, sweeps and explain', () => {
   })
 
   it('sweep --plan writes down what could go with its proofs, plans lists it, and approve wants the hash and the mode', async () => {
-    expect((await box.run(['sweep', '--plan'])).out).toContain('nothing could be taken back now')
+    expect((await box.run(['sweep', '--plan'])).out).toContain('No deletions are due')
     expect((await box.run(['plans'])).err).toContain('no plans')
     for (const flags of [
       ['--plan', '--dry-run'],
@@ -128,7 +129,7 @@ describe('sweep, orphans, sweeps and explain', () => {
 
   it('sweep --let-pass needs a reason, one backend and counts that were implausible', async () => {
     expect((await box.run(['sweep', '--let-pass', 'local'])).err).toContain('--reason')
-    expect((await box.run(['sweep', '--reason', 'x'])).err).toContain('--let-pass')
+    expect((await box.run(['sweep', '--reason', 'x'])).err).toContain('--override')
     expect((await box.run(['sweep', '--let-pass', 'local', '--reason', 'x', '--dry-run'])).status).toBe(2)
     const { status, err } = await box.run(['sweep', '--let-pass', 'local', '--reason', 'it was emptied'])
     expect([status === 0, err]).toEqual([false, expect.stringContaining('no implausible counts stand on backend "local"')])
@@ -140,7 +141,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     await advance(store, 900_000)
     const { status, out } = await box.run(['sweep', '--dry-run'])
     expect(status).toBe(0)
-    expect(out).toContain(`mode report takes nothing back; delete mode would begin to take back 1:\n  ${key}\n`)
+    expect(out).toContain(`Delete mode would start deleting 1 group:\n  ${key}\n`)
   })
 
   it('orphans lists what sweeps found with its quarantine, narrowed by code', async () => {
@@ -150,15 +151,15 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect(out).toMatch(new RegExp(`^fd_\\w+ +orphan +open +${key} +orphan\\.owner-ended .* 1x since .* ago +next complete sweep `, 'm'))
     expect(await json<FindingView[]>('orphans', '--code', 'contradiction')).toEqual([])
     expect(await json<FindingView[]>('orphans', '--code', 'orphan', '--all')).toHaveLength(1)
-    expect((await box.run(['orphans', '--code', 'missing'])).err).toBe('leasehold: none of 1 open finding fits the filter\n')
+    expect((await box.run(['orphans', '--code', 'missing'])).err).toContain('1 open finding in total')
   })
 
   it('an empty list that a filter narrowed says how many there are without it, and never that all is well', async () => {
     const said = async (...argv: string[]): Promise<string> => (await box.run(argv)).err.replace('leasehold: ', '').trim()
-    expect(await said('orphans', '--older-than', '2d')).toBe('none of 1 open finding fits the filter')
-    expect(await said('findings', '--older-than', '2d')).toBe('none of 1 open finding fits the filter')
-    expect(await said('instances', '--older-than', '2d')).toMatch(/^none of \d instances fit the filter$/)
-    expect(await said('list', '--all', '--older-than', '2d')).toMatch(/^none of \d leases fit the filter$/)
+    expect(await said('orphans', '--older-than', '2d')).toContain('1 open finding in total')
+    expect(await said('findings', '--older-than', '2d')).toContain('1 open finding in total')
+    expect(await said('instances', '--older-than', '2d')).toMatch(/\d instances in total/)
+    expect(await said('list', '--all', '--older-than', '2d')).toMatch(/\d leases in total/)
     expect((await said('list', '--older-than', '2d')).split('\n')[0]).not.toContain('warmup')
     // The twin: what is empty without a filter says so.
     expect(await said('findings', '--state', 'resolved')).toBe('no resolved findings')
@@ -192,7 +193,7 @@ describe('sweep, orphans, sweeps and explain', () => {
       [['instances', '--state', 'nope'], 'state'],
       [['findings', '--state', 'nope'], 'state'],
       [['orphans', '--code', 'nope'], 'code'],
-      [['orphans', '--owner', 'nope', '--owner', 'admin'], 'give it once'],
+      [['orphans', '--owner', 'nope', '--owner', 'admin'], 'only once'],
       [['orphans', '--label', 'team'], '--label must be key=value'],
       [['orphans', '--label', 'team=nobody'], 'nothing with the label "team=nobody" is known here'],
       [['admin', 'leases', '--label', 'team=nobody'], 'nothing with the label "team=nobody" is known here'],
@@ -232,7 +233,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     const { out, err } = await box.run(['instances', '--owner', 'admin'])
     expect(out).toMatch(/ UNKNOWN *$/m)
     expect(out).toMatch(/ owner *$/m)
-    expect(err).toBe('leasehold: 1 of 2 rows is shown although the owner is not known\n')
+    expect(err).toMatch(/1 of 2 rows .* owner is unknown/)
     expect(await json('instances', '--owner', 'admin')).toContainEqual(expect.objectContaining({ unknown: ['owner'] }))
     await store.write((tx) =>
       tx.db
@@ -246,36 +247,29 @@ describe('sweep, orphans, sweeps and explain', () => {
   it('sweeps lists certificates, and shows one whole', async () => {
     const [sweep] = await json<SweepView[]>('sweeps', '--limit', '1')
     const { out } = await box.run(['sweeps'])
-    expect(out).toMatch(new RegExp(`^${sweep?.id} +default/local +unsettled +report .* 1 +1/1 complete +1 +0 +`, 'm'))
+    expect(out).toMatch(new RegExp(`^${sweep?.id} +default/local +unsettled, 1 orphan +report .* 1 +1/1 complete +0 +`, 'm'))
     const one = await box.run(['sweeps', sweep?.id ?? ''])
     expect(one.out).toContain('COVERAGE')
     expect(await json<SweepView>('sweeps', sweep?.id ?? '')).toEqual(sweep)
     expect((await box.run(['sweeps', 'sw_none'])).status).toBe(4)
   })
 
-  it('explain prints the tree, what holds it back, and in its last line what would change it', async () => {
+  it('explain prints the evidence only with --verbose, with its time and source', async () => {
     for (const name of [key, leaseId]) {
       const { status, out } = await box.run(['explain', name])
-      const lines = out.trimEnd().split('\n')
       expect(status).toBe(0)
-      expect(lines[1]).toMatch(
-        /^ {2}orphan \(orphan\.owner-ended\): Its owner has ended\. \[verdict, 2029-12-31T23:01:00\.000Z, 15m ago\]$/,
-      )
-      for (const line of lines.slice(1).filter((one) => one.startsWith(' ')))
-        expect(line).toMatch(/ \[[a-z]+, 20\d\d-.* (ago|in \S.*)\]$|in [^\]]+\]$/)
-      expect(out).toContain('\nHeld back by: the mode is report')
-      expect(lines.at(-1)).toBe('What would change this verdict: a hold or a keep label on it')
+      expect(out).toMatch(/^Reason: .*\[orphan\.owner-ended\]\nBlocked by: .*"report"/m)
+      expect(out).not.toContain('Fingerprint')
+      expect((await box.run(['explain', name, '--verbose'])).out).toMatch(/^2029-12-31T23:01:00\.000Z +finding +Fingerprint/m)
     }
     expect(await json<ExplanationView>('explain', key)).toMatchObject({ key, verdict: 'orphan', tree: { source: 'verdict' } })
     const { status, out, err } = await box.run(['explain', 'nothing-of-that-name'])
     expect([status, out]).toEqual([4, ''])
-    expect(err).toMatch(
-      /^leasehold: nothing that "nothing-of-that-name" names is visible to this token: a resource that no record names .* \(not_found\)\n$/,
-    )
+    expect(err).toMatch(/"nothing-of-that-name".*provider\/location\/native-id \(not_found\)\n$/)
   })
 
   it('what needs a person is shown under a sweep, whatever its outcome', async () => {
-    expect((await box.run(['sweep'])).out).not.toContain('NEEDS A PERSON')
+    expect((await box.run(['sweep'])).out).not.toContain('NEEDS REVIEW')
     const { lease } = await bench.lease({ ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     const made = bench.provider.boxes.get(lease.cloudID ?? '') as ListedResource
     const copy = { ...made, fixedAttemptToken: null, resource: { ...made.resource, nativeId: 'copy', immutableId: 'copy#1' } }
@@ -283,8 +277,9 @@ describe('sweep, orphans, sweeps and explain', () => {
     await advance(store, 60_000)
     const { status, out } = await box.run(['sweep', '--backend', 'local'])
     expect(status).toBe(0)
-    expect(out).toMatch(/^contradiction +process\/here\/copy .* fd_\w+ +Only its tags name us/m)
-    expect(out).toContain('1 finding stands until a person decides')
+    expect(out).toMatch(/^contradiction +process\/here\/copy .* fd_\w+ /m)
+    expect(out).toMatch(/^backend .*1 group needs review$/m)
+    expect(out).toContain('1 finding needs manual review')
     await store.write((tx) =>
       reportFinding(tx, {
         code: 'unexplained-absence',
@@ -299,9 +294,18 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect((await box.run(['sweep', '--backend', 'local'])).out).toMatch(/^unexplained-absence +in_of_no_backend /m)
     await advance(store, 1000)
     // Only of what was swept, and --json is the API's answer alone.
-    expect((await box.run(['sweep', '--project', 'other'])).out).not.toContain('NEEDS A PERSON')
+    expect((await box.run(['sweep', '--project', 'other'])).out).not.toContain('NEEDS REVIEW')
     expect(await json<SweepView[]>('sweep', '--backend', 'local')).toHaveLength(1)
     bench.provider.boxes.delete('copy')
+  })
+
+  it('a sweep is not called clean above anything that needs review', async () => {
+    const [stored] = await json<SweepView[]>('sweep', 'list', '--limit', '1')
+    const headline = (verdicts: SweepView['verdicts'], needsReview: boolean): string =>
+      outcomeText({ ...(stored as SweepView), outcome: 'clean', verdicts }, needsReview)
+    expect(headline({ 'foreign.unknown-ref': 2 }, false)).toBe('clean')
+    expect(headline({}, true)).toBe('completed')
+    expect(headline({ 'contradiction.tags-only': 1, 'orphan.owner-ended': 2 }, false)).toBe('completed, 2 orphans, 1 group needs review')
   })
 
   it('a listing that fails is exit 7, with the error', async () => {

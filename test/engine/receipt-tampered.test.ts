@@ -30,18 +30,18 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     const one = await only(w, lease.id)
     expect(one.calls[0]?.answer?.record.chain).toBe('broken')
     expect(one.calls[0]?.intent.chain).toBe('verified')
-    expect(one.open[0]).toMatch(/^the chain does not hold at record 2 /)
+    expect(one.open[0]).toMatch(/record 2 .*failed verification/)
     // Somebody who changes what the removal's own row says does not change what was sealed.
     await w.store.write((tx) => tx.db.updateTable('removals').set({ evidence: '{"orderedBy":"nobody"}' }).execute())
     const after = await only(w, lease.id)
     expect(after.orderedBy).toBe('ann')
-    expect(after.open[0]).toMatch(/^the removal's own row says something else/)
+    expect(after.open[0]).toMatch(/different reasons/)
   })
 
   it.each([
-    ['intent', 1, /^the intent before the answer of .* is missing$/],
-    ['outcome', 2, /^the provider took its removal on at .*, and the record of that answer is missing$/],
-    ['proof', 3, /^the proof that .*#1 is absent is missing$/],
+    ['intent', 1, /intent record .* missing$/],
+    ['outcome', 2, /accepting the deletion .* missing$/],
+    ['proof', 3, /verification record .*#1 is missing$/],
   ] as const)('where the %s was taken away it says so, and does not claim to know what was done (case M, I7)', async (kind, seq, said) => {
     const w = await start()
     const lease = await released(w)
@@ -52,7 +52,7 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     const [one] = told.removals
     expect(told).toMatchObject({ whole: false, removals: [{ verdict: 'unknown' }] })
     expect(one?.missing[0]).toMatch(said)
-    expect(one?.summary).toMatch(/^what was done to box .* can not be told: audit records of its removal are missing/)
+    expect(one?.summary).toMatch(/box .* unknown .*records are missing/)
     const cut = one?.missing.some((text) => text.startsWith(`audit record ${seq}, the one before au_`))
     expect(cut).toBe(seq < 3)
     expect(receiptText(told).join('\n')).toContain('MISSING: ')
@@ -75,8 +75,8 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     expect(told.whole).toBe(false)
     expect(told.removals[0]?.missing).toHaveLength(3)
     const text = receiptText(told).join('\n')
-    expect(text).toContain('no call is recorded')
-    expect(text).not.toMatch(/no call was made|was absent already|was deleted/)
+    expect(text).toContain('no provider call is recorded')
+    expect(text).not.toMatch(/call was made|already gone|was deleted/)
     // The twin: where really nothing was called nothing is missing.
     expect(await receipt(w, untouched.id)).toMatchObject({ whole: true, removals: [{ verdict: 'already-absent', missing: [] }] })
   })
@@ -94,7 +94,7 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     for (const key of [lease.id, lease.ref as string]) {
       const told = await receipt(w, key)
       expect(told).toMatchObject({ whole: false, removals: [] })
-      expect(told.summary).toMatch(/^what was done can not be told: 3 audit records of its removals stand, and their rows are gone$/)
+      expect(told.summary).toMatch(/incomplete.*3 audit records/)
     }
     await seal(w.store)
     const verified = await verify(w.store)
@@ -102,7 +102,7 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     // The twin: what nothing was ever ordered for is whole.
     expect(await receipt(w, untouched.id)).toMatchObject({
       whole: true,
-      summary: 'nothing was deleted: no removal was ever ordered for it',
+      summary: expect.stringContaining('no removal'),
     })
   })
 
@@ -127,11 +127,7 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
       for (const name of names) {
         const told = await receipt(w, name)
         expect(told, name).toMatchObject({ whole: false, removals: [{ removalID: left?.id }] })
-        expect(told.summary).toMatch(
-          new RegExp(
-            `^what was done can not all be told: 3 audit records of ${lease.ref} stand, and the rows of their removals are gone; `,
-          ),
-        )
+        expect(told.summary).toMatch(new RegExp(`incomplete.*3 audit records of ${lease.ref}; `))
       }
       // What is asked for by its own id is that and no more.
       expect(await receipt(w, left?.id ?? '')).toMatchObject({ whole: true, removals: [{}] })
@@ -147,6 +143,6 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     await w.store.write((tx) => tx.db.updateTable('removals').set({ identity: '[]', progress: '[]' }).execute())
     const told = await receipt(w, lease.id)
     expect(told).toMatchObject({ whole: false, removals: [{ verdict: 'unknown' }] })
-    expect(told.removals[0]?.missing[0]).toMatch(/^the removal's own row does not name box .*, which its records are of$/)
+    expect(told.removals[0]?.missing[0]).toMatch(/removal record omits box /)
   })
 })

@@ -36,12 +36,12 @@ eachStore('the receipt of a deletion', (open) => {
     await releaseLease(w.engine.context, ann, lease.id, {})
     await leaseWhen(w.engine, lease.id, (view) => view.cleanup.state === 'gone')
     for (const [cause, words] of [
-      ['released', 'its holder gave the lease up'],
-      ['fleet-surplus', 'its fleet had more boxes than it was to have'],
-      ['fleet-old', 'it had waited in its fleet for as long as it may'],
-      ['fleet-deleted', 'its fleet was deleted'],
-      ['fleet-died', 'its box ended while it waited in its fleet'],
-      ['wipe-failed', 'it came back from its holder, and was not proved clean'],
+      ['released', 'the lease was released'],
+      ['fleet-surplus', 'the fleet exceeded its target size'],
+      ['fleet-old', 'the box reached its maximum age in the fleet'],
+      ['fleet-deleted', 'the fleet was deleted'],
+      ['fleet-died', 'the box died while idle in its fleet'],
+      ['wipe-failed', 'the wipe after its last lease could not be verified'],
       ['of-another-version', ''],
     ] as const) {
       await w.store.write((tx) => tx.db.updateTable('removals').set({ cause }).execute())
@@ -96,9 +96,9 @@ eachStore('the receipt of a deletion', (open) => {
     for (const key of [lease.slug, lease.instanceID, lease.ref, one.removalID, one.attemptID, `process/here/${lease.cloudID}`])
       expect(await only(w, key), key).toEqual(one)
     const text = receiptText(await receipt(w, lease.slug)).join('\n')
-    for (const said of ['was deleted', 'by ann: released', 'request req-7', 'proved absent', 'audit 1, ', 'audit 3, '])
+    for (const said of ['was deleted', 'by ann: released', 'request req-7', 'Verified deletion', 'audit record 1, ', 'audit record 3, '])
       expect(text).toContain(said)
-    expect(text).not.toContain('open:')
+    expect(text).not.toContain('note:')
   })
 
   it('of what was absent already it says that nothing was deleted; the twin that stood there was', async () => {
@@ -117,8 +117,8 @@ eachStore('the receipt of a deletion', (open) => {
       proofs: [{ proof: 'not in the list', record: { chain: 'verified' } }],
       open: [],
     })
-    expect(one.summary).toMatch(/^nothing was deleted: box process\/here\/.* was absent already, and nothing was called/)
-    expect(receiptText(await receipt(w, lease.id)).join('\n')).toContain('no call was made')
+    expect(one.summary).toMatch(/^nothing was deleted: box process\/here\/.* already gone/)
+    expect(receiptText(await receipt(w, lease.id)).join('\n')).toContain('no provider call was made')
     const twin = await only(w, (await released(w)).id)
     expect(twin).toMatchObject({ verdict: 'deleted', calls: [{ answer: { kind: 'gone' } }] })
     expect(twin.summary).not.toContain('nothing was deleted')
@@ -183,8 +183,8 @@ eachStore('the receipt of a deletion', (open) => {
     await seal(w.store)
     const one = await only(next, lease.id)
     expect(one).toMatchObject({ verdict: 'gone', calls: [{ answer: null }], proofs: [{ record: { chain: 'verified' } }] })
-    expect(one.summary).toContain('whether one of our calls did it is not known')
-    expect(one.open).toEqual([`what became of the call of ${iso(t0)} is not known: its answer was never recorded`])
+    expect(one.summary).toContain('unknown whether')
+    expect(one.open).toEqual([expect.stringContaining(`call at ${iso(t0)} is unknown`)])
     // The chain says the same: the call without an answer is shown, and the proof explains it.
     expect(await verify(w.store)).toMatchObject({
       ok: true,
@@ -209,14 +209,14 @@ eachStore('the receipt of a deletion', (open) => {
       proofs: [],
       goneAt: null,
     })
-    expect(called.open).toEqual(['the removal is removing: permission denied: boxes.delete', `the next try is at ${iso(t0 + 300_000)}`])
+    expect(called.open).toEqual(['the removal is removing: permission denied: boxes.delete', expect.stringContaining(iso(t0 + 300_000))])
     const stopped = await only(w, held.id)
     expect(stopped).toMatchObject({ verdict: 'not-called', calls: [] })
-    expect(stopped.summary).toMatch(/^nothing was deleted: no deletion of box .* was called/)
-    expect(stopped.open[1]).toMatch(/^hold hd_.* holds it back$/)
+    expect(stopped.summary).toMatch(/^nothing was deleted: .*not asked to delete box/)
+    expect(stopped.open[1]).toMatch(/blocked by hold hd_/)
     expect(await receipt(w, untouched.id)).toMatchObject({
       removals: [],
-      summary: 'nothing was deleted: no removal was ever ordered for it',
+      summary: expect.stringContaining('no removal'),
     })
   })
 

@@ -22,7 +22,7 @@ export const personText = (cli: Cli, findings: readonly FindingView[]): string =
   const now = cli.io.now()
   const table = cli.table(
     [
-      { title: 'NEEDS A PERSON', cell: (one: FindingView) => one.code },
+      { title: 'NEEDS REVIEW', cell: (one: FindingView) => one.code },
       { title: 'TARGET', cell: (one: FindingView) => one.target.id },
       { title: 'FIRST SEEN', cell: (one: FindingView) => relative(one.firstSeenAt, now) },
       { title: 'FINDING', cell: (one: FindingView) => one.id },
@@ -30,5 +30,5 @@ export const personText = (cli: Cli, findings: readonly FindingView[]): string =
     ],
     findings,
   )
-  return `\n${table}${counted(findings.length, 'finding stands', 'findings stand')} until a person decides; "leasehold explain" says why\n`
+  return `\n${table}${counted(findings.length, 'finding needs', 'findings need')} manual review. For the next step, run "leasehold explain FINDING".\n`
 }

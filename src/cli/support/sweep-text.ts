@@ -1,13 +1,31 @@
-/** Sweeps for people: the coverage matrix, the verdicts with their reasons, and what becomes of the orphans. */
+/** Sweep reports: the outcome, the coverage matrix, the verdicts and the state of each orphan. */
 import { counted } from '../../lib/counted.ts'
 import { formatDuration } from '../../lib/duration.ts'
-import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
+import { shortPlanId } from '../../model/sweep/limits.ts'
+import { verdictReasons, type VerdictReason } from '../../model/sweep/verdict-reasons.ts'
 import type { SweepCellView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from './cli.ts'
 import { paint, printable, relative, type Style } from './text.ts'
 
-export const outcomeStyle = (outcome: string | null): Style | null =>
-  outcome === 'clean' ? 'green' : outcome === 'unsettled' ? 'yellow' : outcome === 'failed' ? 'red' : null
+export const outcomeStyle = (outcome: string): Style => (outcome === 'clean' ? 'green' : outcome === 'failed' ? 'red' : 'yellow')
+
+const countOf = ({ verdicts }: SweepView, matches: (reason: string) => boolean): number =>
+  Object.entries(verdicts).reduce((sum, [reason, count]) => (matches(reason) ? sum + count : sum), 0)
+
+const orphanCount = (sweep: SweepView): number => countOf(sweep, (reason) => reason.startsWith('orphan.'))
+
+/** Groups whose verdict is a warning or an error, and that no later sweep will delete. */
+export const reviewCount = (sweep: SweepView): number =>
+  countOf(sweep, (reason) => !reason.startsWith('orphan.') && verdictReasons[reason as VerdictReason]?.level !== 'info')
+
+/** The stored outcome `clean` only means that the sweep need not be repeated soon, so it is shown only if nothing was found either. */
+export const outcomeText = (sweep: SweepView, needsReview = false): string => {
+  const [orphans, review] = [orphanCount(sweep), reviewCount(sweep)]
+  const found = [orphans > 0 && counted(orphans, 'orphan'), review > 0 && `${counted(review, 'group needs', 'groups need')} review`].filter(
+    Boolean,
+  )
+  return [sweep.outcome === 'clean' && (needsReview || found.length > 0) ? 'completed' : (sweep.outcome ?? 'unknown'), ...found].join(', ')
+}
 
 const reasonText = (code: string): string =>
   Object.hasOwn(verdictReasons, code) ? verdictReasons[code as keyof typeof verdictReasons].text : ''
@@ -17,7 +35,7 @@ const matrix = (cli: Cli, cells: readonly SweepCellView[]): string => {
   const kinds = [...new Set(cells.map((cell) => cell.kind))]
   const at = (location: string, kind: string): string => {
     const cell = cells.find((one) => one.location === location && one.kind === kind)
-    return cell === undefined ? '-' : cell.state === 'complete' ? `complete (${cell.resources})` : `${cell.state} (${cell.resources})`
+    return cell === undefined ? '-' : `${cell.state} (${cell.resources} listed)`
   }
   const table = cli.table(
     [
@@ -37,9 +55,14 @@ const matrix = (cli: Cli, cells: readonly SweepCellView[]): string => {
 
 const verdicts = (cli: Cli, sweep: SweepView): string => {
   const rows = Object.entries(sweep.verdicts).toSorted(([a], [b]) => (a < b ? -1 : 1))
-  const head = `${counted(sweep.counts.listed, 'resource')} listed; ${counted(sweep.counts.groups, 'group')} judged one by one; the ledger expects ${counted(sweep.counts.expected, 'box', 'boxes')}, and ${sweep.counts.seen} ${sweep.counts.seen === 1 ? 'was' : 'were'} seen\n`
+  const { listed, seen, expected, groups } = sweep.counts
+  const head = cli.fields([
+    ['resources listed', listed],
+    ['active boxes found', `${seen} of ${expected} expected`],
+    ['groups classified', `${groups} (a group is a resource with its attachments; boxes in active use are skipped)`],
+  ])
   if (rows.length === 0) return head
-  return `${head}${cli.table(
+  return `${head}\n${cli.table(
     [
       { title: 'GROUPS', cell: ([, count]: [string, number]) => count, align: 'right' as const },
       { title: 'VERDICT', cell: ([reason]: [string, number]) => reason },
@@ -53,23 +76,23 @@ const verdicts = (cli: Cli, sweep: SweepView): string => {
 const planText = (sweep: SweepView): string => {
   const { plan } = sweep
   const dry = sweep.state === 'dry-run'
-  if (plan === null) return sweep.mode === 'delete' || dry ? '' : `mode ${sweep.mode}: nothing is taken back\n`
-  const would = sweep.mode === 'delete' ? 'a sweep now would' : `mode ${sweep.mode} takes nothing back; delete mode would`
+  if (plan === null) return sweep.mode === 'delete' || dry ? '' : `Nothing is deleted in ${sweep.mode} mode.\n`
+  const would = sweep.mode === 'delete' ? 'A real sweep would' : `Nothing is deleted in ${sweep.mode} mode. Delete mode would`
   const why = [plan.why, plan.whatToDo].filter((one) => one !== null).join('; ')
   if (plan.kind === 'wait')
-    return `${dry ? `${would} begin nothing: the` : 'nothing was begun: the'} plan ${plan.id} of ${plan.waiting} waits: ${printable(why)}\n`
+    return `${dry ? `${would} start no deletions:` : 'No deletions started:'} plan ${shortPlanId(plan.id ?? '')} (${counted(plan.waiting, 'group')}) needs approval: ${printable(why)}\n`
   const lines = plan.removals.map((target) => `  ${printable(target)}\n`).join('')
-  return `${dry ? `${would} begin to take back` : 'began to take back'} ${plan.removals.length}:\n${lines}${why === '' ? '' : `${printable(why)}\n`}`
+  return `${dry ? `${would} start deleting` : 'Started deleting'} ${counted(plan.removals.length, 'group')}:\n${lines}${why === '' ? '' : `${printable(why)}\n`}`
 }
 
 /** The plan's own text stands above the table, once. */
 const stateOf = (one: SweepOrphanView, planId: string | null, nowMs: number): string => {
-  if (one.removalID !== null) return `being taken back by ${one.removalID}`
-  if (one.heldBack.length === 0) return 'nothing holds it back'
+  if (one.removalID !== null) return `nothing: being deleted (${one.removalID})`
+  if (one.heldBack.length === 0) return 'nothing: eligible for deletion'
   return one.heldBack
     .map(({ what, until }) => {
-      if (planId !== null && what.startsWith(`plan ${planId} `)) return 'the plan above'
-      return until === null ? what : `${what}, until ${until} (${relative(until, nowMs)})`
+      if (planId !== null && what.startsWith(`plan ${shortPlanId(planId)} `)) return 'the plan above'
+      return until === null ? what : `${what} until ${until} (${relative(until, nowMs)})`
     })
     .join('; ')
 }
@@ -82,28 +105,29 @@ const orphans = (cli: Cli, rows: readonly SweepOrphanView[], planId: string | nu
           { title: 'ORPHAN', cell: (one) => one.target },
           { title: 'NAME', cell: (one) => one.name },
           { title: 'REASON', cell: (one) => one.reason },
-          { title: 'WAITS FOR', cell: (one) => stateOf(one, planId, cli.io.now()) },
+          { title: 'BLOCKED BY', cell: (one) => stateOf(one, planId, cli.io.now()) },
         ],
         rows,
       )
 
-/** The whole certificate. */
-export const describeSweep = (cli: Cli, sweep: SweepView): string => {
+/** @param needsReview whether the same output lists anything that needs review */
+export const describeSweep = (cli: Cli, sweep: SweepView, needsReview = false): string => {
   const place = `backend ${sweep.project}/${sweep.backend}${sweep.provider === null ? '' : ` (${sweep.provider})`}`
-  if (sweep.state === 'pending') return `${printable(place)}: not ended yet; "leasehold sweep list" shows it later\n`
-  const outcome = paint(cli.io.colours, outcomeStyle(sweep.outcome) ?? 'dim', sweep.outcome ?? 'unknown')
+  if (sweep.state === 'pending') return `${printable(place)}: still running; check later with "leasehold sweep list"\n`
+  const shown = outcomeText(sweep, needsReview)
+  const outcome = paint(cli.io.colours, outcomeStyle(shown), shown)
   const took =
     sweep.startedAt !== null && sweep.endedAt !== null ? formatDuration(Date.parse(sweep.endedAt) - Date.parse(sweep.startedAt)) : null
   const head = cli.fields([
-    ['sweep', sweep.id ?? 'dry run: nothing was written'],
+    ['sweep', sweep.id ?? 'dry run (nothing changed)'],
     ['account', sweep.scope],
     ['mode', sweep.mode],
     ['started', sweep.startedAt],
     ['took', took],
-    ['listed because', sweep.reasons.join(', ')],
-    ['not clean because', sweep.why.join('; ')],
+    ['triggered by', sweep.reasons.join(', ')],
+    ['issues', sweep.why.join('; ')],
     ['error', sweep.error],
-    ['guard on counts', sweep.guard === 'none' ? null : sweep.guard],
+    ['inventory check', sweep.guard === 'none' ? null : sweep.guard],
   ])
   const coverage = sweep.cells.length === 0 ? '' : `\n${matrix(cli, sweep.cells)}\n${verdicts(cli, sweep)}`
   const rest = [planText(sweep), orphans(cli, sweep.orphans ?? [], sweep.plan?.id ?? null)].filter((part) => part !== '').join('\n')

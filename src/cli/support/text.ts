@@ -24,6 +24,17 @@ export const relative = (time: string | null | undefined, nowMs: number): string
   return difference < 0 ? `${size} ago` : `in ${size}`
 }
 
+/** Rewrites the timestamps in a text as `2030-01-01 12:00:00 UTC (in 5m)`. */
+export const readableTimes = (text: string, nowMs: number): string =>
+  text.replace(
+    /(\d{4}-\d\d-\d\d)T([\d:]{8})\.\d{3}Z/g,
+    (time, day: string, clock: string) => `${day} ${clock} UTC (${relative(time, nowMs)})`,
+  )
+
+/** Fields for several values under one label. */
+export const labelled = (label: string, values: readonly string[]): [string, string][] =>
+  values.map((value, at) => [at === 0 ? label : '', value])
+
 export const stateStyle = (state: string): Style | null => {
   if (['active', 'busy', 'idle', 'ok', 'ready', 'running'].includes(state)) return 'green'
   if (['provisioning', 'pending', 'terminating', 'warning', 'preparing', 'removing', 'verifying', 'held', 'open'].includes(state))
@@ -39,4 +50,4 @@ export const labelsText = (labels: Readonly<Record<string, string>>): string =>
 
 /** Said when a hold or a freeze is set without a coordinator. */
 export const guardNotHeld =
-  'this does not reach the guard inside a direct box, which still stops the box when it expires; "leasehold lease release ID --no-delete" keeps one for good'
+  'the watchdog inside a direct box ignores holds and freezes, and still stops the box when it expires; to keep a box, run "leasehold stop ID --retain"'

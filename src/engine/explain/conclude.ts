@@ -2,6 +2,7 @@
 import { waitText } from '../../model/budget.ts'
 import { stuckAt } from '../../model/sweep/evidence.ts'
 import type { HeldBack } from '../../model/explain.ts'
+import { enableDeleteMode, outlooks, reportOnly, stamp, step, whileBlocked, type Outlook } from '../../model/explain-outlook.ts'
 import { isLive } from '../../model/lease.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { asksWhy } from '../../model/removal/stopped.ts'
@@ -16,19 +17,46 @@ import { canWithdraw, isFound, isOpenRemoval } from '../../model/removal/index.t
 import { identitiesOf, leftTexts, progressOf, stoppedOf } from '../remove/row.ts'
 import type { Owner } from './owner.ts'
 import { absentText, endOfLife } from './owner-tree.ts'
-import { stamp, type Conclusion } from './told.ts'
+import type { Conclusion } from './told.ts'
 
 /** Holds and freezes stop removals, whoever orders them. */
 export const obstacles = (holds: readonly HoldRow[], freezes: readonly FreezeRow[]): HeldBack[] => [
-  ...freezes.map((one) => ({ what: `a freeze of ${one.scope === '*' ? 'every scope' : one.scope}: ${one.reason}`, until: null })),
-  ...holds.map((one) => ({ what: `hold ${one.id} on ${one.target_type} ${one.target_id}: ${one.reason}`, until: one.until_at })),
+  ...freezes.map((one) => ({
+    what: `freeze of ${one.scope === '*' ? 'all scopes' : one.scope}: ${one.reason}`,
+    until: null,
+    lift: step(`freeze --lift${one.scope === '*' ? '' : ` --scope ${one.scope}`}`, 'resume deletions'),
+  })),
+  ...holds.map((one) => ({
+    what: `hold ${one.id} on ${one.target_type} ${one.target_id}: ${one.reason}`,
+    until: one.until_at,
+    lift: step(`hold remove ${one.id}`, 'allow deletion'),
+  })),
 ]
+
+/** @param key names the receipt */
+export const deleted = (key: string, at: number | null): Outlook => ({
+  result: `Already deleted. Deletion was verified${at === null ? '' : ` at ${stamp(at)}`}.`,
+  next: [step(`receipt ${key}`, 'show the audit trail; no action is needed')],
+})
+
+const inspect = (removal: RemovalRow): string => step(`admin removals show ${removal.id}`, 'show the remaining resources and the next step')
+
+const underWay = (removal: RemovalRow, result: string): Outlook => ({ result, next: [inspect(removal)] })
+
+const givenUpOutlook = (removal: RemovalRow, mode: SweepMode): Outlook => {
+  const retry = removal.lease_id === null ? inspect(removal) : step(`stop ${removal.lease_id}`, 'retry the deletion now')
+  return mode === 'delete'
+    ? { result: 'Will be deleted once sweeps have found it as an orphan and its quarantine has ended.', next: [retry] }
+    : { ...reportOnly(mode), next: [retry, enableDeleteMode] }
+}
+
+const final = 'nothing: this state is final. If a resource with this ref appears later, a sweep will evaluate it'
 
 /** The rate of its account has no room for its call. */
 const waiting = (until: number): HeldBack => ({ what: waitText(until), until })
 
 const lastFailure = (removal: RemovalRow): HeldBack => ({
-  what: `the last of ${removal.failures} tries in a row failed: ${removal.error ?? 'no reason recorded'}`,
+  what: `failed deletion (consecutive failures: ${removal.failures}): ${removal.error ?? 'no reason recorded'}${removal.retry_at === null ? '' : '; backing off'}`,
   until: removal.retry_at,
 })
 
@@ -37,17 +65,18 @@ const concludeGivenUp = (removal: RemovalRow, stops: readonly HeldBack[], mode: 
   verdict: 'orphan',
   reason: 'orphan.gave-up',
   text: isFound(removal.cause)
-    ? 'It has ended, and its removal was dropped: it was not as it had been found.'
-    : 'It has ended, and taking it back was given up.',
+    ? 'The instance has ended. Its removal was dropped because the resource changed after the sweep.'
+    : 'The instance has ended, and deletion retries are exhausted.',
   heldBack: [
     ...stops,
-    ...(mode === 'delete' ? [] : [{ what: `the mode is ${mode}: what sweeps find is not taken back`, until: null }]),
-    { what: `the last word of its removal: ${removal.error ?? 'no reason recorded'}`, until: null },
+    ...(mode === 'delete' ? [] : [{ what: `sweep mode "${mode}", which deletes nothing`, until: null }]),
+    { what: `last deletion error: ${removal.error ?? 'no reason recorded'}`, until: null },
   ],
   change:
     mode === 'delete'
-      ? 'a sweep that finds it and takes it back, or its absence by other hands; it is looked for'
-      : `its absence, once a person has ended it by hand; it is looked for${removal.lease_id === null ? '' : `. leasehold stop ${removal.lease_id} tries again`}`,
+      ? 'deletion by a sweep, or manual deletion, which is detected automatically'
+      : `manual deletion, which is detected automatically${removal.lease_id === null ? '' : `; or a retry with leasehold stop ${removal.lease_id}`}`,
+  outlook: givenUpOutlook(removal, mode),
 })
 
 /** After a fork its end is the other installation's matter, and no word of this database is a ground to touch it (decisions 6). */
@@ -55,15 +84,23 @@ export const concludeLeft = (leftTo: string): Conclusion => ({
   verdict: 'foreign',
   reason: 'foreign.former-installation',
   text: verdictReasons['foreign.former-installation'].text,
-  heldBack: [{ what: `the fork of this database: it belongs to installation ${leftTo}, and may be in use there`, until: null }],
-  change: `nothing here: the coordinator of installation ${leftTo} takes it back, and only its word is a ground to end it by hand`,
+  heldBack: [{ what: `database fork: the resource belongs to installation ${leftTo} and may be in use there`, until: null }],
+  change: `nothing here: the coordinator of installation ${leftTo} manages the resource; check there before deleting it manually`,
+  outlook: { ...outlooks.foreign, next: [`Manage the resource through the coordinator of installation ${leftTo}.`] },
 })
 
 /** Of a group of which a part is gone: what is left. */
 const standsText = (removal: RemovalRow): string => {
   const gone = progressOf(removal).length
   if (gone === 0) return ''
-  return ` half way: ${gone} of ${identitiesOf(removal).length} are proved gone, and not ${leftTexts(removal, undefined).join(', ')}`
+  return ` partway: ${gone} of ${identitiesOf(removal).length} deletions verified; remaining: ${leftTexts(removal, undefined).join(', ')}`
+}
+
+/** @param byMode the outlook if the sweep mode forbids the deletion */
+const blockedRemoval = (removal: RemovalRow, stops: readonly HeldBack[], byMode: Outlook | null): Outlook => {
+  const resumes: Outlook = { result: 'Deletion resumes automatically.', next: [] }
+  if (stops.length > 0) return whileBlocked(stops, byMode ?? resumes)
+  return byMode ?? whileBlocked([{ what: '', until: null, lift: inspect(removal) }], resumes)
 }
 
 /** What an open removal waits for, and until when. */
@@ -73,21 +110,23 @@ export const concludeRemoval = (removal: RemovalRow, stops: readonly HeldBack[],
     return {
       verdict: 'gone',
       reason: null,
-      text: 'It was taken back, and its absence is proved.',
+      text: 'The resource was deleted, and the deletion was verified.',
       heldBack: [],
-      change: 'nothing: what is proved gone stays gone, and whatever turns up under its ref is judged by itself',
+      change: final,
+      outlook: deleted(removal.id, removal.gone_at),
     }
   if (removal.state === 'closed')
     return {
       verdict: 'ended',
       reason: null,
-      text: `${removal.closed_by ?? 'Somebody'} closed its removal: ${removal.closed_reason ?? 'no reason recorded'}. Nothing is proved by that.`,
+      text: `${removal.closed_by ?? 'An unknown user'} closed the removal without verifying deletion: ${removal.closed_reason ?? 'no reason recorded'}.`,
       heldBack: [],
-      change: 'nothing by itself: what is still there of it ends by hand, or by a sweep that finds it to be a whole group',
+      change: 'manual deletion, or a sweep that finds the remaining resources as a complete group',
+      outlook: underWay(removal, 'Deletion will not be retried. Delete any remaining resources manually.'),
     }
   if (removal.state === 'gave-up') return concludeGivenUp(removal, stops, mode)
   const forbidden =
-    isFound(removal.cause) && mode !== 'delete' ? [{ what: `the mode is ${mode}: what sweeps found is not taken back`, until: null }] : []
+    isFound(removal.cause) && mode !== 'delete' ? [{ what: `sweep mode "${mode}", which deletes nothing`, until: null }] : []
   // A label that its last read showed is known to nobody else.
   const label = removal.held_by !== null && stops.length === 0 && forbidden.length === 0 ? [{ what: removal.held_by, until: null }] : []
   const heldBack = [...stops, ...label, ...forbidden, ...(removal.failures > 0 && removal.error !== null ? [lastFailure(removal)] : [])]
@@ -96,80 +135,139 @@ export const concludeRemoval = (removal: RemovalRow, stops: readonly HeldBack[],
     return {
       ...base,
       verdict: 'held',
-      text: `Its removal is ordered, and stopped${standsText(removal)}.`,
+      text: `Deletion was requested, but is blocked${standsText(removal)}.`,
       heldBack,
-      change: `the end of what stops it; it is then tried at once${withdraw ? `; or leasehold removal close ${removal.id}` : ''}`,
+      change: `lifting the block, which resumes deletion immediately${withdraw ? `; or leasehold admin removals close ${removal.id}` : ''}`,
+      outlook: blockedRemoval(removal, stops, forbidden.length > 0 ? reportOnly(mode) : null),
     }
   }
   if (removal.due_at === null)
     return {
       ...base,
-      text: 'Its removal can not succeed without a person.',
+      text: 'The removal needs manual review.',
       heldBack,
       change: !asksWhy(stoppedOf(removal))
-        ? 'a person: its finding removal-needs-person says why'
-        : `a person who knows why something of it is gone: leasehold removal show ${removal.id}`,
+        ? 'manual review: the removal-needs-person finding gives the cause'
+        : `acknowledging the missing resources: leasehold admin removals show ${removal.id}`,
+      outlook: underWay(removal, 'Will not be deleted until the removal has had a manual review.'),
     }
   const waits = waitsUntil(removal)
   if (waits !== null)
     return {
       ...base,
-      text: 'It is to be taken back.',
+      text: "Deletion is waiting for the provider's rate limit.",
       heldBack: [waiting(waits), ...heldBack],
-      change: `room for its call, at ${stamp(waits)}`,
+      change: `the rate limit allowing the call at ${stamp(waits)}`,
+      outlook: underWay(removal, `Will be deleted at ${stamp(waits)}, when the provider's rate limit allows it.`),
     }
   if (removal.failures > 0 && removal.retry_at !== null)
-    return { ...base, text: 'Its removal failed and is tried again.', heldBack, change: `the next try at ${stamp(removal.retry_at)}` }
+    return {
+      ...base,
+      text: 'Deletion failed and will be retried.',
+      heldBack,
+      change: `the retry at ${stamp(removal.retry_at)}`,
+      outlook: underWay(removal, `Will be deleted if the retry at ${stamp(removal.retry_at)} succeeds.`),
+    }
   if (removal.state === 'verifying') {
-    const what = 'the provider took its removal on, and its absence is not proved yet'
-    const next = removal.lock_owner === null ? `; the next look at ${stamp(removal.due_at)}` : ''
-    return { ...base, text: 'Its removal was accepted.', heldBack: [{ what, until: null }], change: `the proof of its absence${next}` }
+    const what = 'verification of the deletion'
+    const next = removal.lock_owner === null ? `; next check at ${stamp(removal.due_at)}` : ''
+    return {
+      ...base,
+      text: 'The provider accepted the deletion.',
+      heldBack: [{ what, until: null }],
+      change: `verification of the deletion${next}`,
+      outlook: underWay(removal, 'Is being deleted now. Verification is pending.'),
+    }
   }
-  return { ...base, text: 'It is being taken back.', heldBack, change: 'the proof of its absence, or the failure of this try' }
+  return {
+    ...base,
+    text: 'Deletion is in progress.',
+    heldBack,
+    change: 'verification of the deletion, or failure of this attempt',
+    outlook: underWay(removal, 'Is being deleted now.'),
+  }
 }
 
-const concludeLive = (lease: LeaseRow): Pick<Conclusion, 'heldBack' | 'change'> => {
+const concludeLive = (lease: LeaseRow): Pick<Conclusion, 'heldBack' | 'change' | 'outlook'> => {
   const end = endOfLife(lease)
-  const heldBack = [{ what: `lease ${lease.id} of ${lease.owner} holds it`, until: lease.expires_at }]
-  if (lease.expires_at >= end)
-    return { heldBack, change: `its release, or its end at ${stamp(end)}: its maximum lifetime, which no heartbeat moves` }
-  return { heldBack, change: `its release, a heartbeat before ${stamp(lease.expires_at)}, or its end then; at ${stamp(end)} at the latest` }
+  const heldBack = [{ what: `active lease ${lease.id} of ${lease.owner}`, until: lease.expires_at }]
+  const renewable = lease.expires_at < end
+  const outlook: Outlook = {
+    result: `Will be deleted when the lease expires at ${stamp(lease.expires_at)}. ${renewable ? `Heartbeats can postpone this until ${stamp(end)}` : 'This is its TTL, which heartbeats cannot extend'}.`,
+    next: [
+      renewable ? step(`heartbeat ${lease.id}`, 'renew the lease') : step(`hold add ${lease.id} --reason TEXT`, 'block the deletion'),
+      step(`stop ${lease.id}`, 'delete the box now'),
+      ...(lease.keep === 1 ? [step(`stop ${lease.id} --retain`, 'keep the box indefinitely; --keep does not prevent expiry')] : []),
+    ],
+  }
+  if (!renewable) return { heldBack, outlook, change: `releasing the lease, or its TTL at ${stamp(end)}, which heartbeats cannot extend` }
+  return {
+    heldBack,
+    outlook,
+    change: `releasing the lease, a heartbeat before ${stamp(lease.expires_at)}, or expiry at that time; the TTL ends at ${stamp(end)}`,
+  }
 }
 
 const retained = (lease: LeaseRow): Conclusion => ({
   verdict: 'held',
   reason: 'held.retained',
-  text: 'A release kept it for its holder.',
+  text: 'The lease was released, and its box was retained.',
   heldBack: [
     {
-      what: `the release of lease ${lease.id} kept it; ${lease.retain_until === null ? 'nobody is reminded' : 'a reminder comes'}`,
+      what: `retention by lease ${lease.id}, which has no time limit; no reminder is sent`,
       until: lease.retain_until,
     },
   ],
-  change: `a release with delete: leasehold stop ${lease.id}`,
+  change: `deleting the box: leasehold stop ${lease.id}`,
+  outlook: {
+    result: 'Will not be deleted automatically. The box is retained until you stop it.',
+    next: [step(`stop ${lease.id}`, 'delete the box')],
+  },
 })
 
 const concludeActive = (owner: Owner): Conclusion => {
   const { lease, instance } = owner
   if (lease !== null && lease.state === 'released' && lease.release_deletes === 0) return retained(lease)
-  const tracked = { verdict: 'tracked', reason: 'tracked.bound', text: 'An active instance is bound to it.' }
+  const tracked = { verdict: 'tracked', reason: 'tracked.bound', text: 'The box is in active use.' }
   if (instance !== null && instance.wiping_since !== null)
     return {
       ...tracked,
-      text: `It is being wiped for fleet ${instance.fleet}.`,
+      text: `The box is being wiped for fleet ${instance.fleet}.`,
       heldBack: [],
-      change: 'the proof that nothing of its last holder is left in it, or its removal',
+      change: 'verification of the wipe, or deletion of the box',
+      outlook: {
+        result: 'Will return to its fleet if the wipe is verified, and be deleted otherwise.',
+        next: [step(`explain ${instance.project}/${instance.fleet}`, 'check the fleet')],
+      },
     }
   if (lease === null && instance?.fleet != null)
     return {
       ...tracked,
-      text: `Fleet ${instance.fleet} keeps it ready.`,
+      text: `The box is ready in the warm pool of fleet ${instance.fleet}.`,
       heldBack: [],
-      change: `a lease that takes it, or its fleet: leasehold explain ${instance.project}/${instance.fleet}`,
+      change: `a lease on the box, or a change to its fleet: leasehold explain ${instance.project}/${instance.fleet}`,
+      outlook: {
+        result: 'Will be deleted only when its fleet replaces it, shrinks or is deleted.',
+        next: [step(`explain ${instance.project}/${instance.fleet}`, 'check the fleet')],
+      },
     }
-  if (lease === null) return { ...tracked, heldBack: [], change: 'the end of its instance' }
+  if (lease === null)
+    return {
+      ...tracked,
+      heldBack: [],
+      change: 'the end of its instance',
+      outlook: { result: 'Will not be deleted while its instance is active.', next: [] },
+    }
   if (isLive(lease.state)) return { ...tracked, ...concludeLive(lease) }
-  return { ...tracked, heldBack: [], change: `the removal that follows the end of lease ${lease.id}` }
+  return {
+    ...tracked,
+    heldBack: [],
+    change: `the deletion that follows the end of lease ${lease.id}`,
+    outlook: {
+      result: 'Will be deleted shortly: its lease has ended.',
+      next: [step(`status ${lease.id} --wait`, 'wait for the deletion')],
+    },
+  }
 }
 
 const newestOpen = (owner: Owner): AttemptRow | undefined => owner.attempts.filter((one) => one.outcome === 'open').at(-1)
@@ -181,28 +279,36 @@ const concludePending = (owner: Owner, now: number): Conclusion => {
   const until = open ? stuckAtOf(open) : null
   const stuck = until !== null && now >= until
   const waits = owner.instance === null ? null : waitsUntil(owner.instance)
-  const ends = owner.lease && isLive(owner.lease.state) ? `, or the end of lease ${owner.lease.id} at ${stamp(owner.lease.expires_at)}` : ''
+  const ends = owner.lease && isLive(owner.lease.state) ? `, or expiry of lease ${owner.lease.id} at ${stamp(owner.lease.expires_at)}` : ''
   return {
     verdict: 'inFlight',
     reason: stuck ? 'inFlight.stuck' : 'inFlight.pending',
-    text: stuck ? 'It has been in the making for more than twice the time that an attempt may take.' : 'It is still being made.',
+    text: stuck ? 'Creation has taken more than twice the timeout of an attempt.' : 'The box is being created.',
     heldBack: [
       ...(waits === null ? [] : [waiting(waits)]),
-      ...(open ? [{ what: `attempt ${open.number} is open`, until: stuck ? null : until }] : []),
+      ...(open ? [{ what: `create attempt ${open.number} in progress`, until: stuck ? null : until }] : []),
     ],
     change: `${open ? `the end of attempt ${open.number}` : 'its first attempt'}${ends}`,
+    outlook: {
+      result: 'No deletion is scheduled: the box is still being created.',
+      next: owner.lease
+        ? [step(`status ${owner.lease.id} --wait`, 'wait until it is ready'), step(`stop ${owner.lease.id}`, 'cancel and delete it')]
+        : [],
+    },
   }
 }
 
 /** Its rows were let go of after their time, which is done only with what was proved gone. */
 const concludeCompacted = (row: CompactedRow): Conclusion => {
-  const what = row.lease_id === null ? `instance ${row.instance_id}` : `lease ${row.lease_id} (${row.slug}) of ${row.owner ?? 'somebody'}`
+  const what =
+    row.lease_id === null ? `instance ${row.instance_id}` : `lease ${row.lease_id} (${row.slug}) of ${row.owner ?? 'an unknown owner'}`
   return {
     verdict: 'gone',
     reason: null,
-    text: `Compacted at ${stamp(row.compacted_at)}: ${what} ended at ${stamp(row.ended_at)}, and its absence is proved. Its ref, removals and audit are kept.`,
+    text: `The ${what} ended at ${stamp(row.ended_at)}, and its deletion was verified. Its records were compacted at ${stamp(row.compacted_at)}; the ref, removals and audit records are kept.`,
     heldBack: [],
-    change: 'nothing: what has ended never becomes live again, and whatever turns up under its ref is judged by itself',
+    change: final,
+    outlook: deleted(row.ref, null),
   }
 }
 
@@ -216,9 +322,10 @@ export const concludeOwner = (owner: Owner, stops: readonly HeldBack[], mode: Sw
     return {
       verdict: 'unknown',
       reason: null,
-      text: 'The record of its owner is gone, and no sweep has judged what may be left of it.',
+      text: 'The instance record is missing, and no sweep has evaluated any remaining resources.',
       heldBack: [],
       change: 'a sweep: leasehold sweep, or leasehold sweep --dry-run',
+      outlook: outlooks.undecided,
     }
   switch (instance.state) {
     case 'pending':
@@ -227,18 +334,23 @@ export const concludeOwner = (owner: Owner, stops: readonly HeldBack[], mode: Sw
     case 'idle':
     case 'busy': {
       const active = concludeActive(owner)
-      return { ...active, heldBack: [...active.heldBack, ...stops] }
+      const outlook = active.outlook && stops.length > 0 ? whileBlocked(stops, active.outlook) : active.outlook
+      return { ...active, outlook, heldBack: [...active.heldBack, ...stops] }
     }
     case 'terminating':
       if (open) return concludeRemoval(open, stops, mode)
       return {
         verdict: 'inFlight',
         reason: 'inFlight.terminating',
-        text: 'It has ended, and what its attempts made is looked for.',
+        text: 'The instance has ended. Leasehold is checking for resources that its create attempts may have left.',
         heldBack: owner.attempts
           .filter((one) => one.outcome !== 'absent')
-          .map((one) => ({ what: `attempt ${one.number} is ${one.outcome}: something of it may exist`, until: instance.due_at })),
-        change: 'the proof that nothing of it exists, or the removal of what is found',
+          .map((one) => ({ what: `attempt ${one.number} is ${one.outcome} and may have created a resource`, until: instance.due_at })),
+        change: 'verification that no resource exists, or deletion of any that is found',
+        outlook: {
+          result: 'Any resource that is found will be deleted.',
+          next: [step(`events --follow --target ${instance.id}`, 'follow progress; no action is needed')],
+        },
       }
     case 'terminated':
       if (open) return concludeRemoval(open, stops, mode)
@@ -247,15 +359,16 @@ export const concludeOwner = (owner: Owner, stops: readonly HeldBack[], mode: Sw
         return {
           verdict: 'held',
           reason: 'held.live-lease',
-          text: 'A live lease holds it, although its instance has ended.',
+          text: 'The lease is still live, although its instance has ended.',
           ...concludeLive(lease),
         }
       return {
         verdict: 'gone',
         reason: null,
-        text: 'It has ended, and its absence is proved.',
+        text: 'The instance has ended, and the provider confirmed that its resources are gone.',
         heldBack: [],
-        change: 'nothing: what has ended never becomes live again, and whatever turns up under its ref is judged by itself',
+        change: final,
+        outlook: deleted(lease?.id ?? owner.ref, instance.terminated_at),
       }
   }
 }
@@ -278,26 +391,29 @@ export const concludeAttempt = (
       return {
         verdict: 'inFlight',
         reason: now >= until ? 'inFlight.stuck' : 'inFlight.attempt-open',
-        text: 'The attempt is under way.',
-        heldBack: [{ what: 'it may still make something', until: now >= until ? null : until }],
-        change: 'its end: bound to what it made, proved absent, or given up and looked for',
+        text: 'The create attempt is in progress.',
+        heldBack: [{ what: 'a create attempt that may still produce a resource', until: now >= until ? null : until }],
+        change: 'the outcome of the attempt: bound, absent or abandoned',
+        outlook: outlooks.undecided,
       }
     }
     case 'absent':
       return {
         verdict: 'gone',
         reason: null,
-        text: `It is over: ${absentText(attempt)}.`,
+        text: `The attempt has ended: ${absentText(attempt)}.`,
         heldBack: [],
-        change: 'nothing: whatever turns up later is judged by itself',
+        change: 'nothing: if a resource appears later, a sweep will evaluate it',
+        outlook: { result: 'Nothing to delete.', next: ['No action is needed.'] },
       }
     case 'abandoned':
       return {
         verdict: 'unknown',
         reason: null,
-        text: 'It was given up without proof that it made nothing.',
+        text: 'The attempt was abandoned and may have created a resource.',
         heldBack: [],
-        change: 'a sweep that finds what it made',
+        change: 'a sweep that finds the resource',
+        outlook: outlooks.undecided,
       }
   }
 }

@@ -1,14 +1,15 @@
 /** A finding explained: by the verdict of the sweep that judged it, else by what it says itself; beside it what our rows say of its owner. */
 import type { ExplanationNode, HeldBack } from '../../model/explain.ts'
+import { approvalOutlook, step, type Outlook } from '../../model/explain-outlook.ts'
 import { isOpenRemoval } from '../../model/removal/index.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { counted } from '../../lib/counted.ts'
-import { findingCodes, type FindingCode } from '../../model/codes.ts'
+import { findingCodes, needsPerson, type FindingCode } from '../../model/codes.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { concludeRemoval, obstacles } from './conclude.ts'
-import { explainStanding, providerOfTarget, standingOf, subjectsOf, type Standing } from './judged.ts'
+import { concludeRemoval, deleted, obstacles } from './conclude.ts'
+import { explainStanding, providerOfTarget, standingOf, subjectsOf } from './judged.ts'
 import { withMembers } from './member.ts'
 import { loadOwner, type Owner } from './owner.ts'
 import { ownerNodes } from './owner-tree.ts'
@@ -20,57 +21,55 @@ import { conclusionNode, node, type Conclusion, type Told } from './told.ts'
 const membersOf = (row: FindingRow): ShownMember[] =>
   ((JSON.parse(row.evidence) as { members?: ShownMember[] }).members ?? []).filter((one) => one.kind !== undefined)
 
-/** What stops its removal, with who and until when where our rows say so; the rest as it was concluded. */
-const withStops = (heldBack: readonly HeldBack[], stops: readonly HeldBack[], { verdict, stoppedBy }: Standing): readonly HeldBack[] => {
-  if (stops.length === 0 || !(verdict.kind === 'orphan' || verdict.reason === 'protected.hold')) return heldBack
-  return [...stops, ...heldBack.filter((one) => one.what !== stoppedBy && verdict.kind === 'orphan')]
-}
-
 /** The verdict that a finding without a sweep's judgement stands for, and what ends it. */
 const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
-  contradiction: { verdict: 'contradiction', change: 'a person finding out whose it is; nothing is touched until then' },
-  'retained-overdue': { verdict: 'held', change: 'a release of its lease with delete' },
-  orphan: { verdict: 'orphan', change: 'a hold or a keep label on it' },
-  undeclared: { verdict: 'orphan', change: 'declaring it again, or a hold; "leasehold prune explain" of the release says more' },
-  'prune-unfinished': { verdict: 'orphan', change: 'the end of what is in its way; "leasehold prune explain" of the release names that' },
-  'malformed-ref': { verdict: 'foreign', change: 'nothing: it is never touched' },
-  stuck: { verdict: 'inFlight', change: 'its owner becoming active or ending' },
-  protected: { verdict: 'protected', change: 'the end of its protection' },
-  'left-behind': { verdict: 'protected', change: 'its end by hand; "leasehold explain" of the resource names what is left' },
+  contradiction: { verdict: 'contradiction', change: 'a manual review of ownership; nothing is deleted before that' },
+  'retained-overdue': { verdict: 'held', change: 'deleting the box: leasehold stop LEASE' },
+  orphan: { verdict: 'orphan', change: 'a hold or a keep label on the resource' },
+  undeclared: { verdict: 'orphan', change: 'declaring the release again, or a hold; see leasehold prune explain RELEASE' },
+  'prune-unfinished': { verdict: 'orphan', change: 'clearing the blocker; see leasehold prune explain RELEASE' },
+  'malformed-ref': { verdict: 'foreign', change: 'nothing: unmanaged resources are never deleted' },
+  stuck: { verdict: 'inFlight', change: 'the instance becoming active or ending' },
+  protected: { verdict: 'protected', change: 'removal of the protection' },
+  'left-behind': { verdict: 'protected', change: 'manual deletion; leasehold explain RESOURCE lists the remaining resources' },
   'not-seen': {
     verdict: 'missing',
-    change: 'a listing that shows it again, or a second complete inventory and an exact read that do not find it',
+    change: 'a listing that shows the resource again, or a second complete sweep and a direct read that both miss it',
   },
-  missing: { verdict: 'missing', change: 'nothing: its lease has ended with resource_missing' },
-  'scope-stranded': { verdict: 'unseen', change: 'credentials that reach the account of its boxes again' },
-  'swarm-stranded': { verdict: 'unseen', change: 'an entry in "swarms" that leads to it again, or a start with --abandon' },
-  'denied-kind': { verdict: 'unseen', change: 'the permission that it names' },
+  missing: { verdict: 'missing', change: 'nothing: the lease failed with resource_missing' },
+  'scope-stranded': { verdict: 'unseen', change: 'credentials that can access the account again' },
+  'swarm-stranded': { verdict: 'unseen', change: 'an entry in "swarms" that reaches this Swarm, or a restart with --abandon' },
+  'denied-kind': { verdict: 'unseen', change: 'granting the missing permission' },
   'counts-implausible': {
     verdict: 'unseen',
-    change: 'a listing that shows what should be there, exact reads that prove the rest absent, or a person: leasehold sweep --let-pass',
+    change:
+      'a listing that shows the expected resources, direct reads that verify their deletion, or leasehold sweep --override BACKEND --reason TEXT',
   },
   'fleet-held': {
     verdict: 'held',
-    change: 'a person who looks why its boxes end, and lets it go on: leasehold fleet scale NAME --resume',
+    change: 'fixing the cause of the failures, then leasehold fleet scale NAME --resume',
   },
   'plan-waiting': {
     verdict: 'held',
-    change: 'a person who approves it (leasehold approve), or fewer orphans: holds on what must stay, or removals by hand',
+    change: 'approval (leasehold plans approve), or a smaller plan after holds or manual deletions',
   },
   elsewhere: {
     verdict: 'contradiction',
-    change: 'a person who says which database is the true one: leasehold installation adopt, or fork',
+    change: 'choosing the primary database: leasehold admin installation adopt, or fork',
   },
-  rewound: { verdict: 'contradiction', change: 'a person who says which database is the true one: leasehold installation adopt, or fork' },
+  rewound: { verdict: 'contradiction', change: 'choosing the primary database: leasehold admin installation adopt, or fork' },
   'unexplained-absence': {
     verdict: 'held',
-    change: 'a person who finds out why it is gone: leasehold removal acknowledge-absence lets the removal go on',
+    change: 'reviewing the missing resources, then leasehold admin removals acknowledge',
   },
   'removal-stuck': {
     verdict: 'held',
-    change: 'a try that goes through, or its end by hand, which is found by itself: "leasehold removal show" names what is left',
+    change: 'a successful retry, or manual deletion, which is detected automatically; see leasehold admin removals show',
   },
-  'removal-needs-person': { verdict: 'held', change: 'a person who looks at the resource and at the error' },
+  'removal-needs-person': {
+    verdict: 'held',
+    change: 'a manual review of the resource and the error: leasehold admin removals list --stuck',
+  },
 }
 
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value))
@@ -90,11 +89,11 @@ const evidenceNodes = (row: FindingRow): ExplanationNode[] =>
     })
 
 const sightings = (row: FindingRow): ExplanationNode =>
-  node('finding', row.last_seen_at, `finding ${row.id} (${row.code}) was seen ${counted(row.times_seen, 'time')}, the last time`, [
-    node('finding', row.first_seen_at, 'it was first seen'),
-    row.sweep_id === null ? null : node('finding', row.last_seen_at, `its fingerprint is ${row.fingerprint.slice(0, 12)}`),
-    row.reported_at === null ? null : node('finding', row.reported_at, 'it was last told as an event'),
-    row.resolved_at === null ? null : node('finding', row.resolved_at, 'it was resolved'),
+  node('finding', row.last_seen_at, `Finding ${row.id} (${row.code}) seen ${counted(row.times_seen, 'time')} (latest)`, [
+    node('finding', row.first_seen_at, 'First seen'),
+    row.sweep_id === null ? null : node('finding', row.last_seen_at, `Fingerprint ${row.fingerprint.slice(0, 12)}`),
+    row.reported_at === null ? null : node('finding', row.reported_at, 'Last reported as an event'),
+    row.resolved_at === null ? null : node('finding', row.resolved_at, 'Resolved'),
   ])
 
 const subjectText = (row: FindingRow): string =>
@@ -103,8 +102,8 @@ const subjectText = (row: FindingRow): string =>
 const absenceNode = (row: FindingRow): ExplanationNode | null =>
   row.code !== 'not-seen' || row.standing_since === null
     ? null
-    : node('listing', row.standing_since, 'a complete inventory did not show it, for the first time', [
-        node('listing', row.last_complete_at, `${row.complete_sightings} complete inventories in a row did not, the last one`),
+    : node('listing', row.standing_since, 'First missing from a complete sweep', [
+        node('listing', row.last_complete_at, `Missing from ${row.complete_sightings} consecutive complete sweeps (latest)`),
       ])
 
 /** Of what sweeps take back. What else is resolved, is over whatever becomes of the resource. */
@@ -118,32 +117,45 @@ const concludeResolved = (row: FindingRow, owner: Owner | undefined, stops: read
     ? {
         verdict: 'gone',
         reason: null,
-        text: 'It was taken back, and its absence is proved.',
+        text: 'The resource was deleted, and the deletion was verified.',
         heldBack: [],
-        change: 'nothing: what is proved gone stays gone',
+        change: 'nothing: this state is final',
+        outlook: deleted(row.id, null),
       }
     : {
         verdict: 'ended',
         reason: null,
-        text: `It no longer stands: ${row.message}`,
+        text: `Resolved: ${row.message}`,
         heldBack: [],
-        change: 'a sweep that sees the same again',
+        change: 'a sweep that finds the same condition again',
+        outlook: { result: 'The finding is resolved and causes no deletion.', next: [] },
       }
 }
 
-const told = (row: FindingRow, rest: Pick<Told, 'tree' | 'heldBack' | 'change' | 'verdict' | 'reason'>): Told => ({
+const told = (row: FindingRow, rest: Pick<Told, 'tree' | 'heldBack' | 'change' | 'outlook' | 'verdict' | 'reason'>): Told => ({
   ...rest,
   type: row.target_type === 'resource' ? 'resource' : 'finding',
   project: row.project,
   subject: subjectText(row),
 })
 
+/** With no next steps, the CLI shows what would change the verdict instead. */
+const outlookOf = (row: FindingRow): Outlook | undefined => {
+  const { plan } = JSON.parse(row.evidence) as { plan?: unknown }
+  if (row.code === 'plan-waiting' && typeof plan === 'string') return approvalOutlook(plan)
+  if (row.code === 'not-seen')
+    return { result: 'No deletion is scheduled. The resource may already be gone.', next: [step('sweep', 'check again now')] }
+  return needsPerson.has(row.code as FindingCode)
+    ? { result: 'Needs manual review. This finding causes no deletion by itself.', next: [] }
+    : undefined
+}
+
 const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: readonly HeldBack[]): Told => {
-  const { verdict, change } = meanings[row.code as FindingCode] ?? { verdict: 'unknown', change: 'its end' }
+  const { verdict, change } = meanings[row.code as FindingCode] ?? { verdict: 'unknown', change: 'resolving the finding' }
   const text = `${row.message} (${findingCodes[row.code as FindingCode] ?? row.code})`
   const tree = conclusionNode({ verdict, reason: null, text }, row.last_seen_at, [...evidenceNodes(row), absenceNode(row), ...rest])
-  const limits = row.code === 'plan-waiting' ? [{ what: 'the limits on what one sweep, and one day, may take back', until: null }] : []
-  return told(row, { tree, heldBack: [...stops, ...limits], change, verdict, reason: null })
+  const limits = row.code === 'plan-waiting' ? [{ what: 'the per-sweep and daily deletion limits', until: null }] : []
+  return told(row, { tree, heldBack: [...stops, ...limits], change, outlook: outlookOf(row), verdict, reason: null })
 }
 
 export const explainFinding = async (session: Session, context: EngineContext, row: FindingRow, now: number): Promise<Told> => {
@@ -166,7 +178,7 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   ]
   const [standing] = await standingOf(session, context, await subjectsOf(session, [row]), now)
   if (!standing) return fromRow(row, around, stops)
-  const explained = explainStanding(standing, subjectText(row), now)
+  const explained = explainStanding(standing, subjectText(row), now, stops)
   const { removal, verdict } = standing
   const judged = withMembers(explained.tree, membersOf(row), attempts)
   if (removal !== null) {
@@ -175,6 +187,5 @@ export const explainFinding = async (session: Session, context: EngineContext, r
     return told(row, { ...under, tree })
   }
   const tree = { ...judged, children: [...judged.children, ...around] }
-  const heldBack = withStops(explained.heldBack, stops, standing)
-  return told(row, { tree, heldBack, change: explained.change, verdict: verdict.kind, reason: verdict.reason })
+  return told(row, { ...explained, tree, verdict: verdict.kind, reason: verdict.reason })
 }

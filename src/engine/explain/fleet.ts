@@ -1,4 +1,5 @@
 /** Why a fleet has the boxes that it has, and what became of a lease whose box went back to one. */
+import { step } from '../../model/explain-outlook.ts'
 import { decideFleet, isReady, youngEnds } from '../../model/fleet.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { endedMembers, livingMembers, type FleetRow } from '../../store/fleets.ts'
@@ -17,11 +18,11 @@ const memberNode = (row: InstanceRow, ttlSeconds: number, aside: string | undefi
   const state = row.wiping_since === null ? row.state : 'being wiped'
   const whose = row.lease_id === null ? '' : `, of lease ${row.lease_id}`
   return node('instance', row.changed_at, `instance ${row.id} (${row.name}) is ${state}${ready ? ' and ready' : ''}${whose}`, [
-    aside === undefined ? null : node('instance', row.changed_at, `it is set aside, neither given out nor counted: ${aside}`),
-    retained ? node('instance', row.changed_at, `it is retained, and stays until "leasehold stop ${row.lease_id}"`) : null,
+    aside === undefined ? null : node('instance', row.changed_at, `Set aside, so neither leased nor counted: ${aside}`),
+    retained ? node('instance', row.changed_at, `Retained until "leasehold stop ${row.lease_id}"`) : null,
     // The clock of a retained box is moved without a word in this row.
-    row.dead_at === null || retained ? null : node('instance', row.dead_at, 'it ends by itself, unless its clock is moved'),
-    row.checked_at === null ? null : node('instance', row.checked_at, 'it was seen alive'),
+    row.dead_at === null || retained ? null : node('instance', row.dead_at, 'Box expires unless renewed'),
+    row.checked_at === null ? null : node('instance', row.checked_at, 'Last successful health check'),
   ])
 }
 
@@ -29,24 +30,27 @@ const wordsOf = (row: FleetRow, missing: number): { verdict: string; text: strin
   if (row.deleted_at !== null)
     return {
       verdict: 'ended',
-      text: 'It is deleted and drains: nothing more is made, and what nobody holds is taken back.',
-      change: 'the end of what is left of it',
+      text: 'The fleet is deleted and draining: no boxes are created, and idle ones are deleted.',
+      change: 'deletion of its remaining boxes',
     }
   if (row.held_at !== null)
     return {
       verdict: 'held',
-      text: `It makes no more boxes: ${row.held_why ?? 'no reason recorded'}.`,
-      change: `a person who looks why they end: leasehold fleet scale ${row.name} --resume`,
+      text: `The fleet has stopped creating boxes: ${row.held_why ?? 'no reason recorded'}.`,
+      change: `fixing the cause of the failures, then leasehold fleet scale ${row.name} --resume`,
     }
   if (row.paused_at !== null)
     return {
       verdict: 'held',
-      text: 'A person paused it: nothing is made or replaced.',
+      text: 'The fleet is paused: no boxes are created or replaced.',
       change: `leasehold fleet scale ${row.name} --resume`,
     }
   return {
     verdict: 'tracked',
-    text: missing === 0 ? 'As many are ready, or on their way, as are to be.' : `${missing} are missing, and will be made.`,
+    text:
+      missing === 0
+        ? 'The fleet is at its target size, counting pending boxes.'
+        : `The fleet is ${missing} below its target size and will create the missing boxes.`,
     change: `leasehold fleet scale ${row.name} SIZE, or leases that take its boxes`,
   }
 }
@@ -76,13 +80,17 @@ export const explainFleet = async (session: Session, row: FleetRow, now: number)
     heldBack: [...new Set(aside.values())].map((what) => ({ what, until: null })),
     change: words.change,
     tree: conclusionNode({ ...words, reason: null }, now, [
-      node('instance', row.changed_at, `${row.size} are to be ready on backend ${row.backend}, each for ${row.ttl_seconds} s at least`),
+      node(
+        'instance',
+        row.changed_at,
+        `Target size ${row.size} on backend ${row.backend}; each box must support a TTL of ${row.ttl_seconds} s`,
+      ),
       young.length === 0
         ? null
         : node(
             'instance',
             Math.max(...young.map((one) => one.changedAt)),
-            `${young.length} ended young without having served, the last of them`,
+            `Boxes that failed early without serving a lease: ${young.length} (latest)`,
           ),
       ...members.map((member) => memberNode(member, row.ttl_seconds, aside.get(member.id), retained.has(member.lease_id), now)),
     ]),
@@ -91,7 +99,7 @@ export const explainFleet = async (session: Session, row: FleetRow, now: number)
 
 /** Whose box it is now is not its former holder's business. */
 export const explainReturned = (lease: LeaseRow): Told => {
-  const text = `Its box went back to fleet ${lease.fleet ?? ''}, wiped, and nothing of the lease is left in it.`
+  const text = `The box was wiped and returned to fleet ${lease.fleet ?? ''}. No data of the lease remains.`
   return {
     type: 'lease',
     project: lease.project,
@@ -99,7 +107,11 @@ export const explainReturned = (lease: LeaseRow): Told => {
     verdict: 'gone',
     reason: null,
     heldBack: [],
-    change: 'nothing: an ended lease stays what it is',
+    change: 'nothing: this state is final',
+    outlook: {
+      result: 'The lease has ended. Its box was wiped for reuse instead of deleted.',
+      next: [step(`explain ${lease.project}/${lease.fleet ?? ''}`, 'check the fleet')],
+    },
     tree: conclusionNode({ verdict: 'gone', reason: null, text }, lease.returned_at ?? lease.updated_at, [leaseNode(lease)]),
   }
 }

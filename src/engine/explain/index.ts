@@ -22,7 +22,7 @@ import { resolveEndedSlug, resolveKey, type Named } from './resolve.ts'
 import { explainProject, explainScope } from './places.ts'
 import { ownerSeenNode } from './seen.ts'
 import { explainBackend, explainEvent, explainHold, explainSweep } from './things.ts'
-import { conclusionNode, type Conclusion, type Told } from './told.ts'
+import { conclusionNode, node, type Conclusion, type Told } from './told.ts'
 
 const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
   fact: one.fact,
@@ -30,6 +30,12 @@ const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
   at: isoOrNull(one.at),
   children: one.children.map(nodeView),
 })
+
+/** The short answer travels in the tree, as the last children of its root: one node of source `result`, and one `next` for each step. */
+const withOutlook = ({ tree, outlook }: Told, now: number): ExplanationNode =>
+  outlook === undefined
+    ? tree
+    : { ...tree, children: [...tree.children, node('result', now, outlook.result), ...outlook.next.map((one) => node('next', now, one))] }
 
 const view = (key: string, told: Told, now: number): ExplanationView => ({
   key,
@@ -39,7 +45,7 @@ const view = (key: string, told: Told, now: number): ExplanationView => ({
   verdict: told.verdict,
   reason: told.reason,
   at: iso(now),
-  tree: nodeView(told.tree),
+  tree: nodeView(withOutlook(told, now)),
   heldBack: told.heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) })),
   change: told.change,
 })
@@ -119,7 +125,7 @@ const tell = async (session: Session, context: EngineContext, actor: Actor, name
 }
 
 const notFound = (key: string, why: string): LeaseholdError =>
-  new LeaseholdError('not_found', `nothing that "${key}" names is visible to this token${why === '' ? '' : `: ${why}`}`)
+  new LeaseholdError('not_found', `"${key}" was not found, or this token cannot read it${why === '' ? '' : `: ${why}`}`)
 
 const visible = (actor: Actor, told: Pick<Told, 'project'>): boolean =>
   told.project === null ? actor.project === null : seesProject(actor, told.project)
@@ -142,9 +148,7 @@ export const explainKey = async (context: EngineContext, actor: Actor, key: stri
   const look = await lookFor(context, actor, key, signal)
   if (look.kind === 'unknown') {
     const bare =
-      /^(?![a-z]{2}_)[^/:]+$/.test(key) && isOperator(actor)
-        ? 'a resource that no record names is looked for as provider/location/native-id'
-        : ''
+      /^(?![a-z]{2}_)[^/:]+$/.test(key) && isOperator(actor) ? 'to look up an unrecorded resource, use provider/location/native-id' : ''
     throw notFound(key, look.why === '' ? bare : look.why)
   }
   if (look.kind === 'judged') return view(key, look.told, await context.store.now())

@@ -1,6 +1,6 @@
 /** What sweeps judged, as their findings keep it, with everything that holds the consequence back. One place for `explain`, `sweep` and `orphans`. */
 import type { PlanDecision } from '../../model/sweep/limits.ts'
-import { explain, type Explanation } from '../../model/explain.ts'
+import { explain, type Explanation, type HeldBack } from '../../model/explain.ts'
 import { isEligible, type Quarantine } from '../../model/sweep/quarantine.ts'
 import { heldBy } from '../../model/removal/index.ts'
 import type { HoldFacts } from '../../model/removal/holds-index.ts'
@@ -145,9 +145,16 @@ export const subjectsOf = async (session: Session, rows: readonly FindingRow[]):
   })
 }
 
-export const explainStanding = (one: Standing, subject: string, now: number): Explanation & { reason: VerdictReason } => ({
+export const explainStanding = (
+  one: Standing,
+  subject: string,
+  now: number,
+  stops: readonly HeldBack[] = [],
+): Explanation & { reason: VerdictReason } => ({
   ...explain({
     subject,
+    target: one.target,
+    stops,
     verdict: one.verdict,
     judgedAt: one.judgedAt,
     quarantine: one.quarantine,

@@ -1,4 +1,5 @@
 /** Of what is gone something may be left: a disk whose machine was taken back. What is gone is told as gone, and what is left by its own verdict beside it. */
+import { step } from '../../model/explain-outlook.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { ShownMember } from '../sweep/shown.ts'
 import { keyOfAttempt, type Owner } from './owner.ts'
@@ -31,10 +32,14 @@ const proofText = (owner: Owner): string => {
 /** @param left the finding about what is left, explained */
 export const withLeft = (gone: Conclusion, owner: Owner, finding: FindingRow, left: Told): Conclusion => ({
   ...gone,
-  text: `${gone.text}${proofText(owner)} Something that was made with it is left: ${finding.target_id} (${left.verdict}).`,
-  heldBack: left.heldBack.map(({ what, until }) => ({ what: `of what is left: ${what}`, until })),
-  change: `nothing changes that it is gone; of what is left (explain ${finding.target_id}): ${left.change}`,
+  text: `${gone.text}${proofText(owner)} A resource created with it remains: ${finding.target_id} (${left.verdict}).`,
+  heldBack: left.heldBack.map(({ what, until }) => ({ what: `leftover resource: ${what}`, until })),
+  change: `nothing for the deleted resource; for the leftover (leasehold explain ${finding.target_id}): ${left.change}`,
+  outlook: {
+    result: `Already deleted, but ${finding.target_id}, which was created with it, still exists.`,
+    next: [step(`explain ${finding.target_id}`, 'check the leftover resource')],
+  },
 })
 
 export const leftNode = (finding: FindingRow, left: Told) =>
-  node('finding', finding.last_seen_at, `left of it: ${finding.target_id} (${finding.target_name})`, [left.tree])
+  node('finding', finding.last_seen_at, `Leftover resource: ${finding.target_id} (${finding.target_name})`, [left.tree])

@@ -5,6 +5,7 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { explain, type ExplanationNode } from '../../model/explain.ts'
+import { outlooks } from '../../model/explain-outlook.ts'
 import { cellsNot } from '../../model/sweep/inventory.ts'
 import { resourceKey } from '../../model/removal/index.ts'
 import type { ScopeId } from '../../model/ids.ts'
@@ -51,13 +52,14 @@ const watched = (work: SweepWork, key: Key, seen: (one: ListedResource) => void)
 }
 
 const placeNode = (work: SweepWork, now: number): ExplanationNode =>
-  node('listing', now, `its location was listed just now through backend ${work.backend.project}/${work.backend.name}; nothing was written`)
+  node('listing', now, `Listed the location through backend ${work.backend.project}/${work.backend.name} (read-only)`)
 
 const toldOf = (work: SweepWork, judged: Judged, attempts: Tokens, key: string, now: number): Told => {
   const { verdict } = judged
   const { mode, graceMs } = work.settings
   const explained = explain({
     subject: `resource ${key}`,
+    target: key,
     verdict,
     judgedAt: now,
     quarantine: null,
@@ -78,8 +80,17 @@ const toldOf = (work: SweepWork, judged: Judged, attempts: Tokens, key: string, 
 const toldContradiction = (work: SweepWork, key: string, why: string, now: number): Told => {
   const base = { verdict: 'contradiction', reason: null }
   const tree = conclusionNode({ ...base, text: why }, now, [placeNode(work, now)])
-  const change = 'a person finding out whose it is; nothing is touched until then'
-  return { ...base, tree, heldBack: [], change, type: 'resource', project: work.backend.project, subject: `resource ${key}` }
+  const change = 'a manual review of ownership; nothing is deleted before that'
+  return {
+    ...base,
+    tree,
+    heldBack: [],
+    change,
+    outlook: outlooks.contradiction,
+    type: 'resource',
+    project: work.backend.project,
+    subject: `resource ${key}`,
+  }
 }
 
 /** Listings show only what carries a ref. An exact read finds the rest, where the id that people type is the one that the provider fixed (orphans R27). */
@@ -101,8 +112,8 @@ const toldStranger = (
 ): Told => {
   const text =
     tags.ref === null
-      ? 'It carries no ref, and whatever we make carries one.'
-      : 'It carries a ref, and the listing of its place just now did not show it.'
+      ? 'Unmanaged: the resource has no Leasehold ref tag.'
+      : 'The resource has a ref tag, but was missing from the listing of its location.'
   const base = tags.ref === null ? { verdict: 'foreign', reason: null, text } : { verdict: 'unseen', reason: null, text }
   const tree = conclusionNode(base, now, [
     node(
@@ -113,14 +124,17 @@ const toldStranger = (
     incomplete ? node('coverage', now, `the listing of ${resource.location} was incomplete`) : null,
     placeNode(work, now),
   ])
-  const what = tags.ref === null ? 'what is not ours is never touched' : 'nothing is concluded from what a listing does not show'
+  const what = tags.ref === null ? 'ownership: unmanaged resources are never deleted' : 'an incomplete or inconsistent listing'
   const change =
-    tags.ref === null ? 'nothing: it is never touched, and a tag of ours on it would only nominate it' : 'a complete listing that shows it'
+    tags.ref === null
+      ? 'nothing: unmanaged resources are never deleted, even with Leasehold tags'
+      : 'a complete listing that shows the resource'
   return {
     ...base,
     tree,
     heldBack: [{ what, until: null }],
     change,
+    outlook: tags.ref === null ? outlooks.foreign : outlooks.undecided,
     type: 'resource',
     project: work.backend.project,
     subject: `resource ${key}`,
@@ -133,7 +147,7 @@ const lookThrough = async (context: EngineContext, actor: Actor, given: SweepWor
   const work = watched(given, key, (one) => found.push(one))
   const account = await work.provider.scope(work.config, { signal })
   if (account.kind === 'unknown')
-    return { kind: 'unknown', why: `the account of backend "${work.backend.name}" can't be read: ${account.error}` }
+    return { kind: 'unknown', why: `cannot read the account of backend "${work.backend.name}": ${account.error}` }
   const now = await context.store.now()
   const policy = await policyOf(context, work, account.scope, now)
   const listing = await listScope(context, work, [key.location], policy, signal)
@@ -174,8 +188,8 @@ const lookThrough = async (context: EngineContext, actor: Actor, given: SweepWor
   return {
     kind: 'unknown',
     why: incomplete
-      ? `the listing of ${key.location} just now was incomplete, and what it showed does not include it`
-      : `the listing of ${key.location} just now shows nothing of that id with a ref tag: it does not exist there, or it carries no tag of ours and is never touched`,
+      ? `the listing of ${key.location} was incomplete and did not include it`
+      : `${key.location} has no resource with that ID and a ref tag: it does not exist there, or it is unmanaged and never deleted`,
   }
 }
 
@@ -189,11 +203,11 @@ export const lookFor = async (context: EngineContext, actor: Actor, key: string,
     const work = unenrolledWork(context, backend)
     if (!work) continue
     try {
-      last = await withDeadline('the look', lookDeadlineMs, signal, (inner) =>
+      last = await withDeadline('the lookup', lookDeadlineMs, signal, (inner) =>
         lookThrough(context, actor, work, { provider, location, nativeId }, inner),
       )
     } catch (error) {
-      last = { kind: 'unknown', why: `it could not be looked at through backend "${backend.name}": ${errorText(error)}` }
+      last = { kind: 'unknown', why: `the lookup through backend "${backend.name}" failed: ${errorText(error)}` }
     }
     if (last.kind !== 'unknown') return last
   }

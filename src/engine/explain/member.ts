@@ -9,18 +9,14 @@ export type Tokens = readonly Pick<AttemptRow, 'id' | 'number' | 'token'>[]
 
 const attemptOf = (token: string, attempts: Tokens): string => {
   const known = attempts.find((attempt) => attempt.token === token)
-  return known ? `attempt ${known.number} (${known.id})` : 'no attempt of this ref that is known'
+  return known ? `attempt ${known.number} (${known.id})` : 'an unknown attempt'
 }
 
 const fixedText = (token: string | null, attempts: Tokens): string =>
-  token === null
-    ? 'nothing that was fixed at its creation names an attempt'
-    : `fixed at its creation: the token of ${attemptOf(token, attempts)}`
+  token === null ? 'No immutable attribute identifies a create attempt' : `Immutable attribute: the token of ${attemptOf(token, attempts)}`
 
 const tagText = ({ installation, attempt }: NonNullable<ShownMember['tags']>, attempts: Tokens): string =>
-  `its tags, which can be copied, name ${installation === null ? 'no installation' : `installation ${installation}`} and ${
-    attempt === null ? 'no attempt' : `the token of ${attemptOf(attempt, attempts)}`
-  }`
+  `Tags (can be copied) name ${installation === null ? 'no installation' : `installation ${installation}`} and ${attempt === null ? 'no attempt' : `the token of ${attemptOf(attempt, attempts)}`}`
 
 /** @param seenAt when the listing began that showed it */
 const memberNode = (one: ShownMember, seenAt: number, attempts: Tokens): ExplanationNode => {
@@ -29,14 +25,12 @@ const memberNode = (one: ShownMember, seenAt: number, attempts: Tokens): Explana
   return node('listing', seenAt, `${one.kind} ${one.nativeId}${one.state === undefined ? '' : ` is ${one.state}`}`, [
     createdAt === undefined || createdAt === null
       ? createdAt === null
-        ? said('the provider does not say when it was made')
+        ? said('The provider reports no creation time')
         : null
-      : node('listing', createdAt, 'the provider says that it was made then'),
+      : node('listing', createdAt, 'Created, according to the provider'),
     token === undefined ? null : said(fixedText(token, attempts)),
     tags === undefined ? null : said(tagText(tags, attempts)),
-    attachedTo === undefined
-      ? null
-      : said(attachedTo.length === 0 ? 'it is attached to nothing' : `it is attached to ${attachedTo.join(', ')}`),
+    attachedTo === undefined ? null : said(attachedTo.length === 0 ? 'No attachments' : `Attached to ${attachedTo.join(', ')}`),
   ])
 }
 

@@ -17,14 +17,14 @@ export const endOfLife = (lease: LeaseRow): number => hardEnd({ createdAt: lease
 export const leaseNode = (lease: LeaseRow): ExplanationNode => {
   const live = isLive(lease.state)
   return node('lease', lease.updated_at, `lease ${lease.id} (${lease.slug}) of ${lease.owner} is ${lease.state}`, [
-    node('lease', lease.created_at, 'it was created'),
-    node('lease', lease.last_touched_at, `it was last touched; its idle time is ${briefDuration(lease.idle_seconds * 1000)}`),
-    live ? node('lease', lease.expires_at, 'it ends, unless a heartbeat moves that') : null,
-    live ? node('lease', endOfLife(lease), `its maximum lifetime of ${briefDuration(lease.ttl_seconds * 1000)} ends`) : null,
-    lease.ended_at === null ? null : node('lease', lease.ended_at, `it ended as ${lease.state}`),
-    lease.retained_at === null || lease.release_deletes !== 0 ? null : node('lease', lease.retained_at, 'its release kept the box'),
-    lease.failure_code === null ? null : node('lease', lease.ended_at, `its failure: ${lease.failure_code}: ${lease.failure_error ?? ''}`),
-    lease.may_exist === 1 ? node('lease', lease.updated_at, 'something of it may exist: the outcome of its create is uncertain') : null,
+    node('lease', lease.created_at, 'Created'),
+    node('lease', lease.last_touched_at, `Last heartbeat; idle timeout is ${briefDuration(lease.idle_seconds * 1000)}`),
+    live ? node('lease', lease.expires_at, 'Expires unless renewed') : null,
+    live ? node('lease', endOfLife(lease), `TTL of ${briefDuration(lease.ttl_seconds * 1000)} ends`) : null,
+    lease.ended_at === null ? null : node('lease', lease.ended_at, `Ended as ${lease.state}`),
+    lease.retained_at === null || lease.release_deletes !== 0 ? null : node('lease', lease.retained_at, 'Released with the box retained'),
+    lease.failure_code === null ? null : node('lease', lease.ended_at, `Failed: ${lease.failure_code}: ${lease.failure_error ?? ''}`),
+    lease.may_exist === 1 ? node('lease', lease.updated_at, 'A resource may exist: the result of the create call is unknown') : null,
   ])
 }
 
@@ -33,32 +33,32 @@ const identityText = (attempt: AttemptRow): string =>
 
 /** A look proves what was there when it was taken: what only lagged shows later. */
 export const absentText = (attempt: Pick<AttemptRow, 'called_at' | 'native_id'>): string => {
-  if (attempt.called_at === null) return 'the provider was never asked for anything'
-  if (attempt.native_id !== null) return 'what it recorded was not there any more when it was last looked for'
-  return 'nothing of it was there when it was last looked for; what only lagged shows later, and is then judged by itself'
+  if (attempt.called_at === null) return 'the provider was never called'
+  if (attempt.native_id !== null) return 'the recorded resource was gone at the last check'
+  return 'no resource was found; if one appears later, a sweep will evaluate it'
 }
 
 const outcomeTexts: Record<Exclude<AttemptRow['outcome'], 'absent'>, string> = {
   open: 'is open',
   bound: 'is bound',
-  abandoned: 'was given up without proof that it made nothing',
+  abandoned: 'was abandoned and may have created a resource',
 }
 
 export const attemptNode = (attempt: AttemptRow, bound: boolean): ExplanationNode =>
   node(
     'attempt',
     attempt.ended_at ?? attempt.opened_at,
-    `attempt ${attempt.number} (${attempt.id}) ${attempt.outcome === 'absent' ? `is over: ${absentText(attempt)}` : outcomeTexts[attempt.outcome]}${bound ? ', and its instance is bound to it' : ''}`,
+    `attempt ${attempt.number} (${attempt.id}) ${attempt.outcome === 'absent' ? `has ended: ${absentText(attempt)}` : outcomeTexts[attempt.outcome]}${bound ? '; the instance uses its resource' : ''}`,
     [
-      node('attempt', attempt.opened_at, 'it was opened'),
-      attempt.called_at === null ? null : node('attempt', attempt.called_at, 'the provider was called'),
-      attempt.native_id === null ? null : node('attempt', attempt.ended_at ?? attempt.called_at, `it recorded ${identityText(attempt)}`),
-      attempt.error === null ? null : node('attempt', attempt.ended_at ?? attempt.called_at, `its error: ${attempt.error}`),
-      attempt.outcome === 'open' ? node('attempt', attempt.deadline_at, 'its deadline') : null,
+      node('attempt', attempt.opened_at, 'Started'),
+      attempt.called_at === null ? null : node('attempt', attempt.called_at, 'Called the provider'),
+      attempt.native_id === null ? null : node('attempt', attempt.ended_at ?? attempt.called_at, `Recorded ${identityText(attempt)}`),
+      attempt.error === null ? null : node('attempt', attempt.ended_at ?? attempt.called_at, `Error: ${attempt.error}`),
+      attempt.outcome === 'open' ? node('attempt', attempt.deadline_at, 'Deadline') : null,
       attempt.absent_since === null
         ? null
-        : node('attempt', attempt.absent_since, `${attempt.absent_count} looks in a row found nothing, the first of them`),
-      attempt.ended_at === null ? null : node('attempt', attempt.ended_at, 'it ended so'),
+        : node('attempt', attempt.absent_since, `Not found in ${attempt.absent_count} consecutive checks since this time`),
+      attempt.ended_at === null ? null : node('attempt', attempt.ended_at, 'Ended'),
     ],
   )
 
@@ -75,12 +75,16 @@ interface AuditBody {
 const auditNode = (record: AuditRecord): ExplanationNode => {
   const body = JSON.parse(record.body) as AuditBody
   if (record.kind === 'proof')
-    return node('audit', record.at, `${body.absent?.nativeId ?? 'it'} was proved absent: ${body.proof ?? 'no proof recorded'}`)
+    return node(
+      'audit',
+      record.at,
+      `Verified deletion of ${body.absent?.nativeId ?? 'the resource'}: ${body.proof ?? 'no evidence recorded'}`,
+    )
   const detail = body.why ?? body.error ?? body.by
   const fact =
     record.kind === 'intent'
-      ? `the removal of ${body.identity?.nativeId ?? 'it'} was about to be asked for`
-      : `the provider answered ${body.kind ?? 'something'}${detail === undefined ? '' : `: ${detail}`}`
+      ? `Recorded intent to delete ${body.identity?.nativeId ?? 'the resource'}`
+      : `Provider responded ${body.kind ?? '(unreadable)'}${detail === undefined ? '' : `: ${detail}`}`
   return node('audit', record.at, fact)
 }
 
@@ -89,35 +93,35 @@ const lastChange = (removal: RemovalRow): number =>
 
 export const removalNode = (removal: RemovalRow, audit: readonly AuditRecord[]): ExplanationNode =>
   node('removal', lastChange(removal), `removal ${removal.id} (${removal.cause}) is ${removal.state}`, [
-    node('removal', removal.opened_at, 'it was ordered'),
+    node('removal', removal.opened_at, 'Requested'),
     ...audit.filter((record) => record.removal_id === removal.id).map(auditNode),
-    removal.accepted_at === null ? null : node('removal', removal.accepted_at, 'the provider took it on'),
+    removal.accepted_at === null ? null : node('removal', removal.accepted_at, 'Accepted by the provider'),
     removal.error === null
       ? null
       : node(
           'removal',
           removal.failed_at,
-          `${removal.failures === 0 ? 'its last word' : `it failed ${removal.failures} times in a row, at last`}: ${removal.error}`,
+          `${removal.failures === 0 ? 'Last error' : `Failed ${removal.failures} consecutive times; last error`}: ${removal.error}`,
         ),
-    removal.retry_at === null ? null : node('removal', removal.retry_at, 'the next try'),
-    removal.state === 'gave-up' ? node('removal', removal.failed_at, 'it was given up: nothing tries it any more') : null,
+    removal.retry_at === null ? null : node('removal', removal.retry_at, 'Next retry'),
+    removal.state === 'gave-up' ? node('removal', removal.failed_at, 'Retries exhausted') : null,
     removal.closed_at === null
       ? null
-      : node('removal', removal.closed_at, `${removal.closed_by ?? 'somebody'} closed it: ${removal.closed_reason ?? ''}`),
-    removal.held_by === null ? null : node('removal', removal.due_at, `${removal.held_by} stops it; looked at again`),
-    removal.gone_at === null ? null : node('removal', removal.gone_at, 'its absence was proved'),
+      : node('removal', removal.closed_at, `Closed by ${removal.closed_by ?? 'an unknown user'}: ${removal.closed_reason ?? ''}`),
+    removal.held_by === null ? null : node('removal', removal.due_at, `Blocked by ${removal.held_by}; next check`),
+    removal.gone_at === null ? null : node('removal', removal.gone_at, 'Deletion verified'),
   ])
 
 export const holdNode = (hold: HoldRow): ExplanationNode =>
-  node('hold', hold.created_at, `${hold.created_by} holds ${hold.target_type} ${hold.target_id} (${hold.id}): ${hold.reason}`, [
-    hold.until_at === null ? null : node('hold', hold.until_at, 'the hold ends'),
+  node('hold', hold.created_at, `Hold ${hold.id} on ${hold.target_type} ${hold.target_id}, added by ${hold.created_by}: ${hold.reason}`, [
+    hold.until_at === null ? null : node('hold', hold.until_at, 'Hold expires'),
   ])
 
 export const freezeNode = (freeze: FreezeRow): ExplanationNode =>
   node(
     'hold',
     freeze.created_at,
-    `${freeze.created_by} stopped every removal${freeze.scope === '*' ? '' : ` in ${freeze.scope}`}: ${freeze.reason}`,
+    `${freeze.created_by} froze all deletions${freeze.scope === '*' ? '' : ` in ${freeze.scope}`}: ${freeze.reason}`,
   )
 
 export const findingNode = (finding: FindingRow): ExplanationNode =>
@@ -131,15 +135,15 @@ export const ownerNodes = (owner: Owner): ExplanationNode[] => {
       'ledger',
       ledger.issued_at,
       `ref ${owner.ref} was issued to ${ledger.owner_name} (${ledger.owner_id}) of project ${ledger.project}`,
-      [ledger.owner_closed_at === null ? null : node('ledger', ledger.owner_closed_at, 'its owner was closed')],
+      [ledger.owner_closed_at === null ? null : node('ledger', ledger.owner_closed_at, 'Owner closed')],
     ),
     instance === null
-      ? node('instance', owner.readAt, `the row of instance ${ledger.owner_id} is gone`)
+      ? node('instance', owner.readAt, `The record of instance ${ledger.owner_id} is missing`)
       : node('instance', instance.changed_at, `instance ${instance.id} is ${instance.state}`, [
           instance.terminated_at === null
             ? null
-            : node('instance', instance.terminated_at, 'it was terminated: nothing of it was there any more when it was last looked for'),
-          instance.gave_up_at === null ? null : node('instance', instance.gave_up_at, 'taking it back was given up'),
+            : node('instance', instance.terminated_at, 'Terminated: no resource was found at the last check'),
+          instance.gave_up_at === null ? null : node('instance', instance.gave_up_at, 'Deletion retries exhausted'),
         ]),
     owner.lease === null ? null : leaseNode(owner.lease),
     ...owner.attempts.map((attempt) => attemptNode(attempt, instance?.attempt_id === attempt.id)),

@@ -31,13 +31,13 @@ const backendNode = async (session: Session, context: EngineContext, row: Backen
     row.created_at,
     `backend ${row.project}/${row.name} of ${row.provider}${row.scope === null ? '' : ` in ${row.scope}`}${state}`,
     [
-      node('mode', now, `the mode of its sweeps is ${mode.value} (${mode.origin})`),
+      node('mode', now, `Sweep mode is ${mode.value} (${mode.origin})`),
       newest === undefined
         ? null
         : node(
             'sweep',
             newest.finished_at ?? newest.started_at,
-            `its newest sweep, ${newest.id}, ended ${newest.outcome ?? 'without an outcome'}`,
+            `Latest sweep ${newest.id} ended ${newest.outcome ?? 'without an outcome'}`,
           ),
     ],
   )
@@ -80,14 +80,14 @@ const commonNodes = async (
   now: number,
 ): Promise<ExplanationNode[]> => [
   ...(await Promise.all(place.backends.map((row) => backendNode(session, context, row, now)))),
-  node('instance', now, countsText(await instancesIn(session, column, value, project), 'instances', 'no instance of it exists')),
-  node('finding', now, countsText(await findingsIn(session, column, value, project), 'open findings', 'no finding is open')),
+  node('instance', now, countsText(await instancesIn(session, column, value, project), 'instances', 'no instances')),
+  node('finding', now, countsText(await findingsIn(session, column, value, project), 'open findings', 'no open findings')),
   ...place.holds.map(holdNode),
   ...place.freezes.map(freezeNode),
 ]
 
 const stopsChange = (heldBack: readonly HeldBack[], otherwise: string): string =>
-  heldBack.length === 0 ? otherwise : 'the end of what stops removals; each is then tried at once'
+  heldBack.length === 0 ? otherwise : 'lifting the hold or freeze, which resumes deletions immediately'
 
 /** Is anything of it taken back, and what stops that? */
 export const explainProject = async (session: Session, context: EngineContext, row: ProjectRow, now: number): Promise<Told> => {
@@ -98,8 +98,8 @@ export const explainProject = async (session: Session, context: EngineContext, r
   const heldBack = obstacles(holds, freezes)
   const draining = row.deleted_at !== null
   const text = draining
-    ? `It is deleted${backends.length === 0 ? ', and nothing of it is left' : ': its backends are swept until nothing of it is left'}.`
-    : `It has ${counted(backends.length, 'backend')}.`
+    ? `The project is deleted${backends.length === 0 ? ' and has no remaining resources' : '; its backends are swept until they are empty'}.`
+    : `The project has ${counted(backends.length, 'backend')}.`
   const verdict = draining ? 'ended' : heldBack.length > 0 ? 'held' : 'tracked'
   return {
     type: 'project',
@@ -108,11 +108,11 @@ export const explainProject = async (session: Session, context: EngineContext, r
     verdict,
     reason: null,
     tree: conclusionNode({ verdict, reason: null, text }, row.deleted_at ?? row.created_at, [
-      node('project', row.created_at, 'it was created'),
+      node('project', row.created_at, 'Created'),
       ...(await commonNodes(session, context, 'project', row.name, { backends, holds, freezes }, null, now)),
     ]),
     heldBack,
-    change: stopsChange(heldBack, draining ? 'nothing: a name is not given again' : 'its deletion: it then drains'),
+    change: stopsChange(heldBack, draining ? 'nothing: project names are never reused' : 'deleting the project, which drains it'),
   }
 }
 
@@ -148,10 +148,11 @@ export const explainScope = async (
   const stops = obstacles(holds, freezes)
   const open = circuits.flatMap((row): HeldBack[] => {
     const until = circuitOpenUntil({ openUntil: row.open_until }, now)
-    return until === null ? [] : [{ what: `its circuit (${row.provider}): no sweep of it begins by itself until then`, until }]
+    return until === null ? [] : [{ what: `open circuit breaker (${row.provider}): scheduled sweeps are paused`, until }]
   })
   const verdict = stops.length > 0 ? 'held' : backends.length === 0 ? 'ended' : 'tracked'
-  const text = backends.length === 0 ? 'No backend reaches it any more.' : `An account behind ${counted(backends.length, 'backend')}.`
+  const text =
+    backends.length === 0 ? 'No backend uses this account any more.' : `The account is used by ${counted(backends.length, 'backend')}.`
   return {
     type: 'scope',
     project: actor.project,
@@ -167,7 +168,7 @@ export const explainScope = async (
     heldBack: [...stops, ...open],
     change: stopsChange(
       stops,
-      backends.length === 0 ? 'a backend that reaches it' : 'a hold on it, or a freeze of it: leasehold freeze --scope',
+      backends.length === 0 ? 'adding a backend for the account' : 'a hold or a freeze: leasehold freeze --scope SCOPE --reason TEXT',
     ),
   }
 }

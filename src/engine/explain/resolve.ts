@@ -190,7 +190,7 @@ export const requireOneAccount = (key: string, met: readonly { scope: string | n
   for (const { scope, id } of met) if (scope !== null) names.set(scope, id)
   if (names.size < 2) return
   const all = [...names].toSorted(([a], [b]) => compare(a, b)).map(([scope, id]) => `${id} in ${scope}`)
-  throw new LeaseholdError('bad_request', `"${key}" is in several accounts: name what you mean by its ${by}, ${all.join(', ')}`)
+  throw new LeaseholdError('bad_request', `"${key}" exists in several accounts; specify the ${by} instead: ${all.join(', ')}`)
 }
 
 const seesFinding = (actor: Actor, row: FindingRow): boolean => row.project === null || seesProject(actor, row.project)
@@ -219,8 +219,7 @@ const ofNativeId = async (session: Session, actor: Actor, nativeId: string): Pro
   const recorded = (await recordedAs(session, nativeId, null)).filter((one) => seesProject(actor, one.attempt.project))
   const members = (await withMember(session, nativeId)).filter((one) => seesFinding(actor, one.row))
   const keys = new Set([...recorded, ...members].map((one) => one.key))
-  if (keys.size > 1)
-    throw new LeaseholdError('not_found', `"${nativeId}" alone is not enough: it names ${[...keys].toSorted().join(' and ')}`)
+  if (keys.size > 1) throw new LeaseholdError('not_found', `"${nativeId}" is ambiguous: it matches ${[...keys].toSorted().join(' and ')}`)
   const [key] = keys
   return key === undefined ? nothing : ofResource(session, actor, key)
 }
@@ -241,7 +240,7 @@ const ofSlug = async (session: Session, actor: Actor, slug: string, now: number)
   if (leases.length > 1)
     throw new LeaseholdError(
       'not_found',
-      `the slug "${slug}" is used in ${leases.map((row) => row.project).join(' and ')}: name the lease by its id`,
+      `the slug "${slug}" is used in projects ${leases.map((row) => row.project).join(' and ')}: specify the lease ID`,
     )
   return leases[0] ? ofLease(session, leases[0]) : nothing
 }

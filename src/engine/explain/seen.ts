@@ -25,7 +25,7 @@ const raisedError = (certificate: Certificate): string | null => (certificate.ce
 type Cell = Certificate['cells'][number]
 const isWhole = (cell: Cell): boolean => cell.state === 'complete'
 
-const whyText = (cell: Cell): string => (cell.state === 'denied' ? `permission ${cell.why} is missing` : (cell.why ?? 'nobody says why'))
+const whyText = (cell: Cell): string => (cell.state === 'denied' ? `permission ${cell.why} is missing` : (cell.why ?? 'no reason given'))
 
 /** What could not be listed; where everything was, one line that says so. */
 const coverageNodes = (certificate: Certificate, location: string | null): ExplanationNode[] => {
@@ -37,13 +37,13 @@ const coverageNodes = (certificate: Certificate, location: string | null): Expla
     node(
       'coverage',
       at,
-      `${cell.kind} in ${cell.location} was ${cell.state === 'denied' ? 'not listed' : 'listed in part'}: ${whyText(cell)}`,
+      `${cell.kind} in ${cell.location} was ${cell.state === 'denied' ? 'not listed' : 'partially listed'}: ${whyText(cell)}`,
     ),
   )
   if (missing.length === 0 && cells.length > 0)
-    nodes.push(node('coverage', at, `everything in ${place} was listed: ${cells.map((cell) => cell.kind).join(', ')}`))
+    nodes.push(node('coverage', at, `Complete listing of ${place}: ${cells.map((cell) => cell.kind).join(', ')}`))
   if (certificate.guard !== 'passed' && certificate.guard !== 'none')
-    nodes.push(node('coverage', at, `guard on counts: ${certificate.guard}`))
+    nodes.push(node('coverage', at, `Inventory check: ${certificate.guard}`))
   return nodes
 }
 
@@ -58,12 +58,7 @@ export const inventoryNodes = async (session: Session, row: FindingRow): Promise
   const nodes: ExplanationNode[] = []
   if (sealed)
     nodes.push(
-      node(
-        'sweep',
-        sealed.startedAt,
-        `sweep ${row.sweep_id} (${sealed.outcome}) was the last to judge it`,
-        coverageNodes(sealed, location),
-      ),
+      node('sweep', sealed.startedAt, `Last classified by sweep ${row.sweep_id} (${sealed.outcome})`, coverageNodes(sealed, location)),
     )
   if (later && newest && row.state === 'open')
     nodes.push(
@@ -71,8 +66,8 @@ export const inventoryNodes = async (session: Session, row: FindingRow): Promise
         'sweep',
         later.startedAt,
         raisedError(later) === null
-          ? `the newest sweep, ${newest.id} (${later.outcome}), did not judge it`
-          : `the newest sweep, ${newest.id}, failed: ${raisedError(later)}`,
+          ? `Latest sweep ${newest.id} (${later.outcome}) did not classify the resource`
+          : `Latest sweep ${newest.id} failed: ${raisedError(later)}`,
         coverageNodes(later, location),
       ),
     )
@@ -80,9 +75,9 @@ export const inventoryNodes = async (session: Session, row: FindingRow): Promise
 }
 
 export const settingsNode = (provider: string, { mode, intervalMs, graceMs }: SweepSettings, now: number): ExplanationNode =>
-  node('mode', now, `the mode of sweeps of ${provider} is ${mode.value} (${mode.origin})`, [
-    node('mode', now, `they come every ${briefDuration(intervalMs.value)} (${intervalMs.origin})`),
-    node('mode', now, `an orphan must stand for ${briefDuration(graceMs.value)} (${graceMs.origin})`),
+  node('mode', now, `Sweep mode for ${provider} is ${mode.value} (${mode.origin})`, [
+    node('mode', now, `Sweep interval is ${briefDuration(intervalMs.value)} (${intervalMs.origin})`),
+    node('mode', now, `Grace period for orphans is ${briefDuration(graceMs.value)} (${graceMs.origin})`),
   ])
 
 /** What the newest sweep of its backend says of what an active instance is bound to; null: an open finding says more. */
@@ -92,15 +87,15 @@ export const ownerSeenNode = async (session: Session, context: EngineContext, ow
   if (owner.findings.some((row) => row.code === 'not-seen' || row.code === 'missing')) return null
   const newest = await newestOf(session, instance.project, instance.backend)
   const sealed = certificateOf(newest)
-  if (newest === undefined || sealed === null) return node('sweep', readAt, 'no sweep of its backend has ended yet')
-  const about = (fact: string): ExplanationNode => node('sweep', sealed.startedAt, `sweep ${newest.id} of its backend ${fact}`)
+  if (newest === undefined || sealed === null) return node('sweep', readAt, 'No sweep of the backend has finished yet')
+  const about = (fact: string): ExplanationNode => node('sweep', sealed.startedAt, `Sweep ${newest.id} ${fact}`)
   if (raisedError(sealed) !== null) return about(`failed: ${sealed.error}`)
   const provider = context.providers.get(instance.provider)
   const visibleAt = instance.changed_at + marginMs(instance.provider, provider?.visibilitySeconds ?? 0)
-  if (visibleAt > sealed.startedAt) return about('began before it could be sure to show it')
+  if (visibleAt > sealed.startedAt) return about('started before the resource was guaranteed to be visible')
   const cell = sealed.cells.find((one) => one.location === instance.location && one.kind === provider?.ownerKind)
   if (cell === undefined) return about(`did not list ${instance.location}`)
-  if (sealed.guard.startsWith('tripped')) return about(`proves no absence: ${sealed.guard}`)
+  if (sealed.guard.startsWith('tripped')) return about(`cannot verify missing resources: ${sealed.guard}`)
   if (!isWhole(cell)) return about(`could not list ${cell.kind} in ${cell.location} completely: ${whyText(cell)}`)
-  return about('listed its place completely, and it was there')
+  return about('listed the location completely and found the resource')
 }

@@ -2,6 +2,7 @@
 import { counted } from '../../lib/counted.ts'
 import { briefDuration } from '../../lib/duration.ts'
 import type { ExplanationNode } from '../../model/explain.ts'
+import { stamp, step } from '../../model/explain-outlook.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
@@ -14,12 +15,12 @@ import type { EngineContext } from '../context.ts'
 import type { Certificate } from '../sweep/certificate.ts'
 import { isoOrNull } from '../views.ts'
 import { findingNode, freezeNode, holdNode } from './owner-tree.ts'
-import { conclusionNode, node, stamp, type Told } from './told.ts'
+import { conclusionNode, node, type Told } from './told.ts'
 
 const outcomes: Record<string, string> = {
-  clean: 'Everything was listed, and everything found is dealt with or reported.',
-  unsettled: 'Something must be looked at again soon.',
-  failed: 'It failed, and is tried again with growing delay.',
+  clean: 'The listing was complete, and everything found was handled or reported.',
+  unsettled: 'A follow-up sweep is needed soon.',
+  failed: 'The sweep failed and will be retried with backoff.',
 }
 
 const textOfReason = (code: string): string =>
@@ -30,8 +31,8 @@ const planNode = (plan: NonNullable<Certificate['plan']>, at: number): Explanati
     'plan',
     at,
     plan.kind === 'wait'
-      ? `plan ${plan.id} of ${counted(plan.waiting, 'removal')} is beyond the limits and waits: ${plan.why}`
-      : `plan ${plan.id} began ${counted(plan.removals.length, 'removal')}${plan.why === null ? '' : `; ${plan.why}`}`,
+      ? `Plan ${plan.id} (${counted(plan.waiting, 'removal')}) exceeds the deletion limits and needs approval: ${plan.why}`
+      : `Plan ${plan.id} started ${counted(plan.removals.length, 'removal')}${plan.why === null ? '' : `; ${plan.why}`}`,
     [...plan.removals.map((target) => node('plan', at, target)), plan.whatToDo == null ? null : node('plan', at, plan.whatToDo)],
   )
 
@@ -39,15 +40,15 @@ const certificateNodes = (certificate: Certificate): ExplanationNode[] => {
   const at = certificate.endedAt
   const { counts } = certificate
   const nodes = [
-    node('gate', certificate.startedAt, `it listed because of: ${certificate.reasons.join(', ') || 'nothing'}`),
-    node('mode', certificate.startedAt, `the mode was ${certificate.mode}`),
+    node('gate', certificate.startedAt, `Triggered by: ${certificate.reasons.join(', ') || 'nothing'}`),
+    node('mode', certificate.startedAt, `Sweep mode was ${certificate.mode}`),
     certificate.error === null ? null : node('listing', at, `error: ${certificate.error}`),
     certificate.cells.length === 0
       ? null
       : node(
           'coverage',
           at,
-          `${counted(counts.listed, 'resource')} listed; guard on counts: ${certificate.guard}`,
+          `${counted(counts.listed, 'resource')} listed; inventory check: ${certificate.guard}`,
           certificate.cells.map((cell) =>
             node(
               'coverage',
@@ -59,7 +60,7 @@ const certificateNodes = (certificate: Certificate): ExplanationNode[] => {
     node(
       'ledger',
       at,
-      `of ${counted(counts.expected, 'box', 'boxes')} that the ledger expects there ${counts.seen} ${counts.seen === 1 ? 'was' : 'were'} seen; of ours there ${counts.oursInScope === 1 ? 'is' : 'are'} ${counted(counts.oursInScope, 'group')} in the account`,
+      `Found ${counts.seen} of ${counted(counts.expected, 'active box', 'active boxes')} expected; the account has ${counted(counts.oursInScope, 'managed group')}`,
     ),
     ...Object.entries(certificate.verdicts).map(([reason, count]) => node('verdict', at, `${count} × ${reason}: ${textOfReason(reason)}`)),
     certificate.plan === null ? null : planNode(certificate.plan, at),
@@ -73,10 +74,10 @@ const cleanupOf = (session: Session, project: string, backend: string) =>
 /** @param leftAloneUntil the end of its account's circuit: a row that is due earlier waits for it */
 const nextSweep = async (session: Session, project: string, backend: string, leftAloneUntil: number | null): Promise<string> => {
   const row = await cleanupOf(session, project, backend)
-  if (!row || row.due_at === null) return 'a new sweep of its backend: leasehold sweep'
+  if (!row || row.due_at === null) return 'a new sweep: leasehold sweep'
   return row.lock_owner === null
-    ? `the next sweep of its backend, due at ${stamp(Math.max(row.due_at, leftAloneUntil ?? 0))}, or leasehold sweep`
-    : 'the sweep of its backend that is under way'
+    ? `the next sweep, due at ${stamp(Math.max(row.due_at, leftAloneUntil ?? 0))}, or leasehold sweep`
+    : 'the sweep in progress'
 }
 
 const leftAloneUntil = async (session: Session, project: string, name: string, now: number): Promise<number | null> => {
@@ -96,19 +97,19 @@ export const explainSweep = async (session: Session, row: SweepRow, now: number)
     verdict,
     reason: null,
     tree: conclusionNode(
-      { verdict, reason: null, text: outcomes[verdict] ?? 'It is under way.' },
+      { verdict, reason: null, text: outcomes[verdict] ?? 'The sweep is in progress.' },
       at,
       certificate === null ? [] : certificateNodes(certificate),
     ),
     heldBack: (certificate?.why ?? []).map((what) => ({ what, until: null })),
-    change: `nothing changes a certificate; ${await nextSweep(session, row.project, row.backend, await leftAloneUntil(session, row.project, row.backend, now))} makes another`,
+    change: `nothing: sweep reports are immutable; a new report comes from ${await nextSweep(session, row.project, row.backend, await leftAloneUntil(session, row.project, row.backend, now))}`,
   }
 }
 
 export const explainHold = (row: HoldRow, now: number): Told => {
   const over = row.removed_at !== null ? row.removed_at : row.until_at !== null && row.until_at <= now ? row.until_at : null
   const verdict = over === null ? 'held' : 'ended'
-  const text = over === null ? `${row.target_type} ${row.target_id} is not taken back while it stands.` : 'It holds nothing any more.'
+  const text = over === null ? `The hold protects ${row.target_type} ${row.target_id} from deletion.` : 'The hold is no longer active.'
   return {
     type: 'hold',
     project: row.project,
@@ -117,13 +118,20 @@ export const explainHold = (row: HoldRow, now: number): Told => {
     reason: null,
     tree: conclusionNode({ verdict, reason: null, text }, over ?? now, [
       holdNode(row),
-      row.removed_at === null ? null : node('hold', row.removed_at, `${row.removed_by ?? 'somebody'} removed it`),
+      row.removed_at === null ? null : node('hold', row.removed_at, `Removed by ${row.removed_by ?? 'an unknown user'}`),
     ]),
     heldBack: [],
+    outlook:
+      over === null
+        ? {
+            result: `The ${row.target_type} will not be deleted ${row.until_at === null ? 'until this hold is removed' : `before ${stamp(row.until_at)}`}.`,
+            next: [step(`hold remove ${row.id}`, 'allow deletion')],
+          }
+        : undefined,
     change:
       over === null
-        ? `${row.until_at === null ? '' : `its end at ${stamp(row.until_at)}, or `}leasehold hold remove ${row.id}`
-        : 'nothing: a new hold is another one',
+        ? `${row.until_at === null ? '' : `expiry at ${stamp(row.until_at)}, or `}leasehold hold remove ${row.id}`
+        : 'nothing: an ended hold cannot be reactivated',
   }
 }
 
@@ -143,7 +151,7 @@ export const explainEvent = (event: EventFacts): Told => ({
   subject: `event ${event.id}`,
   verdict: 'ended',
   reason: null,
-  tree: conclusionNode({ verdict: 'ended', reason: null, text: 'It has happened.' }, event.at, [
+  tree: conclusionNode({ verdict: 'ended', reason: null, text: 'This event is in the past.' }, event.at, [
     node(
       'event',
       event.at,
@@ -152,7 +160,7 @@ export const explainEvent = (event: EventFacts): Told => ({
     ),
   ]),
   heldBack: [],
-  change: 'nothing: what has happened has happened; explain what it is about to see how that stands now',
+  change: 'nothing; for the current state, run leasehold explain on a target of the event',
 })
 
 /** Why a backend is, or is not, swept. */
@@ -180,7 +188,7 @@ export const explainBackend = async (session: Session, context: EngineContext, r
   const draining = row.deleted_at !== null
   const verdict = draining ? 'ended' : 'tracked'
   const text = draining
-    ? 'It is deleted and drains: it is swept until nothing of ours is left there.'
+    ? 'The backend is deleted and draining: it is swept until no managed resources remain.'
     : `A backend of ${row.provider}, account ${row.scope ?? 'not read yet'}.`
   return {
     type: 'backend',
@@ -189,37 +197,33 @@ export const explainBackend = async (session: Session, context: EngineContext, r
     verdict,
     reason: null,
     tree: conclusionNode({ verdict, reason: null, text }, row.deleted_at ?? row.created_at, [
-      node('mode', now, `the mode of its sweeps is ${settings.mode.value} (${settings.mode.origin})`),
+      node('mode', now, `Sweep mode is ${settings.mode.value} (${settings.mode.origin})`),
       node(
         'mode',
         now,
-        `they come every ${briefDuration(settings.intervalMs.value)} (${settings.intervalMs.origin}); grace is ${briefDuration(settings.graceMs.value)} (${settings.graceMs.origin})`,
+        `Sweep interval is ${briefDuration(settings.intervalMs.value)} (${settings.intervalMs.origin}); grace period is ${briefDuration(settings.graceMs.value)} (${settings.graceMs.origin})`,
       ),
-      cleanup
-        ? node('cleanup', cleanup.enrolled_at, 'it was enrolled for sweeps')
-        : node('cleanup', now, 'it is not enrolled for sweeps yet'),
-      cleanup?.clean_at == null ? null : node('cleanup', cleanup.clean_at, 'up to then everything was provably seen'),
+      cleanup ? node('cleanup', cleanup.enrolled_at, 'Enrolled for sweeps') : node('cleanup', now, 'Not enrolled for sweeps yet'),
+      cleanup?.clean_at == null ? null : node('cleanup', cleanup.clean_at, 'Inventory verified up to this time'),
       cleanup?.listed_at == null
         ? null
-        : node('cleanup', cleanup.listed_at, `the newest listing began; it ended ${cleanup.outcome ?? 'without an outcome'}`),
+        : node('cleanup', cleanup.listed_at, `Latest listing started; it ended ${cleanup.outcome ?? 'without an outcome'}`),
       ...cells.map((cell) =>
         node(
           'coverage',
           cell.listed_at,
-          `${cell.location}, ${cell.kind}: ${cell.state}${cell.why === null ? '' : ` (${cell.why})`} at the newest listing; ${cell.clean_at === null ? 'never yet provably seen' : `provably seen up to ${stamp(cell.clean_at)}`}`,
+          `${cell.location}, ${cell.kind}: ${cell.state}${cell.why === null ? '' : ` (${cell.why})`} in the latest listing; ${cell.clean_at === null ? 'never verified' : `verified up to ${stamp(cell.clean_at)}`}`,
         ),
       ),
       circuit === undefined
         ? null
-        : node('circuit', circuit.failed_at, `its account: ${circuitText({ ...circuit, openUntil: isoOrNull(openUntil) })}`),
-      newest ? node('sweep', newest.finished_at ?? newest.started_at, `its newest sweep is ${newest.id}`) : null,
+        : node('circuit', circuit.failed_at, `Account: ${circuitText({ ...circuit, openUntil: isoOrNull(openUntil) })}`),
+      newest ? node('sweep', newest.finished_at ?? newest.started_at, `Latest sweep is ${newest.id}`) : null,
       ...findings.map(findingNode),
       ...freezes.map(freezeNode),
     ]),
     heldBack:
-      openUntil === null
-        ? []
-        : [{ what: `the circuit of account ${row.scope}: no sweep of it begins by itself until then`, until: openUntil }],
+      openUntil === null ? [] : [{ what: `open circuit breaker for account ${row.scope}: scheduled sweeps are paused`, until: openUntil }],
     change: await nextSweep(session, row.project, row.name, openUntil),
   }
 }

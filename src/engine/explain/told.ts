@@ -1,4 +1,5 @@
 /** What an explanation is made of before it goes to the wire, and the small words that all of them share. Times in ms. */
+import type { Outlook } from '../../model/explain-outlook.ts'
 import type { Explanation, ExplanationNode, HeldBack } from '../../model/explain.ts'
 
 export interface Told extends Explanation {
@@ -18,6 +19,7 @@ export interface Conclusion {
   text: string
   heldBack: readonly HeldBack[]
   change: string
+  outlook?: Outlook | undefined
 }
 
 export const node = (
@@ -31,8 +33,6 @@ export const node = (
   at,
   children: children.filter((child) => child !== null),
 })
-
-export const stamp = (ms: number): string => new Date(ms).toISOString()
 
 /** The tree's root says the verdict, as that of a sweep does. */
 export const conclusionNode = (

@@ -63,12 +63,12 @@ const isWhole = (removals: ReceiptView['removals']): boolean =>
 
 const toldSummary = (removals: ReceiptView['removals'], more: number): string => {
   const [first] = removals
-  if (!first) return 'nothing was deleted: no removal was ever ordered for it'
+  if (!first) return 'nothing was deleted: no removal was ever requested'
   if (removals.length === 1 && more === 0) return first.summary
   const deleted = removals.filter((one) => one.verdict === 'deleted').length
-  const rest = more === 0 ? '' : `; ${more} older ones are told by their ids`
+  const rest = more === 0 ? '' : `; request the ${more} older ones by ID`
   const unknown = removals.filter((one) => one.verdict === 'unknown').length
-  const unclear = unknown === 0 ? '' : `, and of ${unknown} audit records are missing`
+  const unclear = unknown === 0 ? '' : `, ${unknown} with missing audit records`
   return `${removals.length} removals, ${deleted} of which deleted something${unclear}${rest}`
 }
 
@@ -78,9 +78,9 @@ const summaryOf = (removals: ReceiptView['removals'], more: number, torn: readon
   if (torn.length === 0) return told
   const records = torn.reduce((sum, one) => sum + one.records, 0)
   if (removals.length === 0)
-    return `what was done can not be told: ${counted(records, 'audit record')} of its removals stand, and their rows are gone`
+    return `history is incomplete: the removal records are missing, but ${counted(records, 'audit record')} for them remain`
   const each = torn.map((one) => `${counted(one.records, 'audit record')} of ${one.ref}`).join(', ')
-  return `what was done can not all be told: ${each} stand, and the rows of their removals are gone; of those that are left: ${told}`
+  return `history is incomplete: removal records are missing for ${each}; remaining removals: ${told}`
 }
 
 /**
@@ -108,7 +108,7 @@ export const readReceipt = async (context: Pick<EngineContext, 'store'>, actor: 
     if (!asked || asked.project === null || !seesProject(actor, asked.project))
       throw new LeaseholdError(
         'not_found',
-        `nothing that "${key}" names has a receipt that is visible to this token; a receipt is asked for by a removal, a lease, an instance, a ref or provider/location/native-id`,
+        `no receipt found for "${key}", or this token cannot read it; specify a removal, lease, instance, ref or provider/location/native-id`,
       )
     const removals = await tell(session, asked)
     const issued = (await rowsIn(session, 'ledger', 'ref', [...asked.refs])).map((row) => row.issued_at)

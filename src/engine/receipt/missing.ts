@@ -16,12 +16,12 @@ const callGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[
   const outcomes = records.filter((record) => record.kind === 'outcome')
   const gaps = outcomes
     .filter((record) => record.intent_id === null || !intents.has(record.intent_id))
-    .map((record) => `the intent before the answer of ${iso(record.at)} is missing`)
+    .map((record) => `the intent record for the response at ${iso(record.at)} is missing`)
   if (removal.started_at !== null && intents.size === 0 && gaps.length === 0)
-    gaps.push(`the removal called the provider at ${iso(removal.started_at)} or later, and its intent is missing`)
+    gaps.push(`the intent record for the provider call at or after ${iso(removal.started_at)} is missing`)
   const takenOn = outcomes.some((record) => ['accepted', 'gone'].includes(textIn(bodyOf(record), 'kind') ?? ''))
   if (removal.accepted_at !== null && !takenOn)
-    gaps.push(`the provider took its removal on at ${iso(removal.accepted_at)}, and the record of that answer is missing`)
+    gaps.push(`the record of the provider accepting the deletion at ${iso(removal.accepted_at)} is missing`)
   return gaps
 }
 
@@ -45,12 +45,10 @@ const proofGaps = (removal: RemovalRow, records: readonly AuditRecord[], elsewhe
     const member = members.get(name)
     const key = member === undefined ? name : wholeKey(member)
     if (proved.has(key) || (before.has(name) && earlier.has(key))) return []
-    return [`the proof that ${member?.immutableId ?? name} is absent is missing`]
+    return [`the verification record for ${member?.immutableId ?? name} is missing`]
   })
   if (removal.state === 'gone' && gaps.length + proofs.length + elsewhere.length === 0)
-    gaps.push(
-      `its absence was proved at ${removal.gone_at === null ? 'some time' : iso(removal.gone_at)}, and the record of that is missing`,
-    )
+    gaps.push(`the record of the verification at ${removal.gone_at === null ? 'an unknown time' : iso(removal.gone_at)} is missing`)
   return gaps
 }
 
@@ -75,7 +73,7 @@ const rowGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[]
       return one['immutableId'] === undefined || named.has(key) ? [] : [[key, `${textIn(one, 'kind')} ${textIn(one, 'nativeId')}`]]
     }),
   )
-  return [...cut.values()].map((what) => `the removal's own row does not name ${what}, which its records are of`)
+  return [...cut.values()].map((what) => `the removal record omits ${what}, which appears in its audit records`)
 }
 
 /** @param elsewhere proofs of other removals of the same attempt */

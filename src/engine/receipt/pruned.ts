@@ -70,7 +70,7 @@ export const prunedReceipt = async (session: Session, removal: PruneRemoval): Pr
         record: to.record,
       }
       const by = textIn(inner(said, 'proof'), 'by')
-      const readState = by === null ? null : `present, and ours by its ${by}`
+      const readState = by === null ? null : `present, ownership verified by its ${by}`
       return {
         at,
         resource: resourceIn(inner(said, 'identity')),
@@ -89,14 +89,14 @@ export const prunedReceipt = async (session: Session, removal: PruneRemoval): Pr
     const isOf = (one: Pick<ReceiptCallView, 'resource'>): boolean => one.resource.immutableID === member.id
     return [
       ...(calls.filter(isOf).length < member.calls ? [`an intent to delete the ${objectText(member)} is missing`] : []),
-      ...(member.gone && !proofs.some(isOf) ? [`the proof that the ${objectText(member)} is absent is missing`] : []),
+      ...(member.gone && !proofs.some(isOf) ? [`the verification record for the ${objectText(member)} is missing`] : []),
     ]
   })
   return {
     removalID: id,
     state: states[state],
     verdict: missing.length > 0 ? 'unknown' : verdictOf(state, calls),
-    summary: `${state}, ${counted(proofs.length, 'object')} proved absent: ${body.why}`,
+    summary: `${state}, deletion of ${counted(proofs.length, 'object')} verified: ${body.why}`,
     name: `${release} of ${application}`,
     ref: body.uid,
     project: noProject,

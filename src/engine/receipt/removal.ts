@@ -41,17 +41,17 @@ export interface Told {
 }
 
 const causes: Record<Exclude<RemovalCause, ReasonOf<'orphan'>>, string> = {
-  released: 'its holder gave the lease up',
-  expired: "the lease's clock ran out",
-  cancelled: 'its create was cancelled',
-  'create-interrupted': 'its create was interrupted, and nobody could learn of it any more',
-  leftover: 'an earlier attempt had left it behind',
-  admin: 'an administrator ended the lease',
-  'wipe-failed': 'it came back from its holder, and was not proved clean',
-  'fleet-died': 'its box ended while it waited in its fleet',
-  'fleet-surplus': 'its fleet had more boxes than it was to have',
-  'fleet-deleted': 'its fleet was deleted',
-  'fleet-old': 'it had waited in its fleet for as long as it may',
+  released: 'the lease was released',
+  expired: 'the lease expired',
+  cancelled: 'creation was cancelled',
+  'create-interrupted': 'creation was interrupted, and the client could no longer receive the result',
+  leftover: 'an earlier create attempt left the resource behind',
+  admin: 'an administrator released the lease',
+  'wipe-failed': 'the wipe after its last lease could not be verified',
+  'fleet-died': 'the box died while idle in its fleet',
+  'fleet-surplus': 'the fleet exceeded its target size',
+  'fleet-deleted': 'the fleet was deleted',
+  'fleet-old': 'the box reached its maximum age in the fleet',
 }
 const reasonText = (reason: string): string =>
   Object.hasOwn(verdictReasons, reason) ? verdictReasons[reason as keyof typeof verdictReasons].text : ''
@@ -231,21 +231,21 @@ const summaryOf = (
   proofs: readonly ReceiptProofView[],
 ): string => {
   const proof = proofs.at(-1)
-  const proved = proof ? `its absence was proved at ${proof.at}: ${proof.proof}` : `its absence was proved at ${isoOrNull(removal.gone_at)}`
+  const proved = proof ? `deletion verified at ${proof.at}: ${proof.proof}` : `deletion verified at ${isoOrNull(removal.gone_at)}`
   const asked = `${counted(calls.length, 'call')}, the first at ${calls[0]?.at}`
   switch (verdict) {
     case 'deleted':
       return `${what} was deleted (${asked}); ${proved}`
     case 'gone':
-      return `${what} is gone, and whether one of our calls did it is not known (${asked}); ${proved}`
+      return `${what} is gone, but it is unknown whether a Leasehold call deleted it (${asked}); ${proved}`
     case 'already-absent':
-      return `nothing was deleted: ${what} was absent already, and nothing was called; ${proved}`
+      return `nothing was deleted: ${what} was already gone, and no provider call was made; ${proved}`
     case 'called':
-      return `${what} is not proved gone: its deletion was asked for (${asked}), and its removal is ${removal.state}`
+      return `deletion of ${what} was requested (${asked}) but is not verified; the removal is ${removal.state}`
     case 'not-called':
-      return `nothing was deleted: no deletion of ${what} was called, and its removal is ${removal.state}`
+      return `nothing was deleted: the provider was not asked to delete ${what}; the removal is ${removal.state}`
     case 'unknown':
-      return `what was done to ${what} can not be told: audit records of its removal are missing, and its removal is ${removal.state}`
+      return `the outcome for ${what} is unknown because audit records are missing; the removal is ${removal.state}`
   }
 }
 
@@ -257,24 +257,24 @@ const openPoints = (told: Told, calls: readonly ReceiptCallView[], proofs: reado
   return [
     removal.state === 'gone' ? null : `the removal is ${removal.state}${removal.error === null ? '' : `: ${redact(removal.error)}`}`,
     removal.state === 'closed'
-      ? `${removal.closed_by ?? 'somebody'} closed it, and nothing is proved by that: ${redact(removal.closed_reason ?? '')}`
+      ? `${removal.closed_by ?? 'an unknown user'} closed the removal without verifying deletion: ${redact(removal.closed_reason ?? '')}`
       : null,
-    removal.state !== 'gone' && removal.held_by !== null ? `${removal.held_by} holds it back` : null,
-    removal.state !== 'gone' && removal.retry_at !== null ? `the next try is at ${iso(removal.retry_at)}` : null,
+    removal.state !== 'gone' && removal.held_by !== null ? `blocked by ${removal.held_by}` : null,
+    removal.state !== 'gone' && removal.retry_at !== null ? `next retry at ${iso(removal.retry_at)}` : null,
     ...calls
       .filter((call) => call.answer === null)
-      .map((call) => `what became of the call of ${call.at} is not known: its answer was never recorded`),
+      .map((call) => `the outcome of the call at ${call.at} is unknown: no response was recorded`),
     removal.state === 'gone' && proofs.length === 0 && removal.evidence === null
-      ? 'no record holds the proof of its absence: the version that found it wrote none'
+      ? 'no verification record exists: the version that verified the deletion did not write one'
       : null,
-    evidence === null ? 'who ordered it, and on what ground, was not recorded by the version that opened it' : null,
+    evidence === null ? 'the version that opened the removal did not record who requested it or why' : null,
     row !== null && row !== JSON.stringify(evidence)
-      ? "the removal's own row says something else of its ground than its audit records: what is told here is theirs"
+      ? 'the removal record and its audit records give different reasons; this receipt follows the audit records'
       : null,
-    unsealed > 0 ? `${counted(unsealed, 'record')} of it ${unsealed === 1 ? 'is' : 'are'} not sealed yet` : null,
+    unsealed > 0 ? `${counted(unsealed, 'audit record')} ${unsealed === 1 ? 'is' : 'are'} not sealed yet` : null,
     ...own
       .filter((record) => record.chain === 'broken')
-      .map((record) => `the chain does not hold at record ${record.seq} (${record.id}): its text, its hash or its place was changed`),
+      .map((record) => `audit record ${record.seq} (${record.id}) failed verification: its content, hash or position was changed`),
   ].filter((one) => one !== null)
 }
 
@@ -288,8 +288,8 @@ export const receiptOf = (told: Told): ReceiptRemovalView => {
   const verdict = verdictOf(removal, calls, missing)
   const { about, byOthers } = subjectsOf(removal, verdict, resources, calls)
   const namesOf = (some: readonly ReceiptResourceView[]): string => some.map((one) => `${one.kind} ${keyOf(removal, one)}`).join(', ')
-  const what = resources.length === 0 ? `what ${removal.name} was to have` : namesOf(about)
-  const others = byOthers.length === 0 ? '' : `; by no call of ours: ${namesOf(byOthers)}`
+  const what = resources.length === 0 ? `the box of ${removal.name}` : namesOf(about)
+  const others = byOthers.length === 0 ? '' : `; not deleted by Leasehold: ${namesOf(byOthers)}`
   return {
     removalID: removal.id,
     state: removal.state,

@@ -33,7 +33,7 @@ eachStore('the same id in two accounts', (open) => {
         .values({ ...row, ...other })
         .execute()
     })
-    const ambiguous = { code: 'bad_request', message: expect.stringMatching(/in several accounts: .*in scripted:two/) as string }
+    const ambiguous = { code: 'bad_request', message: expect.stringMatching(/several accounts.*in scripted:two/) as string }
     await expect(look()).rejects.toMatchObject(ambiguous)
     for (const name of [key, lease.cloudID ?? '']) await expect(readReceipt(engine.context, root, name)).rejects.toMatchObject(ambiguous)
   })
@@ -62,9 +62,7 @@ eachStore('the same id in two accounts', (open) => {
     })
     await expect(readReceipt(engine.context, root, key)).rejects.toMatchObject({
       code: 'bad_request',
-      message: expect.stringMatching(
-        /in several accounts: name what you mean by its removal, rm_.* in scripted:one, rm_0+ in scripted:two/,
-      ) as string,
+      message: expect.stringMatching(/several accounts.* removal.* rm_.* in scripted:one, rm_0+ in scripted:two/) as string,
     })
   })
 })

@@ -50,7 +50,7 @@ eachStore('explaining a resource that no row knows', (open) => {
       const error: unknown = await explainKey(w.engine.context, root, 'process/here/plain', never).catch((one: unknown) => one)
       return error instanceof Error ? error.message : 'it is explained'
     }
-    expect(await message()).toContain('carries no tag of ours and is never touched')
+    expect(await message()).toContain('unmanaged')
     w.provider.onList = () => [
       { type: 'coverage', coverage: { location: 'here', kind: 'box', state: { kind: 'partial', why: 'page 1 failed' }, pages: 0 } },
     ]
