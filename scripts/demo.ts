@@ -17,11 +17,11 @@ const settings = {
 /** Asks until the answer is there; says that it waits, and for what. @throws DemoError after `seconds` */
 const until = async (why: string, seconds: number, check: () => Promise<boolean>): Promise<void> => {
   if (await check()) return
-  say(`(A moment: ${why}.)`)
+  say(`(Waiting: ${why}.)`)
   for (const end = performance.now() + seconds * 1000; ;) {
     await pause(200)
     if (await check()) return
-    if (performance.now() > end) throw new DemoError(`waited ${seconds} s in vain: ${why}`)
+    if (performance.now() > end) throw new DemoError(`timed out after ${seconds} s: ${why}`)
   }
 }
 
@@ -35,22 +35,24 @@ const field = ({ out }: Ran, name: string): string => {
 const leaseOf = async (stage: Stage, id: string): Promise<LeaseView> => (await stage.ask<{ lease: LeaseView }>(`/v1/leases/${id}`)).lease
 const newest = async (stage: Stage, slug: string): Promise<LeaseView> => {
   const found = (await stage.ask<{ leases: LeaseView[] }>('/v1/leases')).leases.find((one) => one.slug === slug)
-  if (!found) throw new DemoError(`the lease "${slug}" is not there`)
+  if (!found) throw new DemoError(`lease "${slug}" not found`)
   return found
 }
 
 const boxes = async (stage: Stage): Promise<void> => {
-  heading('1. Two real boxes: one is released, one is forgotten')
-  say('A lease is the right to a box. A box is a real process of this machine, with everything that is started in it.')
+  heading('1. Two real boxes: one is released, one expires')
+  say('A lease grants the use of a box. Here a box is a real local process, together with everything started inside it.')
   await stage.run('warmup', '--slug', 'first')
   const id = field(await stage.run('warmup', '--slug', 'second', '--idle', '5s'), 'id')
   await stage.run('run', '--id', 'first', '--', 'sh', '-c', 'setsid sleep 300 >/dev/null 2>&1 & echo "it left a detached process behind"')
   gap()
-  say('The first is given up. Its box goes, with what was left in it, and "gone" is said only when its absence has been looked at.')
+  say(
+    'Releasing the first lease deletes its box, including the detached process. The box is marked "gone" only after its deletion is verified.',
+  )
   await stage.run('stop', 'first')
   gap()
-  say('The second gets no heartbeat, and nobody gives it up. Its idle clock of 5 s ends it, and its box is taken back:')
-  await until('its 5 s are not over yet', 20, async () => (await leaseOf(stage, id)).cleanup.state === 'gone')
+  say('The second lease gets no heartbeat. It expires after its 5 s idle timeout, and its box is deleted:')
+  await until('the 5 s idle timeout', 20, async () => (await leaseOf(stage, id)).cleanup.state === 'gone')
   await stage.run('list', '--all')
 }
 
@@ -59,34 +61,34 @@ const outcomeOf = (lease: LeaseView, events: readonly EventView[]): string => {
   const found = events.find((one) => one.code === 'attempt.found')
   const verdict = (found?.payload as { verdict?: string } | undefined)?.verdict
   if (lease.state === 'active' && verdict === 'adopt')
-    return `The box was found by its ref, two facts proved it ours, and somebody still waited for it: it was adopted. The command above has its answer, and there is one box, not two.`
+    return 'The box was found by its ref, its ownership was verified, and the client was still waiting, so it was adopted. The command above succeeded, and there is one box, not two.'
   if (lease.state === 'active' && verdict === 'take-back')
-    return 'The box was found by its ref, but its making had been cut off half-way: what there was of it was taken back, and another one was made for the same lease.'
+    return 'The box was found by its ref, but was only partly created. It was deleted, and a new one was created for the same lease.'
   if (lease.state === 'active' && events.some((one) => one.code === 'attempt.absent'))
-    return 'The coordinator had died before anything was made. The attempt was looked up by its ref, proved absent, and made once more.'
-  if (lease.state === 'active') return 'The answer had been recorded just before the kill: nothing was left to find out.'
-  return `The lease is ${lease.state} (${lease.failureCode ?? 'no failure'}): what there was of the box was found by its ref, and is taken back.`
+    return 'The coordinator died before anything was created. A lookup by ref found nothing, so the create was retried.'
+  if (lease.state === 'active') return 'The result was recorded just before the kill, so no recovery was needed.'
+  return `The lease is ${lease.state} (${lease.failureCode ?? 'no failure'}). The partial box was found by its ref and is being deleted.`
 }
 
 const killed = async (stage: Stage): Promise<void> => {
-  heading('2. The coordinator is killed while it creates the third')
-  say('As soon as the first process of the new box runs, and before the coordinator has recorded it:')
+  heading('2. The coordinator is killed while creating a third box')
+  say('The kill comes after the new box starts, but before the coordinator records it:')
   const pid = stage.pid()
   const created = stage.begin('warmup', '--slug', 'third')
   const box = await stage.killInsideCreate()
   command(`kill -9 ${pid}`)
   gap()
-  if (box === null) say('(The box did not come in time; the coordinator was killed all the same.)')
-  else say(`The coordinator is dead, and on the disk there is boxes/${box}. It is started again:`)
+  if (box === null) say('(The box did not start in time; the coordinator was killed anyway.)')
+  else say(`The coordinator is dead, and boxes/${box} exists on disk. Restart it:`)
   command('leasehold serve &')
   await stage.serve()
   gap()
-  say('The create that was interrupted above asks again for the same lease:')
+  say('The interrupted command retries with the same idempotency key:')
   gap()
   await created()
   const third = await newest(stage, 'third')
   const settled = async (): Promise<boolean> => (await leaseOf(stage, third.id)).state !== 'provisioning'
-  await until('the interrupted attempt is looked up', 20, settled)
+  await until('recovery of the interrupted attempt', 20, settled)
   const { events } = await stage.ask<{ events: EventView[] }>(`/v1/events?target=${third.id}`)
   gap()
   good(outcomeOf(await leaseOf(stage, third.id), events))
@@ -101,25 +103,28 @@ interface Cloud {
 }
 
 const cloud = async (stage: Stage): Promise<Cloud> => {
-  heading('3. A cloud that lies')
+  heading('3. An unreliable cloud')
   say(
-    'The provider "simulated" is a cloud in a file, which misbehaves on demand. First somebody else starts a machine in the same account, a stranger. Then we lease a machine, and somebody copies it with all its tags.',
+    'The "simulated" provider is a cloud in a file, with fault injection. First, another user starts an unmanaged machine in the same account. Then we lease a machine, and another user clones it with all its tags.',
   )
   await stage.run('backend', 'add', 'sim', '--provider', 'simulated', '--set', 'group=machine', '--set', 'createDeadlineSeconds=1')
-  const stranger = field(await stage.run('simulate', 'launch', '--kind', 'machine', '--location', 'sim-a', '--name', 'stranger'), 'id')
+  const stranger = field(
+    await stage.run('admin', 'simulate', 'launch', '--kind', 'machine', '--location', 'sim-a', '--name', 'unmanaged'),
+    'id',
+  )
   const held = field(await stage.run('warmup', '--backend', 'sim', '--slug', 'held'), 'resource')
-  const copy = field(await stage.run('simulate', 'copy', held), 'id')
+  const copy = field(await stage.run('admin', 'simulate', 'copy', held), 'id')
   gap()
   say(
-    'The third makes a machine that nobody holds: a create that succeeds and answers an error, in a cloud whose listings show it 4 s late. It is looked up, not found, and made once more.',
+    'Now we leak a machine. The create call succeeds but returns an error, and listings lag by 4 s. Leasehold looks for the machine, does not find it, and creates another.',
   )
-  await stage.run('simulate', 'fault', 'add', '--op', 'create', '--effect', 'error-after', '--count', '1')
-  await stage.run('simulate', 'fault', 'add', '--op', 'list', '--effect', 'lag', '--for', '4s')
+  await stage.run('admin', 'simulate', 'fault', 'add', '--op', 'create', '--effect', 'error-after', '--count', '1')
+  await stage.run('admin', 'simulate', 'fault', 'add', '--op', 'list', '--effect', 'lag', '--for', '4s')
   const leased = field(await stage.run('warmup', '--backend', 'sim', '--slug', 'twice'), 'resource')
-  await stage.run('simulate', 'fault', 'clear')
-  const { out } = await stage.run('simulate', 'list')
+  await stage.run('admin', 'simulate', 'fault', 'clear')
+  const { out } = await stage.run('admin', 'simulate', 'list')
   const unheld = out.match(/^i-\S+(?= .* twice )/gm)?.find((id) => id !== leased)
-  if (unheld === undefined) throw new DemoError('the machine of the first try is not there')
+  if (unheld === undefined) throw new DemoError('the machine from the first attempt was not found')
   return { stranger, copy, unheld }
 }
 
@@ -128,59 +133,59 @@ const orphanIn = (sweeps: readonly SweepView[], nativeId: string): boolean =>
 
 const swept = async (stage: Stage, { stranger, copy, unheld }: Cloud): Promise<void> => {
   const key = (id: string): string => `simulated/sim-a/${id}`
-  heading('4. A sweep: what is there that nobody holds?')
+  heading('4. A sweep finds the orphan')
   say(
-    `A sweep lists the whole account and judges what it sees. For this demo an orphan must stand for ${graceSeconds} s and in two complete inventories before it is taken back, instead of 15 minutes, and the mode of "simulated" is delete; it is report unless you say otherwise.`,
+    `A sweep lists the whole account and classifies each resource. An orphan is deleted only after two complete sweeps and a grace period. This demo shortens the grace period from 15 minutes to ${graceSeconds} s and uses delete mode; the default mode only reports.`,
   )
-  await until('what changed less than 5 s before a listing is not judged', 20, async () =>
+  await until('sweeps skip resources that changed in the last 5 s', 20, async () =>
     orphanIn((await stage.ask<{ sweeps: SweepView[] }>('/v1/sweeps', { backend: 'sim', dryRun: true })).sweeps, unheld),
   )
   await stage.run('sweep', '--backend', 'sim')
   gap()
-  say('The stranger:')
+  say('The unmanaged machine:')
   await stage.run('explain', key(stranger))
   gap()
-  say('The copy of a leased machine, which carries the same ref:')
+  say('The clone, which has the same tags as a leased machine:')
   await stage.run('explain', key(copy))
   gap()
-  say('The machine of ours that nobody holds:')
+  say('The leaked machine:')
   await stage.run('explain', key(unheld))
   const eligible = async (): Promise<boolean> => {
     const { findings } = await stage.ask<{ findings: FindingView[] }>('/v1/findings?state=open&code=orphan')
     const found = findings.find((one) => one.target.id === key(unheld))
     return found?.quarantine == null || Date.parse(found.quarantine.eligibleAt) <= Date.now()
   }
-  await until(`its quarantine of ${graceSeconds} s`, 20, eligible)
+  await until(`the ${graceSeconds} s quarantine`, 20, eligible)
   await stage.run('sweep', '--backend', 'sim')
   const gone = async (): Promise<boolean> => {
     const path = `/v1/explain/${encodeURIComponent(key(unheld))}`
     return (await stage.ask<{ explanation: ExplanationView }>(path)).explanation.verdict === 'gone'
   }
-  await until('the removal is under way', 20, gone)
+  await until('the deletion', 20, gone)
   await stage.run('explain', key(unheld))
-  await stage.run('simulate', 'list')
+  await stage.run('admin', 'simulate', 'list')
   gap()
   good(
-    'One machine was taken back: the one that was provably ours and that provably nobody held. The stranger was not touched; the copy is a finding, and waits for a person.',
+    'One machine was deleted: the orphan whose ownership was verified. The unmanaged machine was left alone, and the clone is a finding that needs manual review.',
   )
 }
 
 const finish = async (stage: Stage): Promise<void> => {
   heading('5. Nothing is left behind')
-  say('The third box is given up too, the coordinator is ended, and its folder is deleted.')
+  say('Release the third lease, stop the coordinator and delete its data folder.')
   if ((await newest(stage, 'third')).state === 'active') await stage.run('stop', 'third')
   const { instances } = await stage.ask<{ instances: InstanceView[] }>('/v1/instances')
   const live = instances.filter((one) => one.provider === 'process' && one.state !== 'terminated')
   const [folders, processes] = [stage.boxes().length, stage.processes()]
   await stage.clear()
-  output(`boxes: ${live.length}, folders of boxes: ${folders}, processes of boxes: ${processes}; ${stage.folder} is deleted\n`)
-  if (live.length + folders + processes > 0) throw new DemoError('something was left, and is cleared away now')
+  output(`boxes: ${live.length}, box folders: ${folders}, box processes: ${processes}; deleted ${stage.folder}\n`)
+  if (live.length + folders + processes > 0) throw new DemoError('leftovers were found and have been deleted')
 }
 
 const play = async (stage: Stage): Promise<void> => {
   const began = performance.now()
   say(
-    `Everything happens in ${stage.folder} and on port ${stage.port}, with a coordinator of its own. It takes less than a minute; Ctrl-C ends it and clears up.`,
+    `The demo runs its own coordinator in ${stage.folder} on port ${stage.port}. It takes less than a minute; Ctrl-C stops it and cleans up.`,
   )
   command(`export ${typed(Object.entries(stage.settings).map(([name, value]) => `${name}=${value}`))}`)
   command('leasehold serve &')

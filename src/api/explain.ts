@@ -46,19 +46,19 @@ const longestShown = 60
 /** The value as it came, cut short; what looks like a secret is replaced. */
 const shown = (value: unknown): string => {
   if (value === undefined) return 'nothing'
-  if (Array.isArray(value)) return 'a list'
+  if (Array.isArray(value)) return 'an array'
   if (typeof value === 'object' && value !== null) return 'an object'
   const written = redact(JSON.stringify(value))
   return written.length > longestShown ? `${written.slice(0, longestShown)}…` : written
 }
 
 const typeNames: Record<string, string> = {
-  string: 'text',
-  integer: 'a whole number',
+  string: 'a string',
+  integer: 'an integer',
   number: 'a number',
   boolean: 'true or false',
   object: 'an object',
-  array: 'a list',
+  array: 'an array',
   null: 'null',
 }
 
@@ -66,19 +66,19 @@ const wanted = (node: Node | undefined): string => {
   if (!node) return 'something else'
   if (node[expected] !== undefined) return node[expected]
   if (node.enum) return `one of ${node.enum.join(', ')}`
-  if (node.minimum !== undefined && node.maximum !== undefined) return `a whole number from ${node.minimum} to ${node.maximum}`
+  if (node.minimum !== undefined && node.maximum !== undefined) return `an integer from ${node.minimum} to ${node.maximum}`
   return [node.type ?? []]
     .flat()
     .map((type) => typeNames[type] ?? type)
     .join(' or ')
 }
 
-const places: Record<Part, string> = { body: 'field', query: 'query parameter', path: 'part of the path', headers: 'header' }
+const places: Record<Part, string> = { body: 'field', query: 'query parameter', path: 'path parameter', headers: 'header' }
 
 const unknownField = (part: Part, name: string, known: readonly string[]): string => {
   const meant = known.find((one) => one.toLowerCase() === name.toLowerCase())
   const hint =
-    meant !== undefined ? `did you mean "${meant}"?` : known.length === 0 ? 'none is taken here' : `known are ${known.join(', ')}`
+    meant !== undefined ? `did you mean "${meant}"?` : known.length === 0 ? 'none is accepted here' : `expected one of ${known.join(', ')}`
   return `unknown ${places[part]} ${shown(name)}; ${hint}`
 }
 
@@ -99,13 +99,11 @@ export const explain = (part: Part, violations: readonly Violation[], value: unk
   const first = violations.find((one) => one.keyword !== 'additionalProperties' && one.keyword !== 'boolean') ?? violations[0]
   const steps = stepsOf(first?.instancePath ?? '')
   if (steps.length === 0)
-    return part === 'body'
-      ? `the body must be a JSON object, not ${shown(value)}`
-      : `the ${part} is not as it should be: ${first?.message ?? 'malformed'}`
+    return part === 'body' ? `the body must be a JSON object, not ${shown(value)}` : `invalid ${part}: ${first?.message ?? 'malformed'}`
   const found = valueAt(value, steps)
   const node = nodeAt(shape, steps)
   // A query parameter that came twice is a list.
-  if (part === 'query' && Array.isArray(found)) return `${steps[0]}: came more than once; it must be ${wanted(node)}`
+  if (part === 'query' && Array.isArray(found)) return `${steps[0]}: was given more than once; it must be ${wanted(node)}`
   const name = steps.filter((step) => !/^\d+$/.test(step)).join('.')
   if (first?.keyword === 'minLength' && found === '') return `${name}: must not be empty`
   if (first?.keyword === 'minLength' || first?.keyword === 'maxLength') return `${name}: ${first.message}`

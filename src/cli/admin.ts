@@ -16,8 +16,8 @@ export const define = (command: Command, cli: Cli): void => {
   defineAudit(command.command('lease-audit'), cli)
   const leases = command
     .command('leases')
-    .summary('list the leases of everybody')
-    .description('Lists the leases of every owner, newest first.')
+    .summary('List the leases of all owners')
+    .description('List the leases of all owners, newest first.')
   defineList(leases, cli)
   examples(leases, 'admin leases --project default --limit 500')
   defineRelease(command.command('release'), cli)
@@ -29,16 +29,16 @@ const audit = (flags: Record<string, unknown>, rows: readonly AuditRow[]): numbe
 
 const defineAudit = (command: Command, cli: Cli): void => {
   command
-    .summary('leases that still owe a removal, checked at the provider')
+    .summary('Check leases with outstanding cleanup at their provider')
     .description(
-      'Lists the leases that still owe something, and what their provider says of them. Without --state every lease with a debt, live ones first.',
+      'List leases with outstanding cleanup, and the state of their resources at the provider. Without --state, list all of them, live ones first.',
     )
-    .option('--state <state>', `only this state: ${leaseStates.join(', ')}`)
-    .option('--provider <provider>', 'only this provider')
-    .option('--owner <owner>', 'only of this owner')
-    .option('--project <project>', 'only of this project')
-    .option('--limit <n>', 'at most so many (default 100)', wholeNumber(1, 500))
-    .option('--fail-on-live', 'exit 1 if any resource is there, or could not be looked at')
+    .option('--state <state>', `filter by state: ${leaseStates.join(', ')}`)
+    .option('--provider <provider>', 'filter by provider')
+    .option('--owner <owner>', 'filter by owner')
+    .option('--project <project>', 'filter by project')
+    .option('--limit <n>', 'maximum number of rows (default 100)', wholeNumber(1, 500))
+    .option('--fail-on-live', 'exit 1 if any resource exists or could not be checked')
   withJson(withConnection(command))
   examples(command, 'admin lease-audit', 'admin lease-audit --state expired --fail-on-live --json')
   act(command, async (flags) => {
@@ -71,8 +71,8 @@ const defineAudit = (command: Command, cli: Cli): void => {
           cell: (row) => (row.cloudState === null ? row.cloudStatus : `${row.cloudStatus} (${row.cloudState})`),
           style: (row) => (row.cloudStatus === 'missing' ? 'dim' : 'red'),
         },
-        { title: 'DEBT', cell: (row) => row.debt.join(',') },
-        { title: 'TRIES', cell: (row) => row.cleanupAttempts, align: 'right' },
+        { title: 'OUTSTANDING', cell: (row) => row.debt.join(',') },
+        { title: 'ATTEMPTS', cell: (row) => row.cleanupAttempts, align: 'right' },
         { title: 'RETRY', cell: (row) => relative(row.cleanupRetryAt, now) },
         { title: 'MESSAGE', cell: (row) => row.message ?? row.cleanupError },
       ],
@@ -80,19 +80,19 @@ const defineAudit = (command: Command, cli: Cli): void => {
         flags,
         audits,
         filter,
-        { none: 'no lease owes anything', one: 'lease that owes something', many: 'leases that owe something' },
+        { none: 'no leases with outstanding cleanup', one: 'lease with outstanding cleanup', many: 'leases with outstanding cleanup' },
         (limit) => read({ limit }),
       ),
     )
     const live = audit(flags, audits)
-    if (live !== null && live > 0) throw new CliError(`${live} of ${audits.length} resources are there or could not be looked at`)
+    if (live !== null && live > 0) throw new CliError(`${live} of ${audits.length} resources exist or could not be checked`)
   })
 }
 
 const defineRelease = (command: Command, cli: Cli): void => {
   command
-    .summary("end anybody's lease")
-    .description("Ends anybody's lease. Its box is removed unless it is kept; does not wait for that.")
+    .summary("Release any owner's lease")
+    .description("Release any owner's lease. Its box is deleted unless the lease was created with --keep. Does not wait for the deletion.")
     .argument('<id>')
   withJson(withConnection(withDelete(command)))
   examples(command, 'admin release lh_0123456789ab --delete')
@@ -106,10 +106,10 @@ const defineRelease = (command: Command, cli: Cli): void => {
 
 const defineDelete = (command: Command, cli: Cli): void => {
   command
-    .summary("end anybody's lease and remove its box now")
-    .description("Ends anybody's lease and waits while its box is removed.")
+    .summary("Release any owner's lease and delete its box now")
+    .description("Release any owner's lease and wait for its box to be deleted.")
     .argument('<id>')
-    .option('--force', 'taken for the sake of scripts; nothing is asked either way')
+    .option('--force', 'accepted for compatibility; the command never prompts')
   withJson(withConnection(command))
   examples(command, 'admin delete lh_0123456789ab')
   act(command, async (flags, id = '') => {
@@ -118,6 +118,6 @@ const defineDelete = (command: Command, cli: Cli): void => {
     const { lease } = (await cli.waiting(flags, 'Deleting the box', deleting)).body
     cli.show(flags, lease, () => describeLease(cli, lease))
     if (lease.cleanup.state === 'failed')
-      throw new CliError(`the removal of ${lease.id} failed: ${lease.cleanup.error ?? 'no reason given'}`, exitCodes.removalFailed)
+      throw new CliError(`failed to delete the box of ${lease.id}: ${lease.cleanup.error ?? 'no reason given'}`, exitCodes.removalFailed)
   })
 }

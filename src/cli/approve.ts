@@ -13,7 +13,7 @@ import { noProject } from '../model/sweep/plans.ts'
 
 /** @throws CliError exit 2 without a reason: what it deletes is asked about afterwards */
 export const approvalReason = (value: unknown): string => {
-  if (typeof value !== 'string' || value.trim() === '') throw usageError('say why: --reason TEXT')
+  if (typeof value !== 'string' || value.trim() === '') throw usageError('--reason TEXT is required')
   return value
 }
 
@@ -22,8 +22,8 @@ export const approve = async (client: Client, hash: string, reason: string): Pro
 
 export const approvedText = (plan: PlanView): string =>
   plan.project === noProject
-    ? `approved: ${counted(plan.removals.length, 'removal begins', 'removals begin')} once the quarantine has passed; what changes until then is dropped\nleasehold prune status   shows how far each is\n`
-    : `approved: ${counted(plan.removals.length, 'removal begins', 'removals begin')} on backend ${plan.project}/${plan.backend} with the sweep that was asked for; what changed since is dropped\nleasehold plans ${shortPlanId(plan.id)}   shows what became of each\n`
+    ? `Approved ${counted(plan.removals.length, 'removal')}. Deletion starts after the quarantine; resources that change before then are skipped.\nFollow progress: leasehold prune status\n`
+    : `Approved ${counted(plan.removals.length, 'removal')} on backend ${plan.project}/${plan.backend} and requested a sweep. Resources that changed since planning are skipped.\nFollow progress: leasehold plans ${shortPlanId(plan.id)}\n`
 
 /**
  * Shows what waits, and has the hash typed: a "y" is given without reading.
@@ -31,19 +31,20 @@ export const approvedText = (plan: PlanView): string =>
  */
 const askWhich = async (cli: Cli, client: Client, reason: unknown): Promise<{ hash: string; reason: unknown }> => {
   const { ask } = cli.io
-  if (ask === undefined) throw usageError('there is no terminal to ask on: name the plan by its hash, which "leasehold plans" shows')
+  if (ask === undefined) throw usageError('no terminal to prompt on: pass the plan ID, which "leasehold plans" lists')
   const { plans } = await client.get<{ plans: PlanView[] }>('/v1/plans', { query: { state: 'waiting' } })
-  if (plans.length === 0) throw new CliError('no plan waits; "leasehold sweep --plan" makes one', exitCodes.notFound)
+  if (plans.length === 0)
+    throw new CliError('no plan is waiting for approval; create one with "leasehold sweep --plan"', exitCodes.notFound)
   cli.io.err(plans.map((plan) => `${describePlan(cli, plan)}\n`).join(''))
-  const hash = (await ask('Type the hash of the plan to approve, at least its first 12 characters: ')).trim()
-  if (hash === '') throw usageError('no hash was typed: nothing is approved')
-  return { hash, reason: reason ?? (await ask('Why? It is kept in the audit: ')) }
+  const hash = (await ask('Hash of the plan to approve (at least 12 characters): ')).trim()
+  if (hash === '') throw usageError('no hash entered; nothing was approved')
+  return { hash, reason: reason ?? (await ask('Reason for the audit log: ')) }
 }
 
 export const define = (command: Command, cli: Cli): void => {
   command
-    .argument('[hash]', "the plan's id, or at least the first 12 characters of its hash; without it a terminal shows what waits, and asks")
-    .option('--reason <text>', 'why (needed); kept in the audit')
+    .argument('[hash]', 'plan ID, or at least 12 characters of its hash; if omitted, list waiting plans and prompt')
+    .option('--reason <text>', 'reason for the audit log (required)')
   withJson(withConnection(command))
   examples(command, 'plans approve', 'plans approve pl_3f9a1c0b7d22 --reason "the test cluster of May"')
   act(command, async (flags, given) => {

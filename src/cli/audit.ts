@@ -22,7 +22,7 @@ const mostDangling = 100
 
 const point = (name: string, flag: unknown): string | undefined => {
   if (typeof flag !== 'string') return undefined
-  if (parsePoint(flag) === null) throw usageError(`--${name} must be a number and a hash of 64 hex digits, as SEQ:HASH`)
+  if (parsePoint(flag) === null) throw usageError(`--${name} must be SEQ:HASH, a record number and 64 hex digits`)
   return flag
 }
 
@@ -58,13 +58,13 @@ const verifyAll = async (
 const danglingText = (cli: Cli, one: AuditVerificationView): string => {
   if (one.danglingCount === 0) return ''
   const more = one.danglingCount - one.dangling.length
-  const head = `\n${counted(one.danglingCount, 'call')} without a recorded answer; what became of ${one.danglingCount === 1 ? 'it' : 'them'} shows in the removal:\n`
+  const head = `\n${counted(one.danglingCount, 'call')} without a recorded response; see the removal for the outcome:\n`
   const table = cli.table<AuditDanglingView>(
     [
       { title: 'SEQ', cell: (row) => row.seq, align: 'right' },
       { title: 'AT', cell: (row) => row.at },
       { title: 'REMOVAL', cell: (row) => row.removalID },
-      { title: 'STATE', cell: (row) => row.removalState ?? 'there is none' },
+      { title: 'STATE', cell: (row) => row.removalState ?? 'not found' },
     ],
     one.dangling,
   )
@@ -73,14 +73,14 @@ const danglingText = (cli: Cli, one: AuditVerificationView): string => {
 
 const describe = (cli: Cli, one: AuditVerificationView): string => {
   const verdict = one.ok
-    ? paint(cli.io.colours, 'green', 'whole')
-    : paint(cli.io.colours, 'red', one.problem?.seq == null ? 'not well' : `broken at ${one.problem.seq}`)
+    ? paint(cli.io.colours, 'green', 'intact')
+    : paint(cli.io.colours, 'red', one.problem?.seq == null ? 'verification failed' : `broken at ${one.problem.seq}`)
   const now = cli.io.now()
   const waiting = one.unsealed.count === 0 ? 'none' : `${one.unsealed.count}, the oldest ${relative(one.unsealed.oldestAt, now)}`
   const fields = cli.fields([
     ['chain', verdict],
-    ['what', one.problem?.what],
-    ['wrong', one.problem?.message],
+    ['problem', one.problem?.what],
+    ['details', one.problem?.message],
     ['verified', `${counted(one.checked, 'record')}, ${one.from.seq === 0 ? 'from the first' : `after ${one.from.seq}`} to ${one.to.seq}`],
     ['head', pointText(one.head)],
     ['sealed', one.sealedAt],
@@ -88,19 +88,19 @@ const describe = (cli: Cli, one: AuditVerificationView): string => {
   ])
   const keep =
     one.ok && one.head.seq > 0
-      ? `\nKeep the head somewhere else; later this shows that nothing up to it was changed or cut off:\n  leasehold admin audit verify --expect ${pointText(one.head)}\n`
+      ? `\nStore the head hash elsewhere. To check later that no record up to it was changed or truncated:\n  leasehold admin audit verify --expect ${pointText(one.head)}\n`
       : ''
   return `${fields}${danglingText(cli, one)}${keep}`
 }
 
 const defineVerify = (command: Command, cli: Cli): void => {
   command
-    .summary('verify the chain over the audit')
+    .summary('Verify the hash chain of the audit log')
     .description(
-      'Works out every hash of the audit anew. Exit 0 if nothing was changed, left out, added or cut off, 1 if something was, with the first place. A call without a recorded answer is shown, and is no failure as long as its removal explains itself.',
+      'Recompute every hash of the audit log. Exit 0 if it is intact. Exit 1, naming the first bad record, if records were changed, removed, inserted or truncated. A provider call without a recorded response is listed, but is not an error if its removal accounts for it.',
     )
-    .option('--expect <seq:hash>', 'a head that was kept elsewhere: the chain must have it')
-    .option('--from <seq:hash>', 'verified before: go on from there')
+    .option('--expect <seq:hash>', 'require the chain to contain this previously saved head')
+    .option('--from <seq:hash>', 'resume from this previously verified record')
   withJson(withConnection(command))
   examples(command, 'admin audit verify', 'admin audit verify --json', `admin audit verify --expect 1042:${'0a'.repeat(32)}`)
   act(command, async (flags) => {
@@ -110,7 +110,7 @@ const defineVerify = (command: Command, cli: Cli): void => {
     const verifying = verifyAll(client, given, (now) => (progress = `Verified ${now.to.seq} of ${now.head.seq} records`))
     const result = await cli.waiting(flags, () => progress, verifying)
     cli.show(flags, result, (one) => describe(cli, one))
-    if (!result.ok) throw new CliError(result.problem?.message ?? 'the audit is not whole')
+    if (!result.ok) throw new CliError(result.problem?.message ?? 'the audit log failed verification')
   })
 }
 
@@ -140,13 +140,13 @@ const onWhat = (body: Record<string, unknown>): string => {
 const gist = ({ kind, body }: AuditRecordView): string => {
   switch (kind) {
     case 'intent':
-      return `about to remove ${textIn(inner(body, 'identity'), 'nativeId') ?? 'it'} (${textIn(body, 'cause') ?? 'no cause'})`
+      return `intent to delete ${textIn(inner(body, 'identity'), 'nativeId') ?? 'resource'} (${textIn(body, 'cause') ?? 'no cause'})`
     case 'outcome':
-      return [textIn(body, 'kind') ?? 'answered', textIn(body, 'error', 'why', 'by', 'permission')].filter((one) => one !== null).join(': ')
+      return [textIn(body, 'kind') ?? 'response', textIn(body, 'error', 'why', 'by', 'permission')].filter((one) => one !== null).join(': ')
     case 'proof':
-      return `${textIn(inner(body, 'absent'), 'nativeId') ?? 'it'} is absent: ${textIn(body, 'proof') ?? 'no proof given'}`
+      return `verified deletion of ${textIn(inner(body, 'absent'), 'nativeId') ?? 'resource'}: ${textIn(body, 'proof') ?? 'no evidence recorded'}`
     case 'operator':
-      return [`${textIn(body, 'action') ?? 'did something'}${onWhat(body)}`, textIn(body, 'reason')]
+      return [`${textIn(body, 'action') ?? 'unknown action'}${onWhat(body)}`, textIn(body, 'reason')]
         .filter((one) => one !== null && one !== '')
         .join(': ')
   }
@@ -154,11 +154,11 @@ const gist = ({ kind, body }: AuditRecordView): string => {
 
 const defineList = (command: Command, cli: Cli): void => {
   command
-    .summary('list audit records')
-    .description('Lists what was about to be deleted, what came of it, by what absence was known, and what operators did; newest first.')
-    .option('--removal <id>', 'only of this removal')
-    .option('--project <project>', 'only of this project')
-    .option('--limit <n>', 'at most so many (default 100)', wholeNumber(1, 500))
+    .summary('List audit records')
+    .description('List audit records, newest first: deletion intents, provider responses, verifications and operator actions.')
+    .option('--removal <id>', 'filter by removal')
+    .option('--project <project>', 'filter by project')
+    .option('--limit <n>', 'maximum number of rows (default 100)', wholeNumber(1, 500))
   withJson(withConnection(command))
   examples(command, 'admin audit list', 'admin audit list --removal rm_0190f3c2a1b47d4c8e5f60718293a4b5 --json')
   act(command, async (flags) => {
@@ -176,7 +176,7 @@ const defineList = (command: Command, cli: Cli): void => {
         { title: 'REMOVAL', cell: (one) => one.removalID },
         { title: 'REF', cell: (one) => one.ref },
         { title: 'ACTOR', cell: (one) => one.actor },
-        { title: 'WHAT', cell: gist },
+        { title: 'DETAILS', cell: gist },
       ],
       'no audit records',
     )

@@ -12,9 +12,9 @@ export const define = (command: Command, cli: Cli): void => {
 
   const list = command
     .command('list')
-    .summary('list backends')
-    .description('Lists backends; secrets in their configuration are not shown.')
-    .option('--project <project>', 'only of this project')
+    .summary('List backends')
+    .description('List backends. Secrets in their configuration are redacted.')
+    .option('--project <project>', 'filter by project')
   withJson(withConnection(list))
   examples(list, 'backend list --project web')
   act(list, async (flags) => {
@@ -41,9 +41,9 @@ export const define = (command: Command, cli: Cli): void => {
   const remove = command
     .command('remove')
     .alias('delete')
-    .summary('remove a backend')
-    .description('Removes a backend; what it still holds is drained first.')
-  remove.argument('<name>').option('--project <project>', 'its project')
+    .summary('Remove a backend')
+    .description('Remove a backend. Its remaining resources are drained first.')
+  remove.argument('<name>').option('--project <project>', 'project name')
   withJson(withConnection(remove))
   examples(remove, 'backend remove lab --project web')
   act(remove, async (flags, name = '') => {
@@ -51,17 +51,17 @@ export const define = (command: Command, cli: Cli): void => {
     const { body } = await client.call<{ backend?: BackendView }>('DELETE', `/v1/backends/${segment(name)}`, {
       query: { project: settings.project.value },
     })
-    cli.show(flags, body.backend ?? body, () => `backend ${name} is removed\n`)
+    cli.show(flags, body.backend ?? body, () => `Removed backend ${name}.\n`)
   })
 }
 
 /** Flags of `backend add` that stand for settings of the provider docker, because a path and an address need no quotes of JSON. */
 const dockerFlags = [
-  ['host', '--host <address>', "docker: the Engine's address: unix:///PATH, tcp://HOST:PORT or ssh://USER@HOST"],
-  ['tlsCa', '--tls-ca <file>', "docker, with tcp://: the authority's certificate, a file on the coordinator's machine"],
-  ['tlsCert', '--tls-cert <file>', 'docker, with tcp://: the certificate to show'],
-  ['tlsKey', '--tls-key <file>', 'docker, with tcp://: its key'],
-  ['image', '--image <image>', 'docker: the image that boxes are made of; it must be on the Engine'],
+  ['host', '--host <address>', 'docker: Engine address (unix:///PATH, tcp://HOST:PORT or ssh://USER@HOST)'],
+  ['tlsCa', '--tls-ca <file>', 'docker over tcp://: CA certificate, a file on the coordinator host'],
+  ['tlsCert', '--tls-cert <file>', 'docker over tcp://: client certificate'],
+  ['tlsKey', '--tls-key <file>', 'docker over tcp://: client key'],
+  ['image', '--image <image>', 'docker: image for boxes; must already be on the Engine'],
 ] as const
 
 const isDockerFlag = (key: string): boolean => dockerFlags.some(([own]) => own === key)
@@ -72,9 +72,9 @@ const dockerSettings = (flags: Flags, set: readonly (readonly [string, unknown])
     const value = flags[key]
     if (value === undefined) return []
     const name = usage.split(' ')[0]
-    if (flags['provider'] !== 'docker') throw usageError(`${name} is a setting of the provider docker`)
+    if (flags['provider'] !== 'docker') throw usageError(`${name} requires --provider docker`)
     if (value === '') throw usageError(`${name} must not be empty`)
-    if (set.some(([one]) => one === key)) throw usageError(`${name} and --set ${key} say the same: give one`)
+    if (set.some(([one]) => one === key)) throw usageError(`${name} and --set ${key} set the same value: use only one`)
     return [[key, value]]
   })
 
@@ -89,12 +89,12 @@ const jsonOrText = (text: string): unknown => {
 
 const defineAdd = (command: Command, cli: Cli): void => {
   command
-    .summary('add a backend')
-    .description('Adds a backend to a project.')
+    .summary('Add a backend')
+    .description('Add a backend to a project.')
     .argument('<name>')
-    .option('--provider <provider>', 'its provider (needed), such as process')
-    .option('--project <project>', 'the project that it is for')
-    .option('--set <key=value>', "a setting of the provider; may be repeated. Secrets don't belong on a command line", keyValue)
+    .option('--provider <provider>', 'provider (required): process, docker or simulated')
+    .option('--project <project>', 'project name')
+    .option('--set <key=value>', 'provider setting; repeatable. Do not pass secrets on the command line', keyValue)
     .option('--default', "make it the project's default")
   for (const [, usage, description] of dockerFlags) command.option(usage, description)
   withJson(withConnection(command))
@@ -105,7 +105,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
     'backend add far --provider docker --host ssh://ci@build.example --image debian:stable-slim',
   )
   act(command, async (flags, name = '') => {
-    if (!flags['provider']) throw usageError('say which: --provider PROVIDER')
+    if (!flags['provider']) throw usageError('--provider PROVIDER is required')
     // `--host` of other commands is where the coordinator listens.
     const { client, settings } = await cli.session(Object.fromEntries(Object.entries(flags).filter(([key]) => !isDockerFlag(key))))
     const given = Object.entries((flags['set'] ?? {}) as Record<string, string>).map(([key, value]) => [key, jsonOrText(value)] as const)
@@ -121,7 +121,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
     cli.show(
       flags,
       backend,
-      () => `backend ${backend.name} of project ${backend.project} is added${backend.isDefault ? ', as its default' : ''}\n`,
+      () => `Added backend ${backend.name} to project ${backend.project}${backend.isDefault ? ' as its default' : ''}.\n`,
     )
   })
 }

@@ -10,27 +10,27 @@ import { labelsText } from './support/text.ts'
 
 export const defineAdopt = (command: Command, cli: Cli): void => {
   command
-    .summary('take over a direct box that has no claim')
+    .summary('Adopt an unclaimed direct box')
     .description(
-      'Shows what is known of a direct box that "leasehold cleanup" reports, asks, and claims it for this repository. Deletes nothing.',
+      'Show the evidence for an unclaimed direct box that "leasehold cleanup" reported, ask for confirmation, and claim the box for this repository. Deletes nothing.',
     )
-    .argument('<id>', 'the id of its lease')
-    .option('--provider <provider>', 'where to look (default: every provider that was used from here)')
-    .option('--yes', "don't ask")
+    .argument('<id>', 'lease ID')
+    .option('--provider <provider>', 'provider to search (default: all providers used from this machine)')
+    .option('--yes', 'skip the confirmation')
   withJson(withConnection(command))
   examples(command, 'admin claims adopt lh_0123456789ab', 'admin claims adopt lh_0123456789ab --provider docker --yes')
   act(command, async (flags, leaseID = '') => {
-    if (!isLeaseId(leaseID)) throw usageError(`${JSON.stringify(leaseID)} is not a lease id; "leasehold cleanup --dry-run" shows the ids`)
+    if (!isLeaseId(leaseID)) throw usageError(`${JSON.stringify(leaseID)} is not a lease ID; "leasehold cleanup --dry-run" lists the IDs`)
     const { direct } = await cli.direct(await cli.settings(flags))
     const evidence = await direct.evidence(leaseID, flags['provider'] as string | undefined)
     if (!flags.json || !flags['yes']) cli.io.err(describe(cli, evidence))
     if (!flags['yes']) {
-      if (!cli.io.ask) throw usageError('nothing was adopted: there is no terminal to ask on. If this box is yours, repeat with --yes')
-      const said = await cli.io.ask('Adopt it? "stop" and "cleanup" on this machine can then delete it. [y/N] ')
+      if (!cli.io.ask) throw usageError('nothing was adopted: no terminal to prompt on. If this box is yours, rerun with --yes')
+      const said = await cli.io.ask('Adopt this box? "stop" and "cleanup" on this machine can then delete it. [y/N] ')
       if (!/^y(es)?$/i.test(said.trim())) throw new CliError('nothing was adopted')
     }
     const claim = await direct.adopt(evidence)
-    cli.show(flags, { claim, evidence }, () => `${claim.leaseID} (${claim.slug}) is now claimed from ${claim.repoRoot}\n`)
+    cli.show(flags, { claim, evidence }, () => `Adopted ${claim.leaseID} (${claim.slug}) into ${claim.repoRoot}.\n`)
   })
 }
 
@@ -46,9 +46,9 @@ const describe = (cli: Cli, one: AdoptionEvidence): string => {
       'evidence',
       one.madeBy === null
         ? 'the local database has this lease on record'
-        : `only the box itself: installation ${one.madeBy} made it, and the local database has no record of it. It may be somebody else's`,
+        : `labels only: created by installation ${one.madeBy}, with no record in the local database. The box may belong to another user`,
     ],
-    ['labels', one.labels === null ? 'none could be read; the box may be gone' : labelsText(one.labels)],
+    ['labels', one.labels === null ? 'unreadable; the box may have been deleted' : labelsText(one.labels)],
     ['cleanup would', one.labels === null ? null : `${action} it: ${why}`],
     ['replaces', one.replaces === null ? null : `claim revision ${one.replaces}`],
   ])

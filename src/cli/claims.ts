@@ -12,8 +12,8 @@ import { labelsText, relative } from './support/text.ts'
 export const define = (command: Command, cli: Cli): void => {
   const list = command
     .command('list')
-    .summary('list local claims')
-    .description('Lists the claims of this machine, and what is wrong with any of their files; exit code 2 if anything is.')
+    .summary('List local claims')
+    .description("List this machine's claims and any errors in their files. Exit 2 if a file is invalid.")
   withJson(withConnection(list))
   examples(list, 'admin claims list', 'admin claims list --json')
   act(list, async (flags) => {
@@ -42,7 +42,7 @@ export const define = (command: Command, cli: Cli): void => {
       'no claims',
     )
     for (const { file, problem } of problems) cli.warn(`${file} ${problem}`)
-    if (problemsOmitted > 0) cli.warn(`and ${problemsOmitted} more files that can't be used`)
+    if (problemsOmitted > 0) cli.warn(`and ${problemsOmitted} more invalid files`)
   })
   defineShow(command.command('show'), cli)
   defineAdopt(command.command('adopt'), cli)
@@ -61,13 +61,12 @@ const findClaim = (store: ClaimStore, key: string): Claim | undefined => {
 }
 
 const defineShow = (command: Command, cli: Cli): void => {
-  command.summary('show one claim').description('Shows one claim as its file has it.').argument('<id|slug>')
+  command.summary('Show a claim').description('Show the contents of a claim file.').argument('<id|slug>')
   withJson(withConnection(command))
   examples(command, 'admin claims show brave-otter', 'admin claims show lh_0123456789ab --json')
   act(command, async (flags, key = '') => {
     const claim = findClaim(openClaims((await cli.settings(flags)).data.value), key)
-    if (!claim)
-      throw new CliError(`there is no claim "${key}" on this machine; "leasehold admin claims list" shows all`, exitCodes.notFound)
+    if (!claim) throw new CliError(`claim "${key}" not found on this machine; see "leasehold admin claims list"`, exitCodes.notFound)
     cli.show(flags, claim, () =>
       cli.fields([
         ['lease', `${claim.leaseID} (${claim.slug})`],

@@ -12,17 +12,17 @@ import { printable } from './support/text.ts'
 export const define = (command: Command, cli: Cli): void => {
   command
     .description(
-      'Takes back direct boxes whose labels say that their time is up, and finishes interrupted creates and removals. ' +
-        'A box without a matching claim on this machine is only reported. Refused when a coordinator is configured.',
+      'Delete direct boxes that have expired according to their labels, and finish interrupted creates and removals. ' +
+        'A box without a matching claim on this machine is only reported. Not available when a coordinator is configured.',
     )
-    .option('--provider <provider>', 'only this provider (default: every one that was used from here)')
-    .option('--dry-run', 'print the same decisions, and change nothing')
-    .option('--wait-timeout <duration>', 'wait at most so long for the proof of each removal (default 30s)', positiveDuration)
+    .option('--provider <provider>', 'only this provider (default: all providers used from this machine)')
+    .option('--dry-run', 'print the decisions without changing anything')
+    .option('--wait-timeout <duration>', 'how long to wait for each deletion to be verified (default 30s)', positiveDuration)
   withJson(withConnection(command))
   examples(command, 'cleanup --dry-run', 'cleanup', 'cleanup --provider docker --json')
   command.addHelpText(
     'after',
-    '\nExit codes: 1 something could not be read or does not match its claim, 2 a coordinator is configured,\n5 a removal was not proved in time, 7 a removal failed.',
+    '\nExit codes:\n  1  a box could not be read or does not match its claim\n  2  a coordinator is configured\n  5  a deletion was not verified in time\n  7  a deletion failed',
   )
   act(command, async (flags) => {
     const settings = await cli.settings(flags)
@@ -43,10 +43,12 @@ export const define = (command: Command, cli: Cli): void => {
     for (const problem of report.problems) cli.warn(problem)
     for (const { leaseID, reason, outcome, error } of report.decisions) {
       if (reason === 'labels_unreadable')
-        cli.warn(`${leaseID} can't be judged without its labels; if it is done with, "leasehold stop ${leaseID}" clears it away`)
+        cli.warn(
+          `cannot classify ${leaseID} because its labels are unreadable; if it is no longer needed, delete it with "leasehold stop ${leaseID}"`,
+        )
       if (outcome !== 'failed' && outcome !== 'pending') continue
-      const what = outcome === 'failed' ? 'failed' : 'is not proved yet'
-      cli.warn(`the removal of ${leaseID} ${what}${error === null ? '' : `: ${error}`}. Its claim stays for the next cleanup`)
+      const what = outcome === 'failed' ? 'failed' : 'is not verified yet'
+      cli.warn(`deletion of ${leaseID} ${what}${error === null ? '' : `: ${error}`}. Its claim is kept, so the next cleanup retries`)
     }
     cli.say(summaryOf(report))
   })
@@ -58,8 +60,8 @@ const refuseCoordinator = (settings: Settings): void => {
   if (coordinator === null) return
   const setting = settings.url.value === null ? `the file ${readAdminToken(settings.data.value).file}` : settings.url.origin
   throw usageError(
-    `cleanup is for use without a coordinator, and ${coordinator.url} is configured by ${setting}. ` +
-      'A coordinator takes back its own leases ("leasehold sweep"). For direct leases, say that there is none: "leasehold cleanup --url none"',
+    `cleanup only works in direct mode, but coordinator ${coordinator.url} is configured by ${setting}. ` +
+      'The coordinator deletes its own leases (see "leasehold sweep"). For direct leases, run "leasehold cleanup --url none"',
   )
 }
 
@@ -71,9 +73,9 @@ const summaryOf = ({ decisions, dryRun }: CleanupReport): string => {
   const count = (action: CleanupRow['action']): number => decisions.filter((row) => row.action === action).length
   const chosen = count('delete') + count('forget')
   const rest = `${count('skip')} skipped, ${count('report')} reported`
-  if (dryRun) return `dry run, nothing was changed: ${chosen} to clear away, ${rest}`
-  if (chosen === 0) return `nothing to clear away, ${rest}`
-  return `${decisions.filter((row) => row.outcome === 'gone').length} of ${chosen} proved gone, ${rest}`
+  if (dryRun) return `dry run: ${chosen} to delete, ${rest}`
+  if (chosen === 0) return `nothing to delete, ${rest}`
+  return `${decisions.filter((row) => row.outcome === 'gone').length} of ${chosen} deletions verified, ${rest}`
 }
 
 const exitCodeOf = ({ decisions, problems }: CleanupReport): number => {

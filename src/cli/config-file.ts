@@ -28,7 +28,7 @@ const readText = (path: string): string | null => {
     return readFileSync(path, 'utf8')
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null
-    return refuse(`${path}: can't be read: ${messageOf(error)}`)
+    return refuse(`${path}: cannot read the file: ${messageOf(error)}`)
   }
 }
 
@@ -41,9 +41,9 @@ const parse = async (path: string, text: string): Promise<ConfigFile> => {
   if (fault) return refuse(`${path}:${lineOf(fault.pos[0])}: ${fault.message.split('\n')[0]}`)
   const entries: FileEntry[] = []
   if (document.contents === null) return { path, entries }
-  if (!isMap(document.contents)) return refuse(`${path}:1: must hold "key: value" lines`)
+  if (!isMap(document.contents)) return refuse(`${path}:1: expected a mapping of "key: value" lines`)
   for (const { key, value } of document.contents.items) {
-    if (!isScalar(key)) return refuse(`${path}:1: a key must be a plain word`)
+    if (!isScalar(key)) return refuse(`${path}:1: keys must be scalars`)
     // A number keeps its spelling (0123 is no port), and a token of digits only stays the text that it is.
     const plain = isScalar(value) ? (value.source ?? value.value) : value === null ? null : ((value as Node).toJS(document) as unknown)
     const empty = plain === null || (isScalar(value) && value.value === null)

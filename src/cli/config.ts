@@ -33,9 +33,9 @@ export const define = (command: Command, cli: Cli): void => {
   command
     .option('--host <address>', 'address that serve listens on')
     .option('--port <port>', 'port that serve listens on')
-    .addOption(new Option('--log-level <level>', 'least level that serve logs'))
-    .option('--project <project>', 'project of new leases')
-    .option('--allow-zero-grace', 'as for serve: a grace of 0 in delete mode is meant')
+    .addOption(new Option('--log-level <level>', 'minimum log level of serve'))
+    .option('--project <project>', 'project for new leases')
+    .option('--allow-zero-grace', 'as for serve: allow a grace period of 0 in delete mode')
   withJson(withConnection(withAppSet(command)))
   examples(command, 'admin config', 'admin config --json')
   act(command, async (flags) => {
@@ -58,7 +58,7 @@ export const define = (command: Command, cli: Cli): void => {
       flags['allowZeroGrace'] === true ? null : problemOf(() => readSweepSettings(cli.io.environment, providerNames, false)),
       problemOf(() => readPruneSettings(settings, cli.io.environment).warnings.forEach((one) => cli.warn(one))),
     ])
-      if (refused !== null) cli.warn(`serve refuses to start: ${refused}`)
+      if (refused !== null) cli.warn(`serve would fail to start: ${refused}`)
     cli.list(
       flags,
       [...rows, ...sweepRows(sweeps), ...rateRows(readRateSettings(cli.io.environment, providerNames))],

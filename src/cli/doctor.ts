@@ -15,14 +15,14 @@ import { connect, findCoordinator, readAdminToken } from './support/session.ts'
 import { stateStyle } from './support/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
-  command.option('--provider <provider>', 'without a coordinator: only this provider (default: every one that was used from here)')
+  command.option('--provider <provider>', 'in direct mode, check only this provider (default: all providers used from this machine)')
   withJson(withConnection(command))
   examples(command, 'doctor', 'doctor --json', 'doctor --direct --provider docker')
   act(command, async (flags) => {
     const settings = await cli.settings(flags)
     const provider = flags['provider'] as string | undefined
     const direct = flags['direct'] === true || !hasCoordinator(settings)
-    if (provider !== undefined && !direct) throw usageError('--provider is for direct leases: add --direct, or leave it out')
+    if (provider !== undefined && !direct) throw usageError('--provider only applies to direct mode: add --direct or omit --provider')
     const checks = [
       ...localChecks(settings),
       environmentCheck(cli),
@@ -53,36 +53,41 @@ const localChecks = (settings: Settings): DoctorCheck[] => [
 const environmentCheck = (cli: Cli): DoctorCheck => {
   const name = 'local environment'
   const unknown = unknownVariables(cli.io.environment, providerNames)
-  if (unknown.length === 0) return good(name, 'every LEASEHOLD_ variable of this shell is read by something')
-  return { name, level: 'warning', message: unknown.map(unknownVariableText).join('; '), remedy: 'correct it, or take it out' }
+  if (unknown.length === 0) return good(name, 'no unknown LEASEHOLD_ variables')
+  return { name, level: 'warning', message: unknown.map(unknownVariableText).join('; '), remedy: 'correct or unset the variable' }
 }
 
 const dataCheck = (folder: string): DoctorCheck => {
   const name = 'local data folder'
   const stat = statSync(folder, { throwIfNoEntry: false })
-  if (!stat) return good(name, `${folder} is not there yet; it is made when it is needed`)
+  if (!stat) return good(name, `${folder} does not exist yet; it is created on first use`)
   try {
     accessSync(folder, constants.R_OK | constants.W_OK | constants.X_OK)
   } catch {
     return {
       name,
       level: 'error',
-      message: `${folder} can't be read and written`,
-      remedy: 'give it to your user, or set LEASEHOLD_DATA to another folder',
+      message: `${folder} is not readable and writable`,
+      remedy: 'change its owner to your user, or set LEASEHOLD_DATA to another folder',
     }
   }
   if ((stat.mode & 0o077) === 0) return good(name, folder)
-  return { name, level: 'warning', message: `others may look into ${folder}`, remedy: `chmod 700 ${folder}` }
+  return { name, level: 'warning', message: `${folder} is accessible to other users`, remedy: `chmod 700 ${folder}` }
 }
 
 const tokenCheck = (data: string): DoctorCheck => {
   const name = 'local admin token'
   const admin = readAdminToken(data)
-  if (admin.kind === 'none') return good(name, `${admin.file} is not there: no coordinator was started with this data folder`)
+  if (admin.kind === 'none') return good(name, `${admin.file} does not exist: no coordinator has used this data folder`)
   if (admin.kind === 'unreadable')
     return { name, level: 'error', message: admin.why, remedy: 'run as the user who started the coordinator, or set LEASEHOLD_TOKEN' }
   if ((statSync(admin.file).mode & 0o077) === 0) return good(name, admin.file)
-  return { name, level: 'error', message: `others may read ${admin.file}`, remedy: `chmod 600 ${admin.file}, and replace the token` }
+  return {
+    name,
+    level: 'error',
+    message: `${admin.file} is readable by other users`,
+    remedy: `chmod 600 ${admin.file}, and replace the token`,
+  }
 }
 
 const claimsCheck = (data: string): DoctorCheck => {
@@ -92,7 +97,7 @@ const claimsCheck = (data: string): DoctorCheck => {
   return {
     name: 'local claims',
     level: 'warning',
-    message: `${counted(bad, 'claim file')} can't be used`,
+    message: `${counted(bad, 'claim file')} cannot be read`,
     remedy: 'see "leasehold admin claims list"',
   }
 }
@@ -109,10 +114,10 @@ const hasCoordinator = (settings: Settings): boolean => {
 const directChecks = async (cli: Cli, settings: Settings, provider: string | undefined): Promise<DoctorCheck[]> => {
   try {
     const { direct } = await cli.direct(settings)
-    return [good('coordinator', 'none is used: leases are direct'), ...(await direct.doctor(provider))]
+    return [good('coordinator', 'none (direct mode)'), ...(await direct.doctor(provider))]
   } catch (error) {
     if (error instanceof ApiError && error.status === 400) throw error
-    const remedy = `see that your user can read and write ${settings.data.value}, and that the database in it is whole`
+    const remedy = `check that your user can read and write ${settings.data.value} and that its database is not corrupt`
     return [{ name: 'direct leases', level: 'error', message: messageOf(error), remedy }]
   }
 }
@@ -136,7 +141,7 @@ const troubleOf = (error: unknown): { message: string; remedy: string } => {
       remedy: 'the token may have expired or been revoked: set LEASEHOLD_TOKEN to a valid one; see "leasehold admin config"',
     }
   if (error instanceof ApiError && error.status === 403)
-    return { message: error.what, remedy: 'the token may not ask this: use one with the role operator or admin' }
+    return { message: error.what, remedy: 'the token lacks permission: use one with the operator or admin role' }
   if (error instanceof ApiError) return { message: error.what, remedy: "see the coordinator's log" }
   return { message: error.what, remedy: error.remedy ?? 'see "leasehold admin config"' }
 }

@@ -14,10 +14,10 @@ const pollSeconds = 25
 
 export const define = (command: Command, cli: Cli): void => {
   command
-    .option('-f, --follow', 'stay and print what comes; with --json one object per line')
-    .option('--target <id|name>', 'only about this; it may be gone long since')
-    .option('--after <seq>', 'only what came after this one', wholeNumber(0))
-    .option('--limit <n>', 'at most so many: without --after the newest, with it the next', wholeNumber(1))
+    .option('-f, --follow', 'stream new events; with --json, one object per line')
+    .option('--target <id|name>', 'filter by target, including deleted ones')
+    .option('--after <seq>', 'only events after this sequence number', wholeNumber(0))
+    .option('--limit <n>', 'maximum number of events: the newest, or the next ones with --after', wholeNumber(1))
   withJson(withConnection(command))
   examples(command, 'events --target brave-otter', 'events --follow', 'events --limit 20', 'events --after 1200 --json')
   act(command, async (flags) => {
@@ -39,7 +39,7 @@ const requireKnown = async (client: Client, flags: Flags): Promise<void> => {
   const after = (flags['after'] as number | undefined) ?? 0
   if (after > 0 && (await readPage(client, flags, 0, 1, 0)).events.length > 0) return
   throw new CliError(
-    `no event that this token may see is about ${JSON.stringify(target)}: nothing of that id or name is known, or its events are no longer kept`,
+    `no events found for ${JSON.stringify(target)}: the ID or name is unknown, its events have expired, or this token cannot read them`,
     exitCodes.notFound,
   )
 }
@@ -97,13 +97,13 @@ const follow = async (cli: Cli, client: Client, flags: Flags, limit: number): Pr
       for (const event of page.events) cli.io.out(flags.json ? `${JSON.stringify(event)}\n` : line(cli, event))
       left -= page.events.length
       after = page.after
-      if (failures > 0) cli.say('the coordinator answers again')
+      if (failures > 0) cli.say('reconnected to the coordinator')
       failures = 0
       answered = true
     } catch (error) {
       const mayWork = error instanceof NoAnswer || (error instanceof ApiError && error.status >= 500)
       if (!mayWork || !answered) throw error
-      if (failures === 0) cli.warn(`${messageOf(error)}; trying on`)
+      if (failures === 0) cli.warn(`${messageOf(error)}; retrying`)
       failures += 1
       await sleep(Math.min(250 * 2 ** failures, 5000))
     }

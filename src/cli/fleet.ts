@@ -22,18 +22,18 @@ export const define = (command: Command, cli: Cli): void => {
 
 const defineCreate = (command: Command, cli: Cli): void => {
   command
-    .summary('keep boxes ready')
-    .description('Keeps boxes of a backend ready. "leasehold run --fleet NAME" takes one at once.')
+    .summary('Create a fleet')
+    .description('Create a warm pool of boxes. "leasehold run --fleet NAME" leases one without waiting for provisioning.')
     .argument('<name>')
-    .option('--size <number>', 'how many are to be ready (needed)', size)
-    .option('--backend <backend>', "one of the project's backends (default: its default)")
-    .option('--project <project>', 'its project')
-    .option('--ttl <duration>', 'what each must be able to give (default 90m, at most 22h)', wholeSeconds)
-    .option('--label <key=value>', 'a label of the boxes; may be repeated', keyValue)
+    .option('--size <number>', 'number of ready boxes to maintain (required)', size)
+    .option('--backend <backend>', "backend (default: the project's default backend)")
+    .option('--project <project>', 'project name')
+    .option('--ttl <duration>', 'lease TTL that each ready box must support (default 90m, maximum 22h)', wholeSeconds)
+    .option('--label <key=value>', 'label for the boxes; repeatable', keyValue)
   withJson(withConnection(command))
   examples(command, 'fleet create ci --size 5', 'fleet create nightly --size 2 --backend lab --ttl 4h')
   act(command, async (flags, name = '') => {
-    if (flags['size'] === undefined) throw usageError('say how many are to be ready: --size NUMBER')
+    if (flags['size'] === undefined) throw usageError('--size NUMBER is required')
     const { client, settings } = await cli.session(flags)
     const body = {
       name,
@@ -49,18 +49,16 @@ const defineCreate = (command: Command, cli: Cli): void => {
       flags,
       fleet,
       () =>
-        `fleet ${fleet.name} of project ${fleet.project} is made: ${counted(fleet.size, 'box is', 'boxes are')} kept ready on ${fleet.backend}\n`,
+        `Created fleet ${fleet.name} in project ${fleet.project}: a warm pool of ${counted(fleet.size, 'box', 'boxes')} on backend ${fleet.backend}.\n`,
     )
   })
 }
 
 const defineList = (command: Command, cli: Cli): void => {
   command
-    .summary('list fleets')
-    .description(
-      'Lists fleets: how many boxes are to be ready, are, and are on their way, why one that is held makes no more, and why boxes are set aside.',
-    )
-    .option('--project <project>', 'only of this project')
+    .summary('List fleets')
+    .description('List fleets with their target size and box counts, and the reason if provisioning is suspended or boxes are set aside.')
+    .option('--project <project>', 'filter by project')
   withJson(withConnection(command))
   examples(command, 'fleet list', 'fleet list --project web --json')
   act(command, async (flags) => {
@@ -78,13 +76,13 @@ const defineList = (command: Command, cli: Cli): void => {
         { title: 'STATE', cell: (one) => one.state, style: (one) => stateStyle(one.state) },
         { title: 'SIZE', cell: (one) => one.size, align: 'right' },
         { title: 'READY', cell: (one) => one.ready, align: 'right' },
-        { title: 'COMING', cell: (one) => one.coming, align: 'right' },
-        { title: 'TAKEN', cell: (one) => one.taken, align: 'right' },
-        { title: 'ENDING', cell: (one) => one.ending, align: 'right' },
-        { title: 'ASIDE', cell: (one) => one.setAside, align: 'right' },
+        { title: 'PENDING', cell: (one) => one.coming, align: 'right' },
+        { title: 'LEASED', cell: (one) => one.taken, align: 'right' },
+        { title: 'DELETING', cell: (one) => one.ending, align: 'right' },
+        { title: 'SET ASIDE', cell: (one) => one.setAside, align: 'right' },
         { title: 'TTL', cell: (one) => formatDuration(one.ttlSeconds * 1000) },
         { title: 'CREATED', cell: (one) => relative(one.createdAt, now) },
-        { title: 'WHY', cell: (one) => [one.heldWhy, one.setAsideWhy].filter((why) => why !== null).join('; ') || null },
+        { title: 'REASON', cell: (one) => [one.heldWhy, one.setAsideWhy].filter((why) => why !== null).join('; ') || null },
       ],
       'no fleets',
     )
@@ -93,21 +91,23 @@ const defineList = (command: Command, cli: Cli): void => {
 
 const defineScale = (command: Command, cli: Cli): void => {
   command
-    .summary('change how many are kept ready, pause a fleet, or let it go on')
-    .description('Changes how many boxes a fleet keeps ready. Any word but --pause ends a hold.')
+    .summary('Resize, pause or resume a fleet')
+    .description(
+      'Resize, pause or resume a fleet. Any change except --pause also resumes a fleet that was suspended after failures (state "held").',
+    )
     .argument('<name>')
-    .argument('[size]', 'how many are to be ready', (text: string) => {
+    .argument('[size]', 'number of ready boxes to maintain', (text: string) => {
       if (text === '') throw new InvalidArgumentError('It is empty.')
       return size(text) as unknown as string
     })
-    .option('--pause', 'make and replace nothing for now')
-    .option('--resume', 'go on, also after a hold')
-    .option('--project <project>', 'its project')
+    .option('--pause', 'stop creating and replacing boxes')
+    .option('--resume', 'resume a paused or suspended fleet')
+    .option('--project <project>', 'project name')
   withJson(withConnection(command))
   examples(command, 'fleet scale ci 10', 'fleet scale ci --pause', 'fleet scale ci --resume')
   act(command, async (flags, name = '', wanted) => {
-    if (flags['pause'] && flags['resume']) throw usageError('--pause and --resume contradict each other')
-    if (wanted === undefined && !flags['pause'] && !flags['resume']) throw usageError('say what changes: a size, --pause or --resume')
+    if (flags['pause'] && flags['resume']) throw usageError('--pause and --resume cannot be combined')
+    if (wanted === undefined && !flags['pause'] && !flags['resume']) throw usageError('specify a size, --pause or --resume')
     const { client, settings } = await cli.session(flags)
     const body = {
       ...(wanted === undefined ? {} : { size: Number(wanted) }),
@@ -117,16 +117,16 @@ const defineScale = (command: Command, cli: Cli): void => {
     const { fleet } = (
       await client.call<{ fleet: FleetView }>('PATCH', `/v1/fleets/${segment(name)}`, { body, query: { project: settings.project.value } })
     ).body
-    cli.show(flags, fleet, () => `fleet ${fleet.name} is ${fleet.state}: ${fleet.size} are to be ready, ${fleet.ready} are\n`)
+    cli.show(flags, fleet, () => `Updated fleet ${fleet.name} (${fleet.state}): ${fleet.ready} of ${fleet.size} boxes ready.\n`)
   })
 }
 
 const defineDelete = (command: Command, cli: Cli): void => {
   command
-    .summary('let a fleet drain')
-    .description('Deletes a fleet: what nobody holds is taken back, and leases on its boxes go on until they end.')
+    .summary('Drain and delete a fleet')
+    .description('Delete a fleet and its idle boxes. Leases on its other boxes continue until they end.')
     .argument('<name>')
-    .option('--project <project>', 'its project')
+    .option('--project <project>', 'project name')
   withJson(withConnection(command))
   examples(command, 'fleet delete ci --project web')
   act(command, async (flags, name = '') => {
@@ -138,7 +138,7 @@ const defineDelete = (command: Command, cli: Cli): void => {
     const held =
       fleet.taken === 0
         ? ''
-        : `; it drains until ${counted(fleet.taken, 'more is', 'more are')} neither leased nor retained ("leasehold explain ${fleet.name}" names them)`
-    cli.show(flags, fleet, () => `fleet ${fleet.name} is deleted, ${counted(left, 'box is', 'boxes are')} taken back${held}\n`)
+        : `; draining until ${counted(fleet.taken, 'other box is', 'other boxes are')} neither leased nor retained (see "leasehold explain ${fleet.name} --verbose")`
+    cli.show(flags, fleet, () => `Deleted fleet ${fleet.name}. Deleting ${counted(left, 'box', 'boxes')}${held}.\n`)
   })
 }

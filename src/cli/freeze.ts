@@ -19,18 +19,18 @@ export const lift = async (cli: Cli, flags: Flags): Promise<void> => {
 
 export const define = (command: Command, cli: Cli): void => {
   command
-    .option('--scope <scope>', 'only this scope (default: every one)')
-    .option('--reason <text>', 'why; shown wherever it stops something')
-    .option('--list', 'show what is frozen, and freeze nothing')
+    .option('--scope <scope>', 'only this scope (default: all scopes)')
+    .option('--reason <text>', 'reason, shown on every blocked deletion (required to freeze)')
+    .option('--list', 'list active freezes')
     .option('--lift', 'lift the freeze and resume deletions')
   withJson(withConnection(command))
   examples(command, 'freeze --reason "provider outage"', 'freeze --list', 'freeze --lift')
   act(command, async (flags) => {
     if (flags['lift'] && flags['list']) throw usageError('--lift and --list cannot be combined')
     if (flags['lift']) return await lift(cli, flags)
-    if (!flags['list'] && !flags['reason']) throw usageError('say why: --reason TEXT')
+    if (!flags['list'] && !flags['reason']) throw usageError('--reason TEXT is required')
     if (flags['list'] && (flags['reason'] !== undefined || flags['scope'] !== undefined))
-      throw usageError('--list only shows: leave out --scope and --reason')
+      throw usageError('--list cannot be combined with --scope or --reason')
     const { client, direct } = await cli.session(flags)
     if (!flags['list']) {
       const body = { ...(flags['scope'] === undefined ? {} : { scope: flags['scope'] }), reason: flags['reason'] }
@@ -39,11 +39,11 @@ export const define = (command: Command, cli: Cli): void => {
       const before = flags.json ? undefined : (await listFreezes(client)).find((one) => one.scope === scope)
       const answer = (await client.call<{ freeze?: FreezeView }>('POST', '/v1/freezes', { body })).body
       if (direct) cli.warn(guardNotHeld)
-      const what = scope === '*' ? 'every scope' : scope
+      const what = scope === '*' ? 'all scopes' : scope
       cli.show(flags, answer.freeze ?? answer, () =>
         before === undefined
-          ? `${what} is frozen: no removal begins until "leasehold freeze --lift"\n`
-          : `${what} was frozen already, by ${printable(before.createdBy)} since ${before.createdAt} (${printable(before.reason)}); this reason replaces that one\n`,
+          ? `Froze ${what}. No deletion starts until "leasehold freeze --lift${scope === '*' ? '' : ` --scope ${scope}`}".\n`
+          : `Updated the reason for the freeze of ${what}, set by ${printable(before.createdBy)} at ${before.createdAt} (was: ${printable(before.reason)}).\n`,
       )
       return
     }
@@ -53,12 +53,12 @@ export const define = (command: Command, cli: Cli): void => {
       flags,
       freezes,
       [
-        { title: 'SCOPE', cell: (one) => (one.scope === '*' ? 'every scope' : one.scope) },
+        { title: 'SCOPE', cell: (one) => (one.scope === '*' ? 'all scopes' : one.scope) },
         { title: 'REASON', cell: (one) => one.reason },
         { title: 'BY', cell: (one) => one.createdBy },
         { title: 'SINCE', cell: (one) => relative(one.createdAt, now) },
       ],
-      'nothing is frozen',
+      'no active freezes',
     )
   })
 }

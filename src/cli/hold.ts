@@ -14,8 +14,8 @@ const types = ['resource', 'instance', 'lease', 'project', 'scope'] as const
 export const define = (command: Command, cli: Cli): void => {
   defineAdd(command.command('add'), cli)
 
-  const list = command.command('list').summary('list holds').description('Lists the holds that stand.')
-  list.option('--all', 'removed and ended ones too')
+  const list = command.command('list').summary('List holds').description('List active holds.')
+  list.option('--all', 'include removed and expired holds')
   withJson(withConnection(list))
   examples(list, 'hold list', 'hold list --all')
   act(list, async (flags) => {
@@ -33,14 +33,14 @@ export const define = (command: Command, cli: Cli): void => {
         { title: 'REASON', cell: (one) => one.reason },
         { title: 'BY', cell: (one) => one.createdBy },
         { title: 'SINCE', cell: (one) => relative(one.createdAt, now) },
-        { title: 'UNTIL', cell: (one) => (one.until === null ? 'no end' : relative(one.until, now)) },
+        { title: 'UNTIL', cell: (one) => (one.until === null ? 'indefinite' : relative(one.until, now)) },
         ...(flags['all'] ? [{ title: 'REMOVED', cell: (one: HoldView) => relative(one.removedAt, now) }] : []),
       ],
       'no holds',
     )
   })
 
-  const remove = command.command('remove').alias('delete').summary('remove a hold').description('Removes a hold.').argument('<id>')
+  const remove = command.command('remove').alias('delete').summary('Remove a hold').description('Remove a hold.').argument('<id>')
   withJson(withConnection(remove))
   examples(remove, 'hold remove hd_0190f3c2a1b47d4c8e5f60718293a4b5')
   act(remove, async (flags, id = '') => {
@@ -49,7 +49,7 @@ export const define = (command: Command, cli: Cli): void => {
     const before = flags.json ? undefined : await findHold(client, id)
     const { body } = await client.call<{ hold?: HoldView }>('DELETE', `/v1/holds/${segment(id)}`)
     cli.show(flags, body.hold ?? body, () =>
-      before?.removedAt ? `hold ${id} was removed already, at ${before.removedAt}\n` : `hold ${id} is removed\n`,
+      before?.removedAt ? `Hold ${id} was already removed at ${before.removedAt}.\n` : `Removed hold ${id}.\n`,
     )
   })
 }
@@ -69,21 +69,21 @@ const typeOf = (target: string, said: unknown): (typeof types)[number] => {
 
 const defineAdd = (command: Command, cli: Cli): void => {
   command
-    .summary('keep something from being removed')
-    .description('Keeps a lease, an instance, a resource, a project or a scope from being removed.')
-    .argument('<target>', 'a lease by id or slug, an instance by id, a resource as provider/location/native-id; for others say --type')
+    .summary('Protect a resource from deletion')
+    .description('Protect a lease, instance, resource, project or scope from deletion.')
+    .argument('<target>', 'lease ID or slug, instance ID, or provider/location/native-id; other targets need --type')
     .option('--type <type>', types.join(', '))
-    .option('--reason <text>', 'why (needed); shown wherever the hold stops something')
-    .option('--for <duration>', 'how long (default: until it is removed)', wholeSeconds)
+    .option('--reason <text>', 'reason, shown on every blocked deletion (required)')
+    .option('--for <duration>', 'duration (default: until the hold is removed)', wholeSeconds)
   withJson(withConnection(command))
   examples(
     command,
-    'hold add brave-otter --reason "looking into a failure" --for 2h',
-    'hold add simulated/sim-a/i-3f9c2a51 --reason "whose is this?"',
-    'hold add machine:0f3a --type scope --reason "moving house"',
+    'hold add brave-otter --reason "debugging a failure" --for 2h',
+    'hold add simulated/sim-a/i-3f9c2a51 --reason "owner unknown"',
+    'hold add machine:0f3a --type scope --reason "account migration"',
   )
   act(command, async (flags, target = '') => {
-    if (!flags['reason']) throw usageError('say why: --reason TEXT')
+    if (!flags['reason']) throw usageError('--reason TEXT is required')
     const { client, direct } = await cli.session(flags)
     const targetType = typeOf(target, flags['type'])
     const targetID = targetType === 'lease' && !isLeaseId(target) ? (await getLease(client, target)).id : target
@@ -94,7 +94,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
     cli.show(
       flags,
       hold,
-      () => `hold ${hold.id} on ${hold.targetType} ${hold.targetID}${hold.until === null ? '' : ` until ${hold.until}`}\n`,
+      () => `Added hold ${hold.id} on ${hold.targetType} ${hold.targetID}${hold.until === null ? '' : ` until ${hold.until}`}.\n`,
     )
   })
 }

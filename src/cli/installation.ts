@@ -16,24 +16,24 @@ const describe = (cli: Cli, view: InstallationView): string => {
   const head = cli.fields([
     ['installation', view.installation],
     ['epoch', String(view.epoch)],
-    ['made', relative(view.createdAt, now)],
+    ['created', relative(view.createdAt, now)],
     ['adopted', view.adoptedAt === null ? null : relative(view.adoptedAt, now)],
     ['forked from', view.former.join(', ') || null],
-    ['lives in', view.place === null ? 'not looked yet' : printable(view.place)],
-    ['found in', view.place === view.found ? null : printable(view.found)],
+    ['recorded location', view.place === null ? 'not checked yet' : printable(view.place)],
+    ['current location', view.place === view.found ? null : printable(view.found)],
     ['key', `${keys.map((key) => key.id).join(', ') || 'none'}, ${view.keys.length - keys.length} retired`],
-    ['removals', view.stops.length === 0 ? 'go on' : 'stopped'],
+    ['removals', view.stops.length === 0 ? 'enabled' : 'stopped'],
   ])
   if (view.stops.length === 0) return head
   const stops = cli.table(
     [
-      { title: 'STOPPED', cell: (one) => (one.scope === '*' ? 'every scope' : one.scope) },
+      { title: 'STOPPED', cell: (one) => (one.scope === '*' ? 'all scopes' : one.scope) },
       { title: 'SINCE', cell: (one) => relative(one.since, now) },
-      { title: 'WHY', cell: (one) => one.why },
+      { title: 'REASON', cell: (one) => one.why },
     ],
     view.stops,
   )
-  return `${head}\n${stops}\nIf this database goes on: leasehold admin installation adopt --original-is-stopped --reason TEXT\nIf another one does:      leasehold admin installation fork --reason TEXT\n`
+  return `${head}\n${stops}\nIf this database is the primary: leasehold admin installation adopt --original-is-stopped --reason TEXT\nIf another database is:          leasehold admin installation fork --reason TEXT\n`
 }
 
 const defineShow = (command: Command, cli: Cli): void => {
@@ -51,11 +51,11 @@ const defineAct = (
   cli: Cli,
   given: { name: string; path: string; description: string; example: string; told: (view: InstallationView) => string },
 ): Command => {
-  const command = parent.command(given.name).description(given.description).option('--reason <text>', 'why; kept in the audit (required)')
+  const command = parent.command(given.name).description(given.description).option('--reason <text>', 'reason for the audit log (required)')
   withJson(withConnection(command))
   examples(command, given.example)
   return act(command, async (flags) => {
-    if (typeof flags['reason'] !== 'string') throw usageError('say why: --reason TEXT')
+    if (typeof flags['reason'] !== 'string') throw usageError('--reason TEXT is required')
     const { client } = await cli.session(flags)
     const body = {
       reason: flags['reason'],
@@ -73,24 +73,25 @@ export const define = (command: Command, cli: Cli): void => {
     name: 'adopt',
     path: '/v1/installation/adopt',
     description:
-      'This is the database that goes on: removals go on here. Two coordinators with one identity may both delete what the other one holds, so stop the one on the other database first, for good, and say so.',
+      "Make this database the primary and resume deletions. First stop the coordinator of the other database permanently: two coordinators with the same identity can delete each other's resources.",
     example: 'admin installation adopt --original-is-stopped --reason "restored after the disk of the old machine failed"',
-    told: (view) => `this database goes on as installation ${view.installation}, epoch ${view.epoch}: removals go on\n`,
-  }).option('--original-is-stopped', 'that no coordinator runs on the other database any more (required)')
+    told: (view) => `Adopted this database as installation ${view.installation}, epoch ${view.epoch}. Deletions resumed.\n`,
+  }).option('--original-is-stopped', 'confirm that no coordinator uses the other database (required)')
   defineAct(command, cli, {
     name: 'fork',
     path: '/v1/installation/fork',
     description:
-      'Another database goes on: this one becomes a new installation, which holds nothing. What it held stays as history and is never touched; its live leases end here.',
+      'Turn this copy of a database into a new, empty installation. Existing resources stay with the original installation and are never deleted from here. Their records remain as history, and live leases end in this database.',
     example: 'admin installation fork --reason "a copy for trying the new version"',
     told: (view) =>
-      `this database is installation ${view.installation} from now on and holds nothing; its coordinator begins anew. Nothing of ${view.former.at(-1) ?? 'the other one'} is touched\n`,
-  }).option('--always', 'also if removals are not stopped')
+      `Forked this database into the new, empty installation ${view.installation}. Its coordinator is restarting. Resources of ${view.former.at(-1) ?? 'the original installation'} will not be deleted.\n`,
+  }).option('--always', 'fork even if deletions are not stopped')
   defineAct(command, cli, {
     name: 'rotate-key',
     path: '/v1/installation/keys',
-    description: 'Make a new key for the keyed tag. What older keys made is verified on.',
-    example: 'admin installation rotate-key --reason "somebody left"',
-    told: (view) => `key ${view.keys.find((key) => key.retiredAt === null)?.id ?? 'none'} makes new tags from now on\n`,
+    description: 'Rotate the tag signing key. Existing signatures stay valid.',
+    example: 'admin installation rotate-key --reason "scheduled rotation"',
+    told: (view) =>
+      `Rotated the signing key. New tags are signed with key ${view.keys.find((key) => key.retiredAt === null)?.id ?? 'none'}.\n`,
   })
 }

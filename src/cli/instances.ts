@@ -10,9 +10,9 @@ import { relative, stateStyle } from './support/text.ts'
 export const define = (command: Command, cli: Cli): void => {
   command
     .argument('[id|ref]')
-    .option('--state <state>', 'only this state: pending, provisioning, idle, busy, terminating, terminated')
-    .option('--limit <n>', 'at most so many (default 100)', wholeNumber(1, 500))
-  withReportFilters(command, 'made')
+    .option('--state <state>', 'filter by state: pending, provisioning, idle, busy, terminating, terminated')
+    .option('--limit <n>', 'maximum number of rows (default 100)', wholeNumber(1, 500))
+  withReportFilters(command, 'created')
   withJson(withConnection(command))
   examples(
     command,
@@ -43,7 +43,7 @@ export const define = (command: Command, cli: Cli): void => {
         { title: 'NAME', cell: (one) => one.name },
         {
           title: 'STATE',
-          cell: (one) => (hasGivenUp(one) ? `${one.state} (given up)` : one.state),
+          cell: (one) => (hasGivenUp(one) ? `${one.state} (retries exhausted)` : one.state),
           style: (one) => stateStyle(hasGivenUp(one) ? 'gave-up' : one.state),
         },
         { title: 'PROJECT', cell: (one) => one.project },
@@ -81,7 +81,7 @@ const describe = (cli: Cli, instance: InstanceView): string => {
     ['created', instance.createdAt],
     ['changed', instance.changedAt],
     ['terminated', instance.terminatedAt],
-    ['given up', instance.gaveUpAt],
+    ['retries exhausted', instance.gaveUpAt],
     ['removal error', instance.removalError],
   ])
   if (instance.attempts.length === 0) return head

@@ -9,19 +9,15 @@ import { getLease, leasePath } from './support/leases.ts'
 import { examples, withConnection, withDelete, withJson } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {
-  const create = command.command('create').summary('create a lease').description('Creates a lease and waits until its box is ready.')
+  const create = command.command('create').summary('Create a lease').description('Create a lease and wait until its box is ready.')
   defineCreate(create, cli)
   examples(create, 'lease create --slug nightly --ttl 4h', 'lease create --json | jq -r .leaseToken')
 
-  const list = command.command('list').summary('list leases').description('Lists the leases that you may see, newest first.')
+  const list = command.command('list').summary('List leases').description('List the leases that this token can read, newest first.')
   defineList(list, cli)
   examples(list, 'lease list', 'lease list --state active --json')
 
-  const get = command
-    .command('get')
-    .summary('show one lease')
-    .description('Shows one lease. Reading it does not touch it.')
-    .argument('<id|slug>')
+  const get = command.command('get').summary('Show a lease').description('Show a lease without renewing it.').argument('<id|slug>')
   withJson(withConnection(get))
   examples(get, 'lease get brave-otter', 'lease get lh_0123456789ab --json')
   act(get, (flags, identifier = '') => showLease(cli, flags, identifier))
@@ -29,8 +25,8 @@ export const define = (command: Command, cli: Cli): void => {
   const heartbeat = command
     .command('heartbeat')
     .alias('touch')
-    .summary('say that it is still in use')
-    .description('Moves the idle clock of a lease.')
+    .summary('Renew a lease')
+    .description('Renew a lease by resetting its idle timeout.')
   defineHeartbeat(heartbeat, cli)
   examples(heartbeat, 'lease heartbeat brave-otter')
 
@@ -39,9 +35,9 @@ export const define = (command: Command, cli: Cli): void => {
 
 const defineRelease = (command: Command, cli: Cli): void => {
   command
-    .summary('end a lease')
+    .summary('Release a lease')
     .description(
-      'Ends a lease. Its box is removed unless the lease was made with --keep; does not wait for that. "leasehold stop" and its alias "leasehold release" remove also a kept box, and wait.',
+      'Release a lease without waiting. Its box is deleted unless the lease was created with --keep. "leasehold stop" also deletes a kept box, and waits.',
     )
     .argument('<id|slug>')
   withJson(withConnection(withDelete(command)))

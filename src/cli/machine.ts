@@ -4,4 +4,4 @@ import { define as defineCleanup } from './cleanup.ts'
 import type { Cli } from './support/cli.ts'
 
 export const define = (command: Command, cli: Cli): void =>
-  defineCleanup(command.command('cleanup').summary('the same as "leasehold cleanup"'), cli)
+  defineCleanup(command.command('cleanup').summary('Alias: use "leasehold cleanup"'), cli)

@@ -12,11 +12,11 @@ import { relative } from './support/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command
-    .argument('[id]', 'the id, or the first characters of its hash')
-    .option('--backend <backend>', 'only of this backend')
-    .option('--project <project>', 'only of this project')
-    .option('--state <state>', 'only waiting, approved, begun or dropped')
-    .option('--limit <n>', 'at most so many (default 100)', wholeNumber(1, 500))
+    .argument('[id]', 'plan ID, or a prefix of its hash')
+    .option('--backend <backend>', 'filter by backend')
+    .option('--project <project>', 'filter by project')
+    .option('--state <state>', 'filter by state: waiting, approved, begun or dropped')
+    .option('--limit <n>', 'maximum number of rows (default 100)', wholeNumber(1, 500))
   defineApprove(
     command.command('approve').summary('Approve a plan').description('Approve the deletions that a plan lists, and no others.'),
     cli,
@@ -24,12 +24,12 @@ export const define = (command: Command, cli: Cli): void => {
   const drop = command
     .command('cancel')
     .alias('drop')
-    .summary('take a plan back, as far as nothing of it was called')
+    .summary('Cancel a plan')
     .description(
-      'Takes back a plan that waits, or that was approved: what did not begin never does, and each removal that began without a call is closed. What it named is an orphan again, counted from the beginning. What was called already goes on; "freeze" stops that.',
+      'Cancel a waiting or approved plan. Pending deletions never start, and removals that have not called the provider yet are closed. Their resources become orphans again and restart quarantine. Deletions that already called the provider continue; "leasehold freeze" pauses those.',
     )
-    .argument('<hash>', "the plan's id, or at least the first 12 characters of its hash")
-    .option('--reason <text>', 'why (needed); kept in the audit')
+    .argument('<hash>', 'plan ID, or at least 12 characters of its hash')
+    .option('--reason <text>', 'reason for the audit log (required)')
   withJson(withConnection(drop))
   examples(drop, 'plans cancel pl_3f9a1c0b7d22 --reason "the wrong cluster"')
   act(drop, async (flags, hash = '') => {
@@ -40,7 +40,7 @@ export const define = (command: Command, cli: Cli): void => {
       flags,
       plan,
       () =>
-        `plan ${shortPlanId(plan.id)} is taken back; "leasehold admin removals list" shows what of it was called already, and goes on\n`,
+        `Cancelled plan ${shortPlanId(plan.id)}. Deletions that already called the provider continue: see "leasehold admin removals list".\n`,
     )
   })
 
@@ -72,10 +72,10 @@ export const define = (command: Command, cli: Cli): void => {
         { title: 'BACKEND', cell: (one) => `${one.project}/${one.backend}` },
         { title: 'REMOVALS', cell: (one) => one.removals.length, align: 'right' },
         { title: 'DROPPED', cell: (one) => one.dropped.length, align: 'right' },
-        { title: 'MADE BY', cell: (one) => one.madeBy },
+        { title: 'CREATED BY', cell: (one) => one.madeBy },
         { title: 'SEEN', cell: (one) => relative(one.seenAt, now) },
         { title: 'APPROVED BY', cell: (one) => one.approvedBy ?? '' },
-        { title: 'WHY', cell: (one) => one.why ?? 'asked for' },
+        { title: 'REASON', cell: (one) => one.why ?? 'requested' },
       ],
       await emptyText(flags, plans, filter, { none: 'no plans', one: 'plan' }, (limit) => read({ limit })),
     )

@@ -7,16 +7,16 @@ import { examples, withConnection, withJson } from './support/options.ts'
 import { relative } from './support/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
-  const create = command.command('create').summary('make a project').description('Makes a project.').argument('<name>')
+  const create = command.command('create').summary('Create a project').description('Create a project.').argument('<name>')
   withJson(withConnection(create))
   examples(create, 'admin project create web')
   act(create, async (flags, name = '') => {
     const { client } = await cli.session(flags)
     const { project } = (await client.call<{ project: ProjectView }>('POST', '/v1/projects', { body: { name } })).body
-    cli.show(flags, project, () => `project ${project.name} is made\n`)
+    cli.show(flags, project, () => `Created project ${project.name}.\n`)
   })
 
-  const list = command.command('list').summary('list projects').description('Lists projects.')
+  const list = command.command('list').summary('List projects').description('List projects.')
   withJson(withConnection(list))
   examples(list, 'admin project list --json')
   act(list, async (flags) => {
@@ -38,14 +38,14 @@ export const define = (command: Command, cli: Cli): void => {
 
   const remove = command
     .command('delete')
-    .summary('delete a project')
-    .description('Deletes a project that owns nothing live any more.')
+    .summary('Delete a project')
+    .description('Delete a project. It must have no live resources.')
     .argument('<name>')
   withJson(withConnection(remove))
   examples(remove, 'admin project delete web')
   act(remove, async (flags, name = '') => {
     const { client } = await cli.session(flags)
     const { body } = await client.call<{ project?: ProjectView }>('DELETE', `/v1/projects/${segment(name)}`)
-    cli.show(flags, body.project ?? body, () => `project ${name} is deleted\n`)
+    cli.show(flags, body.project ?? body, () => `Deleted project ${name}.\n`)
   })
 }

@@ -8,7 +8,7 @@ import { examples, withConnection, withJson } from './support/options.ts'
 
 export const removalText = (one: RemovalView): string =>
   [
-    `removal ${one.id} of ${one.name} is ${one.state}${one.stuck ? ' (stuck)' : ''}, ordered ${one.openedAt} (${one.cause})`,
+    `removal ${one.id} of ${one.name} is ${one.state}${one.stuck ? ' (stuck)' : ''}, requested ${one.openedAt} (${one.cause})`,
     ...one.members.map((member) => `  ${member.state.padEnd(8)}${member.kind} ${member.nativeID} in ${member.location}`),
     ...(one.reason === null ? [] : [`reason       ${one.reason}`]),
     ...(one.closedBy === null ? [] : [`closed       by ${one.closedBy}: ${one.closedReason ?? ''}`]),
@@ -21,21 +21,21 @@ export const removalText = (one: RemovalView): string =>
 /** What nobody looks for any more, by name: it may cost for as long as it is there. */
 const leftBehind = (one: RemovalView): string =>
   one.left.length === 0 && one.leftSeenAt !== null
-    ? 'its provider shows nothing of it any more'
+    ? 'The provider reports no remaining resources.'
     : one.left.length === 0
-      ? `what it leaves behind nobody knows by name: look in ${one.location} of ${one.scope} for what carries ref ${one.ref}`
-      : `it leaves behind${one.leftSeenAt === null ? ', as far as anybody knows' : ''}: ${one.left.join(', ')}`
+      ? `Remaining resources are unknown: search ${one.location} in ${one.scope} for resources tagged with ref ${one.ref}.`
+      : `Remaining resources${one.leftSeenAt === null ? ' (not confirmed by the provider)' : ''}: ${one.left.join(', ')}`
 
 const needed = (value: unknown, option: string): string => {
-  if (typeof value !== 'string' || value.trim() === '') throw usageError(`say it with ${option}`)
+  if (typeof value !== 'string' || value.trim() === '') throw usageError(`${option} is required`)
   return value
 }
 
 export const define = (command: Command, cli: Cli): void => {
   const show = command
     .command('show')
-    .summary('show a removal')
-    .description('Shows a removal with its members and its next step.')
+    .summary('Show a removal')
+    .description('Show a removal with its resources and next step.')
     .argument('<id>')
   withJson(withConnection(show))
   examples(show, 'admin removals show rm_0190f3c2a1b47d4c8e5f60718293a4b5')
@@ -48,11 +48,13 @@ export const define = (command: Command, cli: Cli): void => {
   const acknowledge = command
     .command('acknowledge')
     .alias('acknowledge-absence')
-    .summary('answer for what is gone, so that the removal goes on')
-    .description('Says that you know why a member of the group is gone. Each absence is read once more before anything else is touched.')
+    .summary('Acknowledge missing resources and resume the removal')
+    .description(
+      'Acknowledge that resources of the group were deleted outside Leasehold, and resume the removal. Each missing resource is checked again before anything else is deleted.',
+    )
     .argument('<id>')
-    .option('--fingerprint <hash>', 'of the removal as you looked at it (needed), or its first 12 digits')
-    .option('--reason <text>', 'why it is gone (needed); kept in the audit')
+    .option('--fingerprint <hash>', 'fingerprint from "admin removals show", or its first 12 digits (required)')
+    .option('--reason <text>', 'why the resources are missing, for the audit log (required)')
   withJson(withConnection(acknowledge))
   examples(
     acknowledge,
@@ -63,18 +65,18 @@ export const define = (command: Command, cli: Cli): void => {
     const { client } = await cli.session(flags)
     const answer = await client.call<{ removal: RemovalView }>('POST', `/v1/removals/${segment(id)}/acknowledge-absence`, { body })
     const { removal } = answer.body
-    cli.show(flags, removal, () => `the absence is acknowledged, and removal ${removal.id} goes on\n`)
+    cli.show(flags, removal, () => `Acknowledged the missing resources and resumed removal ${removal.id}.\n`)
   })
 
   const close = command
     .command('close')
-    .summary('end a removal that was given up, is held or waits for a person')
+    .summary('Close a failed or blocked removal without verifying deletion')
     .description(
-      'Ends a removal without proof: one that was given up or waits for a person, and of what a sweep found also one that is held, or of which no call was made yet. A sweep takes back what it left only where that is a whole group again; the rest stays for a person to end by hand, and "sweep", "status" and "admin lease-audit" name it for as long as it is there. Its provider is asked first what that is, for 15 s at most.',
+      'Close a removal without verifying deletion. Allowed if its retries are exhausted or it needs manual review; for an orphan, also if it is blocked or has not called the provider yet. The provider is first queried for remaining resources, for up to 15s. A sweep deletes those only if they form a complete group again. Otherwise delete them manually; "sweep", "status" and "admin lease-audit" report them while they exist.',
     )
     .argument('<id>')
-    .option('--reason <text>', 'why (needed); kept in the audit')
-    .option('--fingerprint <hash>', 'of the removal as you looked at it; without it, as it is')
+    .option('--reason <text>', 'reason for the audit log (required)')
+    .option('--fingerprint <hash>', 'fail unless the removal still has this fingerprint')
   withJson(withConnection(close))
   examples(close, 'admin removals close rm_0190f3c2a1b47d4c8e5f60718293a4b5 --reason "the account is closed"')
   act(close, async (flags, id = '') => {
@@ -82,6 +84,6 @@ export const define = (command: Command, cli: Cli): void => {
     const body = { reason: needed(flags['reason'], '--reason TEXT'), ...(typeof fingerprint === 'string' ? { fingerprint } : {}) }
     const { client } = await cli.session(flags)
     const { removal } = (await client.call<{ removal: RemovalView }>('POST', `/v1/removals/${segment(id)}/close`, { body })).body
-    cli.show(flags, removal, () => `removal ${removal.id} is closed; nothing is proved by that\n${leftBehind(removal)}\n`)
+    cli.show(flags, removal, () => `Closed removal ${removal.id} without verifying deletion.\n${leftBehind(removal)}\n`)
   })
 }

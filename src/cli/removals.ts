@@ -21,9 +21,9 @@ export const define = (command: Command, cli: Cli): void => {
 
 const defineList = (command: Command, cli: Cli): void => {
   command
-    .option('--stuck', 'only those that go no further without a person')
-    .option('--project <project>', 'only of this project')
-    .option('--limit <n>', 'at most so many (default 100)', wholeNumber(1, 500))
+    .option('--stuck', 'only removals that need manual review')
+    .option('--project <project>', 'filter by project')
+    .option('--limit <n>', 'maximum number of rows (default 100)', wholeNumber(1, 500))
   withJson(withConnection(command))
   examples(command, 'admin removals list', 'admin removals list --stuck -o json')
   act(command, async (flags) => {
@@ -45,7 +45,7 @@ const defineList = (command: Command, cli: Cli): void => {
         { title: 'CAUSE', cell: (one) => one.cause },
         { title: 'SINCE', cell: (one) => relative(one.openedAt, now) },
         {
-          title: 'LEFT',
+          title: 'REMAINING',
           cell: (one) => (one.members.length === 0 ? '-' : one.members.filter((member) => member.state !== 'gone').length),
           align: 'right',
         },

@@ -23,13 +23,13 @@ import { superviseCommand } from './support/supervise.ts'
 export const define = (command: Command, cli: Cli): void => {
   command
     .usage('[options] -- <command> [arguments...]')
-    .argument('[command...]', 'the command and its arguments, behind --')
+    .argument('[command...]', 'the command and its arguments, after --')
     .passThroughOptions()
-    .option('--id <id|slug>', 'run in this lease instead of a new one; it is not released at the end')
-    .option('--reclaim', "move another repository's claim on it here")
-    .option('--keep', 'leave the box when the command ends; "leasehold stop" removes it, "leasehold lease release" leaves it')
-    .option('--no-wait', "don't wait for proof of the removal (up to 30s)")
-    .option('-q, --quiet', 'no word of ours but warnings and errors')
+    .option('--id <id|slug>', 'run in an existing lease, which is not released afterwards')
+    .option('--reclaim', "take over the lease's claim from another repository")
+    .option('--keep', 'keep the lease and its box after the command exits; "leasehold stop" deletes it')
+    .option('--no-wait', 'do not wait (up to 30s) for the deletion to be verified')
+    .option('-q, --quiet', 'print only warnings and errors')
   withConnection(withLeaseOptions(command))
   examples(
     command,
@@ -40,7 +40,7 @@ export const define = (command: Command, cli: Cli): void => {
   )
   command.addHelpText(
     'after',
-    "\nExits with the command's status: 126 not executable, 127 not found, 128+n ended by signal n. 125 is a failure of run\nitself, 2 wrong usage, bad input or a claim of another repository.",
+    "\nExits with the command's status, or:\n  2      invalid usage or input, or another repository has claimed the lease\n  125    run itself failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
   )
   act(command, async (flags, ...words) => {
     cli.exitCode = await run(cli, flags, words)
@@ -49,7 +49,7 @@ export const define = (command: Command, cli: Cli): void => {
 
 const run = async (cli: Cli, flags: Flags, words: string[]): Promise<number> => {
   if (words.length === 0) throw usageError('no command: leasehold run [options] -- COMMAND')
-  if (words[0] === '') throw usageError("the command's name is empty: leasehold run [options] -- COMMAND")
+  if (words[0] === '') throw usageError('the command name is empty: leasehold run [options] -- COMMAND')
   refuseContradictions(flags)
   const session = await cli.session(flags).catch(ownFailure)
   if (session.direct) say(cli, flags, 'running in direct mode (no coordinator)')
@@ -68,7 +68,8 @@ const run = async (cli: Cli, flags: Flags, words: string[]): Promise<number> => 
     } finally {
       if (reused || flags['keep']) await markReady(cli, session, lease)
     }
-    if (reused) say(cli, flags, `lease ${lease.id} (${lease.slug}) goes on; end it with "leasehold stop ${named(flags, lease)}"`)
+    if (reused)
+      say(cli, flags, `lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${named(flags, lease)}"`)
     else if (flags['keep']) say(cli, flags, keptText(session, lease, named(flags, lease)))
     else await releaseAfterRun({ cli, session, keeper, lease, interrupts, wait: flags['wait'] !== false, quiet: flags['quiet'] === true })
     return status
@@ -85,8 +86,8 @@ const say = (cli: Cli, flags: Flags, text: string): void => {
 }
 
 const keptText = ({ direct }: Session, lease: LeaseView, name: string): string =>
-  `kept ${lease.id}: use it with "leasehold run --id ${name} -- COMMAND", end it with "leasehold stop ${name}"; ` +
-  (direct ? 'nothing else ends it' : `without a heartbeat it ends at ${lease.expiresAt}`)
+  `kept ${lease.id}: use it with "leasehold run --id ${name} -- COMMAND", release it with "leasehold stop ${name}"; ` +
+  (direct ? 'it is not deleted automatically' : `without a heartbeat it expires at ${lease.expiresAt}`)
 
 /** A direct box that stays is idle from now on (leases R98). Never throws: the command's status stands. */
 const markReady = async (cli: Cli, { direct }: Session, lease: LeaseView): Promise<void> => {
@@ -104,12 +105,12 @@ const onlyForNew = ['ttl', 'slug', 'provider', 'backend', 'fleet', 'project', 'l
 
 const refuseContradictions = (flags: Flags): void => {
   if (flags['id'] === undefined) {
-    if (flags['reclaim']) throw usageError('--reclaim moves the claim of an existing lease: it needs --id')
+    if (flags['reclaim']) throw usageError('--reclaim requires --id')
     return
   }
   if (flags['id'] === '') throw usageError('--id must not be empty')
   const wrong = onlyForNew.find((name) => flags[name] !== undefined)
-  if (wrong) throw usageError(`--${wrong} is for a new lease, --id names one that is there`)
+  if (wrong) throw usageError(`--${wrong} only applies to a new lease and cannot be combined with --id`)
 }
 
 const create = async (cli: Cli, session: Session, keeper: ClaimKeeper, flags: Flags, interrupts: Interrupts): Promise<LeaseView> => {
@@ -123,7 +124,7 @@ const reuse = async (cli: Cli, { client, direct }: Session, keeper: ClaimKeeper,
   const lease = await getLease(client, flags['id'] as string, keeper.store)
   if (hasEnded(lease)) {
     await keeper.settle(lease)
-    throw new CliError(`lease ${lease.id} (${lease.slug}) has ended: it is ${lease.state}`)
+    throw new CliError(`lease ${lease.id} (${lease.slug}) has ended (state ${lease.state})`)
   }
   if (lease.state === 'provisioning')
     throw new CliError(`lease ${lease.id} is not ready yet; wait with "leasehold status ${lease.id} --wait"`)
@@ -132,7 +133,7 @@ const reuse = async (cli: Cli, { client, direct }: Session, keeper: ClaimKeeper,
   const body = idle === undefined ? {} : { idleTimeoutSeconds: idle }
   if (!direct) await keeper.use(lease, intent)
   const touched = await (direct ? direct.touch(lease.id, { ...body, intent }) : beat(client, lease.id, body))
-  say(cli, flags, `lease ${touched.id} (${touched.slug}), in use again`)
+  say(cli, flags, `reusing lease ${touched.id} (${touched.slug})`)
   return touched
 }
 
@@ -149,7 +150,7 @@ const runInside = async (
   const answer = await readAccess(client, lease, early)
   const { access } = answer
   if (access.kind === 'none')
-    throw new CliError(`no command can run in lease ${lease.id} (${lease.slug}): ${access.why}`, exitCodes.runFailed)
+    throw new CliError(`cannot run commands in lease ${lease.id} (${lease.slug}): ${access.why}`, exitCodes.runFailed)
   const door = await cli.io.door(access)
   await direct?.touch(lease.id, { state: 'running' })
   early.throwIfAborted()
@@ -163,10 +164,9 @@ const runInside = async (
     client,
     lease,
     (why) => {
-      told ??= tell('running', `lease ${lease.id} has ended under the command: ${why}`)
+      told ??= tell('running', `lease ${lease.id} ended while the command was running: ${why}`)
     },
-    (error, last) =>
-      cli.warn(`a heartbeat failed, and is tried again; without one, lease ${last.id} may end at ${last.expiresAt}: ${messageOf(error)}`),
+    (error, last) => cli.warn(`heartbeat failed, retrying; lease ${last.id} may expire at ${last.expiresAt}: ${messageOf(error)}`),
   )
   try {
     const { status, unasked } = await superviseCommand(child, access, door, interrupts, (text) => say(cli, flags, text))
@@ -176,7 +176,7 @@ const runInside = async (
     await told
     return status
   } catch (error) {
-    if (flags['keep']) cli.warn(`lease ${lease.id} is kept; end it with "leasehold stop ${lease.id}"`)
+    if (flags['keep']) cli.warn(`kept lease ${lease.id}; release it with "leasehold stop ${lease.id}"`)
     throw error
   } finally {
     beats.stop()
@@ -192,15 +192,15 @@ const enter = (
   reused: boolean,
 ): ChildProcess => {
   const cwd = cli.io.folder
-  if (!existsSync(cwd)) throw new CliError(`the current folder ${cwd} is not there any more: change to another one`, exitCodes.runFailed)
+  if (!existsSync(cwd)) throw new CliError(`the working directory ${cwd} no longer exists: change to another one`, exitCodes.runFailed)
   try {
     const own = holder ? { LEASEHOLD_LEASE_TOKEN: holder.leaseToken } : {}
     const env = { ...cli.io.environment, ...own }
     return door.spawnInBox(access, words, { cwd, env, stdio: 'inherit', ...(holder ? { lease: holder.leaseID } : {}) })
   } catch (error) {
     // A lease of this command's own is released by it.
-    const advice = reused ? `; "leasehold stop ${lease.slug}" ends the lease` : ''
-    throw new CliError(`lease ${lease.id} (${lease.slug}) can't be entered: ${messageOf(error)}${advice}`, exitCodes.runFailed)
+    const advice = reused ? `; release the lease with "leasehold stop ${lease.slug}"` : ''
+    throw new CliError(`cannot enter the box of lease ${lease.id} (${lease.slug}): ${messageOf(error)}${advice}`, exitCodes.runFailed)
   }
 }
 

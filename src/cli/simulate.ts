@@ -57,7 +57,9 @@ const faultView = ({ operation, lengthMs, ...one }: Fault): FaultView => ({
 })
 
 const withPath = (command: Command): Command =>
-  withConnection(withJson(command.addOption(new Option('--path <file>', "the account's file (default: simulated.db in the data folder)"))))
+  withConnection(
+    withJson(command.addOption(new Option('--path <file>', 'simulated account file (default: simulated.db in the data folder)'))),
+  )
 
 /** Opens the account, works on it and closes it. Null: there is none, and `make` does not ask for one. */
 const withCloud = async <T>(
@@ -70,15 +72,15 @@ const withCloud = async <T>(
   const path = await pathOf(cli, flags)
   if (!existsSync(path)) {
     if (typeof flags['path'] === 'string' && (make === 'look' || !existsSync(dirname(path))))
-      throw usageError(`there is no such account file: ${path}${make === 'look' ? '' : ', nor its folder'}`)
+      throw usageError(`account file not found: ${path}${make === 'look' ? '' : ' (its folder does not exist)'}`)
     if (make === 'look') return null
-    if (typeof flags['path'] === 'string') cli.say(`made a new account in ${path}`)
+    if (typeof flags['path'] === 'string') cli.say(`created a new account in ${path}`)
   }
   let cloud: Cloud
   try {
     cloud = module.openCloud(path)
   } catch (error) {
-    throw new CliError(`the simulated account could not be opened: ${messageOf(error)}`)
+    throw new CliError(`failed to open the simulated account: ${messageOf(error)}`)
   }
   try {
     return work(cloud, module)
@@ -98,14 +100,14 @@ const pathOf = async (cli: Cli, flags: Flags): Promise<string> => {
 
 const noAccount = async (cli: Cli, flags: Flags): Promise<never> => {
   throw new CliError(
-    `there is no simulated account in ${await pathOf(cli, flags)}; "leasehold admin simulate launch" makes one`,
+    `no simulated account in ${await pathOf(cli, flags)}; create one with "leasehold admin simulate launch"`,
     exitCodes.notFound,
   )
 }
 
 const text = (flags: Flags, name: string): string => {
   const value = flags[name]
-  if (typeof value !== 'string' || value === '') throw usageError(`say the ${name}: --${name} ${name.toUpperCase()}`)
+  if (typeof value !== 'string' || value === '') throw usageError(`--${name} ${name.toUpperCase()} is required`)
   return value
 }
 
@@ -114,7 +116,7 @@ const placeOf = (flags: Flags, cloud: Cloud, defaults: readonly string[]): strin
   const location = text(flags, 'location')
   const known = [...new Set([...defaults, ...cloud.locations()])].toSorted()
   if (!known.includes(location))
-    throw usageError(`--location: there is no location ${JSON.stringify(location)}; there is ${known.join(', ')}`)
+    throw usageError(`--location: unknown location ${JSON.stringify(location)}; known locations: ${known.join(', ')}`)
   return location
 }
 
@@ -153,9 +155,9 @@ export const define = (command: Command, cli: Cli): void => {
   command.addHelpText(
     'after',
     `
-The provider "simulated" keeps its cloud in a file, and "simulate" changes it behind the coordinator's back. In short:
+The provider "simulated" stores its cloud in a file. These commands change that file directly, bypassing the coordinator:
   $ leasehold backend add sim --provider simulated
-  $ leasehold admin simulate launch --kind machine --location sim-a --name stranger
+  $ leasehold admin simulate launch --kind machine --location sim-a --name unmanaged
   $ leasehold admin simulate fault add --op delete --effect ignore`,
   )
   defineList(command.command('list'), cli)
@@ -165,8 +167,8 @@ The provider "simulated" keeps its cloud in a file, and "simulate" changes it be
   const fault = command
     .command('fault')
     .helpCommand(false)
-    .summary('make the cloud misbehave')
-    .description('Makes the cloud misbehave, and honest again.')
+    .summary('Inject, list or clear faults')
+    .description('Inject, list or clear faults in the simulated provider.')
   defineFaultAdd(fault.command('add'), cli)
   defineFaultList(fault.command('list'), cli)
   defineFaultClear(fault.command('clear'), cli)
@@ -175,8 +177,8 @@ The provider "simulated" keeps its cloud in a file, and "simulate" changes it be
 const defineList = (command: Command, cli: Cli): void => {
   withPath(
     command
-      .summary('list everything in it')
-      .description("Lists everything in the cloud, also what carries no tag, and what the provider's listings don't show yet."),
+      .summary('List all simulated resources')
+      .description('List all simulated resources, including untagged ones and those that provider listings do not show yet.'),
   )
   examples(command, 'admin simulate list', 'admin simulate list --json --path ./cloud.db')
   act(command, async (flags) => {
@@ -202,17 +204,17 @@ const defineList = (command: Command, cli: Cli): void => {
 
 const defineLaunch = (command: Command, cli: Cli): void => {
   command
-    .summary('make a resource by hand')
-    .description('Makes a resource as somebody else would: nothing fixed at its creation names an attempt of ours, whatever its tags say.')
+    .summary('Create a resource outside Leasehold')
+    .description('Create an unmanaged resource. Whatever its tags say, no immutable attribute links it to this installation.')
     .option('--kind <kind>', 'machine, disk, nic or ip')
-    .option('--location <location>', 'such as sim-a')
-    .option('--name <name>', 'for people; several may have the same')
-    .option('--tag <key=value>', 'a tag; may be given several times', keyValue)
-    .option('--ref <ref>', 'the same as --tag leasehold_ref=REF')
+    .option('--location <location>', 'location, such as sim-a')
+    .option('--name <name>', 'display name; need not be unique')
+    .option('--tag <key=value>', 'tag; repeatable', keyValue)
+    .option('--ref <ref>', 'shorthand for --tag leasehold_ref=REF')
   withPath(command)
   examples(
     command,
-    'admin simulate launch --kind machine --location sim-a --name stranger',
+    'admin simulate launch --kind machine --location sim-a --name unmanaged',
     'admin simulate launch --kind disk --location sim-b --name data --tag team=web --tag keep=true',
     'admin simulate launch --kind machine --location sim-a --name ghost --ref r0123456789a',
   )
@@ -221,7 +223,7 @@ const defineLaunch = (command: Command, cli: Cli): void => {
     const tags = (flags['tag'] ?? {}) as Record<string, string>
     if (ref === '') throw usageError('--ref must not be empty')
     if (typeof ref === 'string' && tags['leasehold_ref'] !== undefined)
-      throw usageError('--ref and --tag leasehold_ref say the same: give one')
+      throw usageError('--ref and --tag leasehold_ref set the same tag: use only one')
     const made = await withCloud(cli, flags, 'make', (cloud, { kinds, defaultLocations }) => {
       const kind = choice('kind', flags['kind'], kinds)
       const location = placeOf(flags, cloud, defaultLocations)
@@ -233,8 +235,8 @@ const defineLaunch = (command: Command, cli: Cli): void => {
 
 const defineCopy = (command: Command, cli: Cli): void => {
   command
-    .summary('copy a resource with its tags')
-    .description('Makes the same again under an id of its own. Tags are copied; what was fixed at creation is not, nor attachments.')
+    .summary('Clone a resource with its tags')
+    .description('Clone a resource under a new ID. Tags are copied; immutable attributes and attachments are not.')
     .argument('<id>')
   withPath(command)
   examples(command, 'admin simulate copy i-00000001')
@@ -246,38 +248,34 @@ const defineCopy = (command: Command, cli: Cli): void => {
 
 const defineRemove = (command: Command, cli: Cli): void => {
   command
-    .summary('remove a resource by hand')
+    .summary('Delete a resource outside Leasehold')
     .description(
-      "Removes a resource at once and behind Leasehold's back. What stands on something that is there can't be removed before it.",
+      'Delete a resource immediately, bypassing Leasehold. An attached resource cannot be deleted before the one it is attached to.',
     )
     .argument('<id>')
   withPath(command)
   examples(command, 'admin simulate remove i-00000001')
   act(command, async (flags, id = '') => {
     const ending = (await withCloud(cli, flags, 'look', (cloud) => cloud.end(id))) ?? (await noAccount(cli, flags))
-    if (ending.kind === 'absent') throw new CliError(`there is no resource ${id} in ${await pathOf(cli, flags)}`, exitCodes.notFound)
-    if (ending.kind === 'blocked') throw new CliError(`${id} is attached to ${ending.by}: remove that first`)
-    cli.show(flags, { id, outcome: ending.kind }, () =>
-      ending.kind === 'ended' ? `${id} is removed\n` : `the removal of ${id} is under way\n`,
-    )
+    if (ending.kind === 'absent') throw new CliError(`resource ${id} not found in ${await pathOf(cli, flags)}`, exitCodes.notFound)
+    if (ending.kind === 'blocked') throw new CliError(`${id} is attached to ${ending.by}, which must be deleted first`)
+    cli.show(flags, { id, outcome: ending.kind }, () => (ending.kind === 'ended' ? `Deleted ${id}.\n` : `Started deleting ${id}.\n`))
   })
 }
 
 const defineFaultAdd = (command: Command, cli: Cli): void => {
   command
-    .summary('make calls fail, hang or lie')
-    .description('Makes calls of the provider fail, hang, come late or lie, until it is cleared or has struck often enough.')
+    .summary('Inject a fault')
+    .description(
+      'Make provider calls fail, hang, respond late or return wrong results, until the fault is cleared or its count is used up.',
+    )
     .option('--op <operation>', 'create, list, get, delete, wipe or tag')
     .option(
       '--effect <effect>',
       'error-before, error-after, hang, slow, lag, ignore, denied, not-found, fail-page, empty-page, repeat-page or throttle',
     )
-    .option('--count <number>', 'how often it strikes (default: until cleared)', wholeNumber(1))
-    .option(
-      '--for <duration>',
-      'how long one strike lasts: of slow and lag (needed) and hang; of throttle, when to come again',
-      positiveDuration,
-    )
+    .option('--count <number>', 'number of times to trigger (default: until cleared)', wholeNumber(1))
+    .option('--for <duration>', 'delay for slow and lag (required) and for hang; retry-after time for throttle', positiveDuration)
     .option('--page <number>', 'only this page of a listing', wholeNumber(1))
     .option('--location <location>', 'only in this location')
     .option('--kind <kind>', 'only for this kind: machine, disk, nic or ip')
@@ -290,14 +288,7 @@ const defineFaultAdd = (command: Command, cli: Cli): void => {
   )
   command.addHelpText(
     'after',
-    `
-  error-before  an error, and nothing was done        denied       the permission is missing
-  error-after   it was done, and an error is answered throttle     too many requests
-  hang          neither done nor answered             fail-page    a page of a listing fails
-  slow          done and answered so much later       empty-page   an empty page before the real one
-  lag           listings don't show new things yet    repeat-page  a page comes twice
-  ignore        a deletion is accepted and never happens
-                                                      not-found    it is answered that nothing is there`,
+    '\nValues of --effect:\n  error-before  fail without acting\n  error-after   act, then return an error\n  hang          neither act nor respond\n  slow          act and respond after a delay\n  lag           omit new resources from listings\n  ignore        accept a deletion but never perform it\n  denied        return a permission error\n  not-found     report that the resource does not exist\n  throttle      return a rate limit error\n  fail-page     fail one page of a listing\n  empty-page    return an empty page before the real one\n  repeat-page   return a page twice',
   )
   act(command, async (flags) => {
     const fault = await withCloud(
@@ -332,7 +323,7 @@ const describe = (one: FaultView): string => {
 }
 
 const defineFaultList = (command: Command, cli: Cli): void => {
-  withPath(command.summary('list faults').description('Lists the faults that still strike.'))
+  withPath(command.summary('List faults').description('List active faults.'))
   examples(command, 'admin simulate fault list')
   act(command, async (flags) => {
     const faults = ((await withCloud(cli, flags, 'look', (cloud) => cloud.faults())) ?? []).map(faultView)
@@ -347,19 +338,19 @@ const defineFaultList = (command: Command, cli: Cli): void => {
         { title: 'KIND', cell: (one) => one.kind },
         { title: 'LOCATION', cell: (one) => one.location },
         { title: 'PAGE', cell: (one) => one.page },
-        { title: 'STRUCK', cell: (one) => one.struck, align: 'right' },
-        { title: 'LEFT', cell: (one) => one.remaining ?? 'until cleared' },
+        { title: 'TRIGGERED', cell: (one) => one.struck, align: 'right' },
+        { title: 'REMAINING', cell: (one) => one.remaining ?? 'until cleared' },
       ],
-      'no faults: the cloud is honest',
+      'no active faults',
     )
   })
 }
 
 const defineFaultClear = (command: Command, cli: Cli): void => {
-  withPath(command.summary('remove all faults').description('Removes all faults: the cloud is honest again.'))
+  withPath(command.summary('Clear all faults').description('Clear all faults.'))
   examples(command, 'admin simulate fault clear')
   act(command, async (flags) => {
     const cleared = (await withCloud(cli, flags, 'look', (cloud) => cloud.clearFaults())) ?? 0
-    cli.show(flags, { cleared }, () => `${cleared} ${cleared === 1 ? 'fault is' : 'faults are'} cleared\n`)
+    cli.show(flags, { cleared }, () => `Cleared ${cleared} ${cleared === 1 ? 'fault' : 'faults'}.\n`)
   })
 }

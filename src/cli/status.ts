@@ -22,14 +22,14 @@ const defaultWaitMs = 300_000
 export const define = (command: Command, cli: Cli): void => {
   command
     .argument('[id|slug]')
-    .option('--id <id|slug>', 'the lease, in place of the argument')
-    .option('--wait', 'until the lease is ready, or until nothing of an ended one is left')
-    .option('--wait-timeout <duration>', 'wait at most so long (default 5m); exit code 5 then', positiveDuration)
+    .option('--id <id|slug>', 'the lease (alternative to the argument)')
+    .option('--wait', 'wait until the lease is ready or, if it has ended, until its box is deleted')
+    .option('--wait-timeout <duration>', 'how long to wait before exiting with 5 (default 5m)', positiveDuration)
   withJson(withConnection(command))
   examples(command, 'status', 'status brave-otter', 'status brave-otter --wait --wait-timeout 2m --json')
   act(command, async (flags, argument) => {
     if (argument !== undefined || flags['id'] !== undefined) return await ofLease(cli, flags, identifierOf(argument, flags['id']))
-    if (flags['wait'] || flags['waitTimeout'] !== undefined) throw usageError('--wait waits for a lease: name it')
+    if (flags['wait'] || flags['waitTimeout'] !== undefined) throw usageError('--wait requires a lease ID or slug')
     const { client } = await cli.session(flags)
     const { status } = await client.get<{ status: StatusView }>('/v1/status')
     cli.show(flags, status, () => describeCoordinator(cli, client.url, status))
@@ -38,7 +38,7 @@ export const define = (command: Command, cli: Cli): void => {
 
 const ofLease = async (cli: Cli, flags: Flags, identifier: string): Promise<void> => {
   if (!flags['wait']) {
-    if (flags['waitTimeout'] !== undefined) throw usageError('--wait-timeout goes with --wait')
+    if (flags['waitTimeout'] !== undefined) throw usageError('--wait-timeout requires --wait')
     return await showLease(cli, flags, identifier)
   }
   const session = await cli.session(flags)
@@ -50,7 +50,7 @@ const ofLease = async (cli: Cli, flags: Flags, identifier: string): Promise<void
   await settleAll(keeper, [lease])
   if (!settled)
     throw new CliError(
-      `lease ${lease.id} is still ${hasEnded(lease) ? 'being removed' : lease.state} after ${limitMs / 1000} s`,
+      `lease ${lease.id} is still ${hasEnded(lease) ? 'being deleted' : lease.state} after ${limitMs / 1000} s`,
       exitCodes.waitTimeout,
     )
   if (lease.state === 'failed')
@@ -87,15 +87,15 @@ const counts = (numbers: Record<string, number>): string =>
 const troubleText = (one: TroubleView, nowMs: number): string =>
   `${one.removalID} of ${one.name}${one.leaseID === null ? '' : ` (${one.leaseID})`}: ${one.error ?? 'no reason recorded'}${
     one.state === 'gave-up'
-      ? '; nothing tries it any more'
-      : `; failed ${counted(one.failures, 'time')} in a row${one.retryAt === null ? '' : `, next try ${relative(one.retryAt, nowMs)}`}`
+      ? '; retries exhausted'
+      : `; failed ${counted(one.failures, 'time')} in a row${one.retryAt === null ? '' : `, next retry ${relative(one.retryAt, nowMs)}`}`
   }`
 
 const operationNames = { all: 'all calls', create: 'creates', read: 'reads and listings', delete: 'deletions' } as const
 
 const budgetText = (one: BudgetView, nowMs: number): string => {
-  const rate = one.callsPerSecond === null ? null : `${Number(one.callsPerSecond.toPrecision(2))} a second`
-  const blocked = one.blockedUntil === null ? null : `none until ${one.blockedUntil}`
+  const rate = one.callsPerSecond === null ? null : `${Number(one.callsPerSecond.toPrecision(2))} per second`
+  const blocked = one.blockedUntil === null ? null : `paused until ${one.blockedUntil}`
   const throttled = one.throttledAt === null ? null : `throttled ${relative(one.throttledAt, nowMs)}`
   return `${one.scope}, ${operationNames[one.operation]}: ${[rate, blocked, throttled].filter((part) => part !== null).join(', ')}`
 }
@@ -111,7 +111,7 @@ const waitingText = ({ creates, removals, sweeps }: StatusView['waiting']): stri
 
 /** case H8: whose clock is wrong judges nothing by it, and is shown. */
 const clockText = (skewMs: number): string =>
-  Math.abs(skewMs) < 1000 ? 'agrees' : `${skewMs > 0 ? '+' : '-'}${briefDuration(Math.abs(skewMs))}`
+  Math.abs(skewMs) < 1000 ? 'in sync' : `${skewMs > 0 ? '+' : '-'}${briefDuration(Math.abs(skewMs))}`
 
 const locksText = ({ locksOf }: ReplicaView, nowMs: number): string =>
   locksOf.map(({ pipeline, count, oldestRenewedAt }) => `${count} ${pipeline} (${relative(oldestRenewedAt, nowMs)})`).join(', ') || 'none'
@@ -131,25 +131,28 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
     ['removals', counts(status.counts.removals)],
     ['open findings', status.counts.findings],
     [
-      'needs a person',
+      'needs review',
       status.forPerson.length === 0
         ? null
-        : `${status.forPerson.map((code) => `${status.findingsByCode[code] ?? 0} ${code}`).join(', ')}: leasehold findings --state open`,
+        : `${status.forPerson.map((code) => `${status.findingsByCode[code] ?? 0} ${code}`).join(', ')}: leasehold findings`,
     ],
-    ...status.troubles.map((one): [string, string] => [one.state === 'gave-up' ? 'given up' : 'fails', printable(troubleText(one, now))]),
+    ...status.troubles.map((one): [string, string] => [
+      one.state === 'gave-up' ? 'retries exhausted' : 'failing',
+      printable(troubleText(one, now)),
+    ]),
     ...status.sweeps
       .filter((one) => one.backends > 0 && url !== directAddress)
       .map((one): [string, string] => [
         'sweeps',
-        `${printable(one.provider)}: ${one.canList ? `${one.mode} (${printable(one.origin)}), every ${briefDuration(one.intervalSeconds * 1000)}` : 'none: it can not list'}`,
+        `${printable(one.provider)}: ${one.canList ? `${one.mode} (${printable(one.origin)}), every ${briefDuration(one.intervalSeconds * 1000)}` : 'none (the provider cannot list resources)'}`,
       ]),
-    ['frozen', status.freezes.map(({ scope, reason }) => `${scope === '*' ? 'everything' : scope} (${reason})`).join(', ')],
+    ['frozen', status.freezes.map(({ scope, reason }) => `${scope === '*' ? 'all scopes' : scope} (${reason})`).join(', ')],
     ...status.stops.map((one): [string, string] => [
       'stopped',
-      `removals in ${one.scope === '*' ? 'every scope' : printable(one.scope)}: ${printable(one.why)}; see "leasehold admin installation"`,
+      `removals in ${one.scope === '*' ? 'all scopes' : printable(one.scope)}: ${printable(one.why)}; see "leasehold admin installation"`,
     ]),
     ...status.budgets.map((one): [string, string] => ['rate', printable(budgetText(one, now))]),
-    ['wait for a rate', waitingText(status.waiting)],
+    ['rate-limited', waitingText(status.waiting)],
     ...status.circuits.map((one): [string, string] => ['circuit', printable(`${one.scope}: ${circuitText(one)}`)]),
   ])
   if (url === directAddress) return head

@@ -7,7 +7,7 @@ import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes } from './support/errors.ts'
 import { ApiError, type Client } from './support/http.ts'
 import { identifierOf } from './support/lease-actions.ts'
-import { describeLease, directRetry } from './support/lease-text.ts'
+import { blockedText, describeLease, directRetry } from './support/lease-text.ts'
 import { getLease, hasFailed, leasePath, waitForRemoval } from './support/leases.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { proofMs } from './support/release-after-run.ts'
@@ -15,21 +15,21 @@ import { proofMs } from './support/release-after-run.ts'
 export const define = (command: Command, cli: Cli): void => {
   command
     .description(
-      'Ends a lease and removes its box, also of a kept box (made with --keep, or retained by a release), and waits for the proof. ' +
-        '"leasehold lease release" leaves a kept box.',
+      'Release a lease, delete its box and wait until the deletion is verified. ' +
+        'Also deletes a kept box (created with --keep, or retained by --retain).',
     )
     .argument('[id|slug]')
-    .option('--id <id|slug>', 'the lease, in place of the argument')
+    .option('--id <id|slug>', 'the lease (alternative to the argument)')
     .addOption(new Option('--retain', 'release the lease but keep its box until a later "leasehold stop"').conflicts('delete'))
     .option('--delete', 'delete the box (default)')
-    .option('--reclaim', 'end a direct lease although another repository has claimed it')
-    .option('--no-wait', "don't wait until the box is proved gone")
-    .option('--wait-timeout <duration>', 'wait at most so long (default 30s)', positiveDuration)
+    .option('--reclaim', 'release a direct lease even if another repository has claimed it')
+    .option('--no-wait', 'do not wait for the deletion to be verified')
+    .option('--wait-timeout <duration>', 'how long to wait (default 30s)', positiveDuration)
   withJson(withConnection(command))
   examples(command, 'stop brave-otter', 'stop lh_0123456789ab --wait-timeout 5m', 'stop brave-otter --retain')
   command.addHelpText(
     'after',
-    "\nExit codes: 1 its removal was closed, or it is another installation's, 4 no such lease, 5 not proved gone in time, 7 the removal failed (it is tried again) or is held.",
+    '\nExit codes:\n  1  the removal was closed, or the lease belongs to another installation\n  4  lease not found\n  5  the deletion was not verified in time\n  7  the deletion failed or is blocked',
   )
   act(command, (flags, argument) => stop(cli, flags, identifierOf(argument, flags['id'])))
 }
@@ -57,7 +57,7 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   const limitMs = flags['wait'] === false ? 0 : ((flags['waitTimeout'] as number | undefined) ?? proofMs)
   const { lease, final, held, over } = await cli.waiting(flags, `Deleting the box of ${id}`, waitForRemoval(client, released, limitMs))
   cli.show(flags, lease, () =>
-    final ? `${lease.id} (${lease.slug}) is ${lease.state}, and its box is proved gone\n` : describeLease(cli, lease),
+    final ? `Lease ${lease.id} (${lease.slug}) ${lease.state}. Deletion verified.\n` : describeLease(cli, lease),
   )
   if (final) {
     await keeper.settle(lease)
@@ -70,30 +70,33 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   // Without a next try nobody but a person makes it go on.
   const look =
     state === 'failed' && retryAt === null
-      ? `It waits for a person, and is not tried again by itself: "leasehold admin removals show ${removalID ?? ''}" says what to do`
+      ? `It needs manual review and will not be retried: see "leasehold admin removals show ${removalID ?? ''}"`
       : session.direct
         ? directRetry(lease)
-        : `It is tried again; look with "leasehold status ${lease.id}"`
+        : `The coordinator will retry; check with "leasehold status ${lease.id}"`
   if (failed)
-    throw new CliError(`the removal of ${lease.id} failed: ${lease.cleanup.error ?? 'no reason given'}. ${look}`, exitCodes.removalFailed)
-  if (held)
     throw new CliError(
-      `${lease.id} is ${lease.state}, its box is held back by ${lease.cleanup.heldBy ?? 'someone'}: ${session.direct ? '"leasehold cleanup" removes it' : 'it is removed'} once that is lifted ("leasehold hold list", "leasehold freeze --list", "leasehold admin installation")`,
+      `failed to delete the box of ${lease.id}: ${lease.cleanup.error ?? 'no reason given'}. ${look}`,
       exitCodes.removalFailed,
     )
-  throw new CliError(`${lease.id} is ${lease.state}, its removal is not proved within ${limitMs / 1000} s. ${look}`, exitCodes.waitTimeout)
+  if (held) throw new CliError(blockedText(lease, session.direct !== undefined), exitCodes.removalFailed)
+  throw new CliError(
+    `${lease.id} is ${lease.state}, but its deletion was not verified within ${limitMs / 1000} s. ${look}`,
+    exitCodes.waitTimeout,
+  )
 }
 
 /** Nothing tries it any more, and no order changes that: who ended it, and what is left to a person. */
 const closedText = ({ id, cleanup }: LeaseView): string => {
   const { closedBy, mayBeLeft, removalID, leftTo } = cleanup
   if (leftTo !== null)
-    return `${id} is left to installation ${leftTo} since this database was forked: end it at the coordinator of that one`
-  const by = `the removal of ${id} was closed by ${closedBy ?? 'somebody'}, and nothing tries it any more`
+    return `${id} has belonged to installation ${leftTo} since this database was forked: release it through that installation's coordinator`
+  const by = `the removal of ${id} was closed by ${closedBy ?? 'an unknown user'} and will not be retried`
   if (mayBeLeft === null)
-    return `${by}; nothing of it is left, as far as its provider showed: "leasehold admin removals show ${removalID ?? ''}"`
-  const left = mayBeLeft.length === 0 ? `what it left nobody knows by name` : `end by hand what is still there of ${mayBeLeft.join(', ')}`
-  return `${by}; ${left}. "leasehold admin lease-audit" looks at it now, "leasehold admin removals show ${removalID ?? ''}" says why it was closed`
+    return `${by}; the provider reported no remaining resources. See "leasehold admin removals show ${removalID ?? ''}"`
+  const left =
+    mayBeLeft.length === 0 ? 'remaining resources are unknown' : `manually delete any of these that still exist: ${mayBeLeft.join(', ')}`
+  return `${by}; ${left}. Check them with "leasehold admin lease-audit"; "leasehold admin removals show ${removalID ?? ''}" gives the reason for closing`
 }
 
 /** A claim whose create never arrived: cancelled by its key, so that it can't arrive later, and dropped. */
@@ -104,6 +107,6 @@ const cancelUnborn = async (cli: Cli, client: Client, keeper: ClaimKeeper, ident
   const answer = (await client.call<{ lease?: LeaseView }>('POST', `${leasePath(claim.leaseID)}/cancel-create`, { body })).body
   if (answer.lease) return false
   await keeper.drop(claim)
-  cli.say(`lease ${claim.leaseID} was never made; its create is cancelled and its claim dropped`)
+  cli.say(`lease ${claim.leaseID} was never created; cancelled the request and dropped its claim`)
   return true
 }

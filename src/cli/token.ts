@@ -9,7 +9,7 @@ import { relative } from './support/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   defineCreate(command.command('create'), cli)
-  const list = command.command('list').summary('list tokens').description('Lists tokens, never their secrets.')
+  const list = command.command('list').summary('List tokens').description('List tokens. Secrets are never shown.')
   withJson(withConnection(list))
   examples(list, 'admin token list')
   act(list, async (flags) => {
@@ -31,24 +31,28 @@ export const define = (command: Command, cli: Cli): void => {
       'no tokens',
     )
   })
-  const revoke = command.command('revoke').summary('revoke a token').description('Revokes a token at once and for good.').argument('<id>')
+  const revoke = command
+    .command('revoke')
+    .summary('Revoke a token')
+    .description('Revoke a token immediately and permanently.')
+    .argument('<id>')
   withJson(withConnection(revoke))
   examples(revoke, 'admin token revoke tk_0190f3c2a1b47d4c')
   act(revoke, async (flags, id = '') => {
     const { client } = await cli.session(flags)
     const { token } = (await client.call<{ token: TokenView }>('DELETE', `/v1/tokens/${segment(id)}`)).body
-    cli.show(flags, token, () => `token ${token.name} (${token.id}) is revoked\n`)
+    cli.show(flags, token, () => `Revoked token ${token.name} (${token.id}).\n`)
   })
 }
 
 const defineCreate = (command: Command, cli: Cli): void => {
   command
-    .summary('make a token')
-    .description('Makes a token and prints its secret, once, on stdout.')
+    .summary('Create a token')
+    .description('Create a token and print its secret to stdout. The secret is shown only once.')
     .argument('<name>')
     .option('--role <role>', roles.join(', '), 'user')
-    .option('--project <project>', 'good for this project only')
-    .option('--expires <duration>', 'good for so long (default: until it is revoked)', wholeSeconds)
+    .option('--project <project>', 'restrict the token to this project')
+    .option('--expires <duration>', 'lifetime (default: until revoked)', wholeSeconds)
   withJson(withConnection(command))
   examples(command, 'admin token create ci --project default --expires 30d', 'admin token create ops --role operator --json')
   act(command, async (flags, name = '') => {
@@ -66,6 +70,8 @@ const defineCreate = (command: Command, cli: Cli): void => {
     for (const warning of warnings ?? []) cli.warn(warning)
     cli.show(flags, { ...token, secret }, () => `${secret}\n`)
     if (!flags.json)
-      cli.say(`token ${token.name} (${token.id}), role ${token.role}, ${token.project ?? 'every project'}; its secret is not shown again`)
+      cli.say(
+        `created token ${token.name} (${token.id}), role ${token.role}, ${token.project ?? 'all projects'}; the secret will not be shown again`,
+      )
   })
 }

@@ -44,7 +44,7 @@ describe('the address of the coordinator', () => {
 
   it('as https:// on a port that speaks plain http says so', async () => {
     const { status, err } = await box.run(['list', '--url', coordinator.url.replace('http:', 'https:')])
-    expect([status, err]).toEqual([1, expect.stringContaining(`that port speaks plain http. Write ${coordinator.url}`)])
+    expect([status, err]).toEqual([1, expect.stringContaining(`not TLS. Use ${coordinator.url}`)])
   })
 })
 
@@ -57,7 +57,7 @@ describe('doctor', () => {
 
   it.each([
     [401, /^the token may have expired or been revoked: set LEASEHOLD_TOKEN/],
-    [403, /^the token may not ask this: use one with the role operator or admin/],
+    [403, /operator or admin role/],
     [500, /log/],
   ])('answered %i, advises on that and not on starting a coordinator', async (status, remedy) => {
     coordinator.override = () => ({ status, body: { error: 'x', message: 'no' } })

@@ -26,7 +26,7 @@ eachStore('approve without a hash', (open) => {
     })
     box.environment['LEASEHOLD_TOKEN'] = adminToken ?? ''
     const typing = (...lines: string[]) => box.run(['approve'], { ask: async () => lines.shift() ?? '' })
-    expect(await typing()).toMatchObject({ status: 4, err: expect.stringContaining('no plan waits') })
+    expect(await typing()).toMatchObject({ status: 4, err: expect.stringContaining('sweep --plan') })
 
     const { cloudID } = await one.orphan()
     await one.sweep()

@@ -36,7 +36,7 @@ describe('a direct lease', slow, () => {
     const later = vi.spyOn(Date, 'now').mockImplementation(() => realNow() + 3_600_000)
     onTestFinished(() => later.mockRestore())
     world.sql('update clock set offset_ms = 3600000')
-    expect((await running).err).toContain('maximum lifetime')
+    expect((await running).err).toMatch(/^leasehold: .*direct mode.*TTL/s)
     expect([boxFolders(join(world.data, 'direct')), world.claims.ids()]).toEqual([[], []])
   })
 
@@ -118,7 +118,7 @@ describe('a direct lease', slow, () => {
     await world.json('backend add sim --provider simulated --set group=machine --set deleteSeconds=0.5')
     const lease = await world.warmup()
     world.fault('delete', 'denied', { count: 1 })
-    expect(await world.run(`stop ${lease.slug}`)).toMatchObject(says(7, 'Its claim stays'))
+    expect(await world.run(`stop ${lease.slug}`)).toMatchObject(says(7, 'claim is kept'))
     expect(world.claims.ids()).toEqual([lease.id])
     await world.json(`stop ${lease.slug}`)
     expect([world.machines(), world.claims.ids()]).toEqual([[], []])

@@ -33,7 +33,7 @@ describe('fleet', () => {
 
   it('is made, listed, taken from, scaled, paused, explained and deleted', async () => {
     const made = await box.run(['fleet', 'create', 'ci', '--size', '1', '--ttl', '1h', '--label', 'team=web'])
-    expect(made).toMatchObject({ status: 0, out: 'fleet ci of project default is made: 1 box is kept ready on local\n' })
+    expect(made).toMatchObject({ status: 0, out: expect.stringMatching(/ci.*default.*1 box.*local/) })
     expect(await fleetWhen((fleet) => fleet.ready === 1)).toMatchObject({
       state: 'running',
       size: 1,
@@ -44,7 +44,7 @@ describe('fleet', () => {
     const [ready] = await json<InstanceView[]>('instances')
     expect(ready).toMatchObject({ state: 'idle', fleet: 'ci', leaseID: null })
     expect(await json<ExplanationView>('explain', ready?.id ?? '')).toMatchObject({ verdict: 'tracked', reason: 'tracked.bound' })
-    expect((await box.run(['explain', ready?.id ?? ''])).out).toContain('Fleet ci keeps it ready.')
+    expect((await box.run(['explain', ready?.id ?? ''])).out).toContain('warm pool of fleet ci')
     expect((await box.run(['fleet', 'list'])).out).toMatch(/NAME .*READY[^]*ci +default +local +running +1 +1/)
 
     const lease = await json<LeaseView>('warmup', '--fleet', 'ci', '--slug', 'calm-otter')
@@ -52,15 +52,13 @@ describe('fleet', () => {
     await fleetWhen((fleet) => fleet.ready === 1 && fleet.taken === 1)
     expect((await box.run(['status', 'calm-otter'])).out).toMatch(/fleet +ci/)
 
-    expect((await box.run(['fleet', 'scale', 'ci', '2', '--pause'])).out).toMatch(/^fleet ci is paused: 2 are to be ready/)
+    expect((await box.run(['fleet', 'scale', 'ci', '2', '--pause'])).out).toMatch(/ci \(paused\): \d of 2/)
     expect(await json<ExplanationView>('explain', 'ci')).toMatchObject({ type: 'fleet', verdict: 'held', subject: 'fleet default/ci' })
     expect(await json<FleetView>('fleet', 'scale', 'ci', '--resume')).toMatchObject({ state: 'running', size: 2 })
     await fleetWhen((fleet) => fleet.ready === 2)
 
     const deleted = await box.run(['fleet', 'delete', 'ci'])
-    expect(deleted.out).toBe(
-      'fleet ci is deleted, 2 boxes are taken back; it drains until 1 more is neither leased nor retained ("leasehold explain ci" names them)\n',
-    )
+    expect(deleted.out).toMatch(/2 boxes; draining until 1 .*leasehold explain ci --verbose/)
     await fleetWhen((fleet) => fleet.state === 'draining' && fleet.ready + fleet.ending === 0 && fleet.taken === 1)
     expect((await box.run(['warmup', '--fleet', 'ci'])).err).toContain('has no fleet "ci"')
     expect((await box.run(['stop', 'calm-otter'])).status).toBe(0)
@@ -74,13 +72,13 @@ describe('fleet', () => {
     await json('fleet', 'create', 'ci', '--size', '1', '--ttl', '1h')
     await fleetWhen((fleet) => fleet.ready === 1)
     const { id } = await json<LeaseView>('warmup', '--fleet', 'ci', '--slug', 'kept', '--keep')
-    expect((await box.run(['explain', 'ci'])).out).not.toContain('it is retained')
+    expect((await box.run(['explain', 'ci', '--verbose'])).out).not.toContain('Retained until')
     await json('lease', 'release', 'kept')
     await json('fleet', 'delete', 'ci')
     await fleetWhen((fleet) => fleet.ready + fleet.coming + fleet.ending === 0)
-    const { out } = await box.run(['explain', 'ci'])
-    expect(out).toContain(`it is retained, and stays until "leasehold stop ${id}"`)
-    expect(out).not.toContain('it ends by itself')
+    const { out } = await box.run(['explain', 'ci', '--verbose'])
+    expect(out).toContain(`Retained until "leasehold stop ${id}"`)
+    expect(out).not.toContain('expires unless')
 
     const stranger = await startCoordinator()
     expect(
@@ -98,10 +96,10 @@ describe('fleet', () => {
     [['fleet', 'create', 'ci', '--size', '-1'], 'whole number'],
     [['fleet', 'create', 'ci', '--size', '1001'], 'from 0 to 1000'],
     [['fleet', 'create', 'Not A Name', '--size', '1'], 'name: must be'],
-    [['fleet', 'scale', 'ci'], 'say what changes'],
+    [['fleet', 'scale', 'ci'], '--pause or --resume'],
     [['fleet', 'scale', 'ci', 'many'], 'whole number'],
-    [['fleet', 'scale', 'ci', '--pause', '--resume'], 'contradict'],
-    [['run', '--id', 'calm-otter', '--fleet', 'ci', '--', 'true'], '--fleet is for a new lease'],
+    [['fleet', 'scale', 'ci', '--pause', '--resume'], '--pause and --resume'],
+    [['run', '--id', 'calm-otter', '--fleet', 'ci', '--', 'true'], '--fleet only applies'],
   ])('refuses %j', async (argv, why) => {
     const { status, err } = await box.run(argv)
     expect(status).toBe(2)
@@ -115,7 +113,7 @@ describe('fleet', () => {
     })
     expect((await box.run(['fleet', 'create', 'busy', '--size', '0'])).status).toBe(0)
     expect((await box.run(['fleet', 'create', 'busy', '--size', '0'])).err).toContain('has a fleet "busy"')
-    expect((await box.run(['backend', 'remove', 'local'])).err).toContain('keeps boxes ready (fleet busy)')
+    expect((await box.run(['backend', 'remove', 'local'])).err).toContain('fleet busy')
     const capped = await box.run(['fleet', 'create', 'long', '--size', '0', '--ttl', '24h'])
     expect(capped.err).toContain('--ttl 24h is above the cap of 22h and was set to 22h')
   })

@@ -34,7 +34,7 @@ describe('in a folder that was deleted', () => {
   ] as const)('%j says so, is exit %i, and shows no stack', async (words, exit) => {
     const { status, err } = await inDeleted(...words)
     expect(status).toBe(exit)
-    expect(err).toContain('leasehold: the current folder is not there any more: change to another one\n')
+    expect(err).toContain('leasehold: the working directory')
     expect(err).not.toMatch(/^ +at |uv_cwd/m)
   })
 

@@ -35,7 +35,7 @@ describe('leasehold admin installation', () => {
   it('shows which database it is, why removals are stopped, and what a person can say', async () => {
     const { status, out } = await box.run(['installation'])
     expect(status).toBe(0)
-    for (const part of ['k3f9a1bc', 'inode 131', 'inode 132', 'every scope', 'not the one that was used last', 'q4w8e1, 1 retired'])
+    for (const part of ['k3f9a1bc', 'inode 131', 'inode 132', 'all scopes', 'not the one that was used last', 'q4w8e1, 1 retired'])
       expect(out).toContain(part)
     expect(out).toMatch(
       /leasehold admin installation adopt --original-is-stopped --reason TEXT\n.*leasehold admin installation fork --reason TEXT/,

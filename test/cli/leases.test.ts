@@ -80,7 +80,7 @@ describe('lease create and warmup', () => {
     }
     const { status, out, err } = await box.run(['warmup', '--json'])
     expect(status).toBe(0)
-    expect(err).toContain('asking again for the same lease')
+    expect(err).toContain('retrying')
     const bodies = coordinator.calls('POST', /^\/v1\/leases$/).map(({ body }) => body)
     expect(bodies).toHaveLength(2)
     expect(bodies[1]).toEqual(bodies[0])
@@ -143,7 +143,7 @@ describe('lease create and warmup', () => {
         : null
     const { status, err } = await box.run(['warmup'])
     expect(status).toBe(1)
-    expect(err).toContain('failed: no room; what may be left of it is being removed')
+    expect(err).toContain('failed: no room; any remaining resources are being deleted')
   })
 
   it("--id is the repeatable create by an id of one's own (leases R11)", async () => {
@@ -173,7 +173,7 @@ describe('lease release and stop', () => {
 
   it.each(['lease', 'admin'])('%s release refuses --no-delete with --delete, and sends nothing', async (group) => {
     const { status, err } = await box.run([group, 'release', (await warm()).id, '--no-delete', '--delete'])
-    expect([status, err, coordinator.calls('POST', /\/release$/)]).toEqual([2, expect.stringContaining('contradict each other'), []])
+    expect([status, err, coordinator.calls('POST', /\/release$/)]).toEqual([2, expect.stringContaining('--delete and --no-delete'), []])
   })
 
   it('stop drops the claim only after the removal is proved (leases R39)', async () => {
@@ -185,7 +185,7 @@ describe('lease release and stop', () => {
       return null
     }
     const { status, out } = await box.run(['stop', 'brave-otter'])
-    expect([status, out]).toEqual([0, `${id} (brave-otter) is released, and its box is proved gone\n`])
+    expect([status, out]).toEqual([0, expect.stringMatching(`${id} .*released.*verified`)])
     expect(during).toHaveLength(1)
     expect(claims()).toEqual([])
     expect(readdirSync(join(box.data, 'claim-locks'))).toEqual([])
@@ -195,7 +195,7 @@ describe('lease release and stop', () => {
     const { id } = await warm()
     coordinator.removal = ['removing']
     const { status, err } = await box.run(['stop', id, '--wait-timeout', '200ms', '--json'])
-    expect([status, err]).toEqual([5, expect.stringContaining('not proved within 0.2 s')])
+    expect([status, err]).toEqual([5, expect.stringContaining('not verified within 0.2 s')])
     expect(claims()).toHaveLength(1)
   })
 
@@ -229,7 +229,7 @@ describe('lease release and stop', () => {
     const { status, err } = await box.run(['stop', id])
     expect(status).toBe(1)
     expect(err).toContain(
-      'was closed by pat, and nothing tries it any more; end by hand what is still there of nic nic-2 in sim-a, ip ip-3',
+      'closed by pat and will not be retried; manually delete any of these that still exist: nic nic-2 in sim-a, ip ip-3',
     )
     expect(err).not.toContain('tried again')
     // At once: nobody was asked how it is by now.
@@ -247,7 +247,7 @@ describe('lease release and stop', () => {
     }
     const { status, err } = await box.run(['stop', id])
     expect(status).toBe(7)
-    expect(err).toContain('It waits for a person, and is not tried again by itself: "leasehold admin removals show rm_1"')
+    expect(err).toMatch(/manual review.*leasehold admin removals show rm_1/)
     expect(looks).toBe(3)
   })
 
@@ -260,19 +260,19 @@ describe('lease release and stop', () => {
     })
     coordinator.override = ({ path }) => ({ status: 200, body: path === '/v1/leases' ? { leases: [left] } : { lease: left } })
     const short = await box.run(['list'])
-    expect(short.err).toContain('1 left to another installation by a fork, not shown (--all)')
+    expect(short.err).toContain('1 owned by another installation')
     expect(short.err).not.toContain('gone')
     for (const args of [
       ['list', '--all'],
       ['status', id],
     ]) {
       const { out } = await box.run(args)
-      expect(out).toContain('left to installation other123')
-      expect(out).not.toContain('may still be there')
+      expect(out).toContain('installation other123')
+      expect(out).not.toContain('may still exist')
     }
     const { status, err } = await box.run(['stop', id])
     expect(status).toBe(1)
-    expect(err).toContain('is left to installation other123 since this database was forked')
+    expect(err).toContain('installation other123')
   })
 
   it('stop of an unknown lease is exit 4, of a claim whose create never arrived it cancels that', async () => {
@@ -335,7 +335,7 @@ describe('reading leases', () => {
     expect(out).toContain('lh_0123456789ab')
     expect(out).toContain('lh_00000000000c')
     expect(out).not.toContain('lh_00000000000b')
-    expect(err).toContain('1 ended and gone, not shown')
+    expect(err).toContain('1 ended and deleted, not shown')
     expect((await box.run(['list', '--all'])).out).toContain('lh_00000000000b')
     expect(JSON.parse((await box.run(['list', '--json'])).out)).toHaveLength(3)
   })

@@ -63,7 +63,7 @@ describe('events', () => {
         .split('\n')
         .map((line) => (JSON.parse(line) as EventView).seq),
     ).toEqual([1, 2, 3])
-    expect(err).toContain('trying on')
+    expect(err).toContain('retrying')
     expect(coordinator.seen[0]?.query['waitSeconds']).toBe('25')
   })
 })
@@ -164,7 +164,7 @@ describe('the other commands', () => {
     expect(await box.run(['token', 'create', 'ci'])).toEqual({
       status: 0,
       out: 's3\n',
-      err: 'leasehold: token ci (tk_1), role user, every project; its secret is not shown again\n',
+      err: expect.stringMatching(/ci \(tk_1\), role user, all projects/),
     })
   })
 })

@@ -42,27 +42,27 @@ describe('a lease that ends under its command', () => {
   const killed = ['run', '-q', '--', 'sh', '-c', 'kill -KILL $$']
 
   it.each([
-    ['at its maximum lifetime', { state: 'expired', expiresAt: atMaximum }],
-    ['after its idle time', { state: 'expired' }],
-    ['at its maximum lifetime', { expiresAt: atMaximum, cleanup: cleanup('removing') }],
-    ['after its idle time', { expiresAt: '2020-01-01T00:00:00.000Z' }],
+    ['TTL', { state: 'expired', expiresAt: atMaximum }],
+    ['idle timeout', { state: 'expired' }],
+    ['TTL', { expiresAt: atMaximum, cleanup: cleanup('removing') }],
+    ['idle timeout', { expiresAt: '2020-01-01T00:00:00.000Z' }],
   ] satisfies [string, Partial<LeaseView>][])('is said once: ended %s (%j)', async (how, changes) => {
     reads(changes)
     const { status, err } = await box.run(killed)
     expect(status).toBe(137)
-    expect(err).toMatch(new RegExp(`^leasehold: warning: lease lh_[0-9a-f]{12} \\(brave-otter\\) ended ${how}; its command was ended\\n$`))
+    expect(err).toMatch(new RegExp(`^leasehold: warning: lease lh_[0-9a-f]{12} \\(brave-otter\\) .*${how}; .*terminated\\n$`))
   })
 
   it('says who released it', async () => {
     reads({ state: 'released' })
     coordinator.events = [released('alice')]
-    expect((await box.run(killed)).err).toMatch(/\(brave-otter\) was released by alice; its command was ended\n$/)
+    expect((await box.run(killed)).err).toMatch(/\(brave-otter\) was released by alice; .*terminated\n$/)
   })
 
   it('says so too when the command caught the signal and chose its status', async () => {
     reads({ state: 'expired', expiresAt: atMaximum })
     const { status, err } = await box.run(['run', '-q', '--', 'sh', '-c', 'exit 2'])
-    expect([status, err]).toEqual([2, expect.stringContaining('ended at its maximum lifetime')])
+    expect([status, err]).toEqual([2, expect.stringContaining('TTL')])
   })
 
   it('says nothing of a command that a signal ended while its lease lives, nor of one that went well', async () => {
@@ -84,8 +84,8 @@ describe('a lease that ends under its command', () => {
     const script = 'while [ -d "$0" ] && [ ! -e "$0/flag" ]; do sleep 0.05; done; exit 3'
     const { err } = await box.run(['run', '-q', '--idle', '1s', '--', 'sh', '-c', script, box.root])
     expect(coordinator.calls('POST', /heartbeat$/)).toHaveLength(1)
-    expect(err).toMatch(/ended after its idle time; its box is held back by freeze, so the command goes on until that is lifted\n/)
-    expect(err.match(/ended after/g)).toHaveLength(1)
+    expect(err).toMatch(/idle timeout.*blocked by freeze.*keeps running/)
+    expect(err.match(/idle timeout/g)).toHaveLength(1)
   })
 })
 
@@ -104,14 +104,14 @@ describe('a box that is held back', () => {
     coordinator.removal = [...held]
     const { status, err } = await box.run(['run', '--', 'true'])
     expect(status).toBe(0)
-    expect(err).toMatch(/warning: lease lh_\w+ is released, its box is held back by someone: it is removed once that is lifted/)
+    expect(err).toMatch(/warning: lease lh_\w+ is released.*blocked by .*leasehold hold list/)
   })
 
   it('ends the waiting of stop at once, with exit 7', async () => {
     await box.run(['warmup'])
     coordinator.removal = [...held]
     const { status, err } = await box.run(['stop', 'brave-otter'])
-    expect([status, err]).toEqual([7, expect.stringContaining('its box is held back by someone')])
+    expect([status, err]).toEqual([7, expect.stringContaining('blocked by')])
   })
 
   it('is waited for when the hold was just lifted: that shows for a moment', async () => {

@@ -77,7 +77,7 @@ describe('run', () => {
   it('--keep releases nothing and says how to reach and end it', async () => {
     const { status, err } = await box.run(['run', '--keep', '--', 'true'])
     expect(status).toBe(0)
-    expect(err).toMatch(/kept lh_\w+: use it with "leasehold run --id brave-otter -- COMMAND", end it with "leasehold stop brave-otter"/)
+    expect(err).toMatch(/kept lh_\w+: use it with "leasehold run --id brave-otter -- COMMAND".*"leasehold stop brave-otter"/)
     expect(releases()).toEqual([])
     expect(coordinator.calls('POST', /^\/v1\/leases$/)[0]?.body).toMatchObject({ keep: true })
     expect(claims()).toHaveLength(1)
@@ -107,8 +107,8 @@ describe('run', () => {
     const { status, err } = await box.run(['run', '-q', '--idle', '1s', '--', ...untilFlag('sleep 1')])
     expect(status).toBe(0)
     expect(beats).toBe(3)
-    expect(err.match(/a heartbeat failed, and is tried again; without one, lease lh_\w+ may end at 2/g)).toHaveLength(1)
-    expect(err.match(/has ended under the command/g)).toHaveLength(1)
+    expect(err.match(/heartbeat failed.*lh_\w+ may expire at 2/g)).toHaveLength(1)
+    expect(err.match(/ended while the command/g)).toHaveLength(1)
   })
 
   it.each([
@@ -144,7 +144,7 @@ describe('run', () => {
       path.endsWith('/release') ? { status: 409, body: { error: 'cleanup_in_progress', message: 'later' } } : null
     const { status, err } = await box.run(['run', '--', 'sh', '-c', 'exit 3'])
     expect(status).toBe(3)
-    expect(err).toMatch(/warning: lease lh_\w+ could not be released: later/)
+    expect(err).toMatch(/warning: failed to release lease lh_\w+: later/)
     expect(claims()).toHaveLength(1)
   })
 
@@ -210,7 +210,7 @@ describe('run --id', () => {
     })
     expect(await box.run(['run', '--id', lease.id, '--', 'true'])).toMatchObject({
       status: 125,
-      err: expect.stringContaining('has ended: it is expired'),
+      err: expect.stringContaining('state expired'),
     })
     expect(claims()).toEqual([])
     expect((await box.run(['run', '--id', 'nobody', '--', 'true'])).status).toBe(125)
@@ -284,7 +284,7 @@ describe('signals to run', () => {
     const run = start(['true'])
     await until(() => releases().length > 0, 'it is released')
     run.child.kill('SIGINT')
-    await until(() => /waiting for the proof .* a second Ctrl-C stops waiting/.test(run.err()), 'it says what a second one does')
+    await until(() => /waiting for the deletion .* a second Ctrl-C stops waiting/.test(run.err()), 'it says what a second one does')
     coordinator.removal = ['gone']
     expect(await run.exit).toBe(0)
     expect(run.err()).not.toContain('warning')
@@ -296,12 +296,12 @@ describe('signals to run', () => {
     const run = start(['true'])
     await until(() => releases().length > 0, 'it is released')
     run.child.kill('SIGINT')
-    await until(() => run.err().includes('waiting for the proof'), 'the first is heard')
+    await until(() => run.err().includes('waiting for the deletion'), 'the first is heard')
     // A wait that continued would reach the proof and drop the claim.
     coordinator.removal = [...Array.from({ length: 10 }, () => 'removing' as const), 'gone']
     run.child.kill('SIGINT')
     expect(await run.exit).toBe(0)
-    expect(run.err()).toContain('its removal is not proved: the wait was interrupted')
+    expect(run.err()).toContain('not verified: the wait was interrupted')
     expect(claims()).toHaveLength(1)
   })
 
@@ -309,7 +309,7 @@ describe('signals to run', () => {
     const run = start(['sh', '-c', `trap 'echo caught' INT; echo ready; ${awaitFlag}`, box.root])
     await until(() => run.out().includes('ready'), 'the command runs')
     run.child.kill('SIGINT')
-    await until(() => /the command has got SIGINT, and is waited for; a second Ctrl-C does not wait/.test(run.err()), 'it says so')
+    await until(() => /sent SIGINT.*a second Ctrl-C/.test(run.err()), 'it says so')
     raiseFlag()
     expect(await run.exit).toBe(0)
     expect(claims()).toEqual([])

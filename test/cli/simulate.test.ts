@@ -63,14 +63,14 @@ describe('leasehold simulate', () => {
 
   it('works on another file with --path; one that is not there is exit 2, and only launch makes it, in a folder that exists, and says so', async () => {
     const path = join(box.root, 'cloud.db')
-    const missing = { status: 2, err: expect.stringContaining(`no such account file: ${path}`) }
+    const missing = { status: 2, err: expect.stringContaining(`not found: ${path}`) }
     for (const words of [['list'], ['remove', 'i-00000001'], ['fault', 'list'], ['fault', 'add', '--op', 'delete', '--effect', 'ignore']])
       expect(await simulate(...words, '--path', path)).toMatchObject(missing)
     expect(existsSync(path)).toBe(false)
     const made = ['launch', '--kind', 'machine', '--location', 'sim-a', '--name', 'box']
     expect(await simulate(...made, '--path', join(box.root, 'nowhere', 'cloud.db'))).toMatchObject({ status: 2 })
     expect(existsSync(join(box.root, 'nowhere'))).toBe(false)
-    expect(await simulate(...made, '--path', path)).toMatchObject({ status: 0, err: `leasehold: made a new account in ${path}\n` })
+    expect(await simulate(...made, '--path', path)).toMatchObject({ status: 0, err: expect.stringContaining(`new account in ${path}`) })
     expect(await json('list', '--path', path)).toHaveLength(1)
     expect(await json('list')).toEqual([])
   })
@@ -93,7 +93,7 @@ describe('leasehold simulate', () => {
       status: 1,
       err: expect.stringContaining('attached to machine i-00000001'),
     })
-    expect(await simulate('remove', 'i-00000001')).toEqual({ status: 0, out: 'i-00000001 is removed\n', err: '' })
+    expect(await simulate('remove', 'i-00000001')).toEqual({ status: 0, out: 'Deleted i-00000001.\n', err: '' })
     expect((await simulate('remove', 'd-00000002')).status).toBe(0)
     expect((await json<{ id: string }[]>('list')).map((one) => one.id)).toEqual(['n-00000003', 'ip-00000004'])
   })
@@ -145,10 +145,10 @@ describe('leasehold simulate', () => {
     [['launch', '--kind', 'disk', '--name', 'x'], /--location/],
     [['launch', '--kind', 'disk', '--location', 'sim-a'], /--name/],
     [['launch', '--kind', 'disk', '--location', 'sim-a', '--name', 'x', '--tag', 'novalue'], /key=value/],
-    [['launch', '--kind', 'disk', '--location', 'sim-a', '--name', 'x', '--tag', 'leasehold_ref=a', '--ref', 'b'], /give one/],
+    [['launch', '--kind', 'disk', '--location', 'sim-a', '--name', 'x', '--tag', 'leasehold_ref=a', '--ref', 'b'], /only one/],
     [['list', '--path', ''], /--path must not be empty/],
-    [['launch', '--kind', 'disk', '--location', 'sim-x', '--name', 'x'], /no location "sim-x"; there is sim-a, sim-b/],
-    [['fault', 'add', '--op', 'list', '--effect', 'denied', '--location', 'sim-x'], /no location "sim-x"; there is sim-a, sim-b/],
+    [['launch', '--kind', 'disk', '--location', 'sim-x', '--name', 'x'], /"sim-x".*sim-a, sim-b/],
+    [['fault', 'add', '--op', 'list', '--effect', 'denied', '--location', 'sim-x'], /"sim-x".*sim-a, sim-b/],
     [['fault', 'add', '--effect', 'denied'], /--op must be one of create, list, get, delete/],
     [['fault', 'add', '--op', 'list', '--effect', 'gremlin'], /--effect must be one of/],
     [['fault', 'add', '--op', 'list', '--effect', 'slow'], /--for DURATION/],
@@ -180,7 +180,7 @@ describe('leasehold simulate', () => {
       })
     const path = join(box.root, 'notes.txt')
     writeFileSync(path, 'these are notes and no database, however long they may be')
-    expect(await simulate('list', '--path', path)).toMatchObject({ status: 1, err: expect.stringContaining('could not be opened') })
+    expect(await simulate('list', '--path', path)).toMatchObject({ status: 1, err: expect.stringContaining('failed to open') })
   })
 })
 

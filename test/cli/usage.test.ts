@@ -198,11 +198,11 @@ describe('the command line', () => {
     [['warmup', '--id', 'mine'], /lh_ and 12 hex digits/],
     [['list', '--limit', '0'], /from 1 to 500/],
     [['list', '--state', 'dead'], /--state must be one of/],
-    [['status', '--wait'], /name it/],
-    [['stop'], /name the lease/],
-    [['stop', 'a', '--id', 'b'], /name one lease/],
-    [['status', 'a', '--id', 'b'], /name one lease/],
-    [['warmup', '--idle', ''], /is invalid\. It is empty: write a number and a unit/],
+    [['status', '--wait'], /--wait requires a lease/],
+    [['stop'], /ID or slug is required/],
+    [['stop', 'a', '--id', 'b'], /different leases/],
+    [['status', 'a', '--id', 'b'], /different leases/],
+    [['warmup', '--idle', ''], /is invalid\. It is empty/],
     [['warmup', '--label', 'a=b', '--label', 'a=c'], /The key "a" is given twice/],
     [['run', '--', ''], /name is empty/],
     [['frobnicate', '--help'], /unknown command 'frobnicate'/],
@@ -220,8 +220,8 @@ describe('the command line', () => {
     [['hold', 'add', 'x', '--type', 'moon', '--reason', 'r'], /--type must be one of/],
     [['token', 'create', 'x', '--role', 'king'], /--role must be one of/],
     [['run'], /no command/],
-    [['run', '--reclaim', '--', 'true'], /needs --id/],
-    [['run', '--id', 'x', '--ttl', '5m', '--', 'true'], /for a new lease/],
+    [['run', '--reclaim', '--', 'true'], /requires --id/],
+    [['run', '--id', 'x', '--ttl', '5m', '--', 'true'], /--ttl .*--id/],
   ] as const)('%j is bad input: exit 2, one line, and nobody is asked', async (argv, message) => {
     const { status, out, err } = await box.run([...argv])
     expect([status, out]).toEqual([2, ''])

@@ -38,7 +38,7 @@ describe('the demo', () => {
     running.add(demo)
     return demo
   }
-  const folderOf = (out: string): string => /^Everything happens in (\S+)/.exec(out)?.[1] ?? 'nowhere'
+  const folderOf = (out: string): string => /coordinator in (\S+)/.exec(out)?.[1] ?? 'nowhere'
   const expectNothingLeft = (out: string): void => {
     const folder = folderOf(out)
     expect(folder).toContain('leasehold-demo-')
@@ -66,20 +66,20 @@ describe('the demo', () => {
     // eslint-disable-next-line no-control-regex
     expect(out, 'no colours without a terminal').not.toMatch(/\u001b/)
     const story = [
-      /^ {2}lh_\w{12} \(first\) is released, and its box is proved gone$/m,
+      /^ {2}Lease lh_\w{12} \(first\) released.*verified/m,
       /^ {2}lh_\w{12} +second +expired +gone /m,
       /^\$ kill -9 \d+$/m,
-      /asking again for the same lease$/m,
+      /retrying with the same idempotency key/,
       // Whatever the kill met, the lease that was asked for is there in the end.
       /^ {2}slug +third\n {2}state +active$/m,
-      /^ {4}tracked \(tracked\.bound\): An active instance is bound to it\./m,
+      /^ {2}Reason: .*\[tracked\.bound\]$/m,
       /^ {7}1 {2}orphan\.not-the-bound-one /m,
-      /^ {4}foreign: It carries no ref/m,
-      /^ {4}contradiction \(contradiction\.tags-only\)/m,
-      /^ {4}orphan \(orphan\.not-the-bound-one\)[^]*Held back by: quarantine: 1 more complete inventory .*\n {2}What would change this verdict: a hold or a keep label/m,
-      /^ {2}began to take back 1:$/m,
-      /^ {4}gone: It was taken back, and its absence is proved\./m,
-      /^ {2}boxes: 0, folders of boxes: 0, processes of boxes: 0; .* is deleted$/m,
+      /^ {2}Result: +Will never be deleted.*\n.*\[foreign\]$/m,
+      /^ {2}Reason: .*\[contradiction\.tags-only\]$/m,
+      /\[orphan\.not-the-bound-one\]\n {2}Blocked by: +quarantine: 1 more/,
+      /^ {2}Started deleting 1 group:$/m,
+      /^ {2}Result: +Already deleted/m,
+      /^ {2}boxes: 0, box folders: 0, box processes: 0; deleted/m,
     ]
     let from = 0
     for (const line of story) {
@@ -88,9 +88,9 @@ describe('the demo', () => {
       from += at
     }
     // Of the cloud's machines exactly one is gone: neither the stranger, nor the copy, nor one that is leased.
-    const last = out.slice(out.lastIndexOf('$ leasehold simulate list'))
+    const last = out.slice(out.lastIndexOf('$ leasehold admin simulate list'))
     expect([...last.matchAll(/^ {2}i-\d+ +machine +sim-a +(\w+)/gm)].map((found) => found[1])).toEqual([
-      'stranger',
+      'unmanaged',
       'held',
       'held',
       'twice',

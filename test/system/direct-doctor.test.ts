@@ -80,7 +80,7 @@ describe.skipIf(process.platform !== 'linux')('doctor without a coordinator', ()
 
   it("reports a database that can't be opened", async () => {
     mkdirSync(join(operator.data, 'direct', 'leasehold.db'), { recursive: true })
-    expect(await doctor()).toMatchObject({ status: 1, troubles: [check('direct leases', 'error', 'could not be opened')] })
+    expect(await doctor()).toMatchObject({ status: 1, troubles: [check('direct leases', 'error', 'failed to open')] })
   })
 
   it('asks a configured coordinator unless told --direct, and refuses an unknown provider (leases R2)', async () => {

@@ -49,7 +49,7 @@ it(
 
     const { body } = await request<{ status: StatusView }>(there, there.token(), 'GET', '/v1/status')
     expect(body.status.stops).toMatchObject([{ scope: '*', code: 'elsewhere' }])
-    expect((await second.cli('status')).stdout).toMatch(/stopped\s+removals in every scope/)
+    expect((await second.cli('status')).stdout).toMatch(/stopped\s+removals in all scopes/)
     expect((await second.cli('doctor')).stdout).toContain('leasehold installation adopt')
     await request(there, there.token(), 'POST', `/v1/leases/${lease.id}/release`, {})
     await until(async () => {
@@ -60,11 +60,11 @@ it(
 
     const before = await view(second.cli)
     const forked = await second.cli('installation', 'fork', '--reason', 'for trying')
-    expect(forked).toMatchObject({ status: 0, stdout: expect.stringContaining('holds nothing') as string })
+    expect(forked).toMatchObject({ status: 0, stdout: expect.stringContaining('empty installation') as string })
     await until(
       async () => {
         const answer = await fetch(`${there.url}/v1/ready`).catch(() => null)
-        return answer?.ok === true && there.log().includes('the coordinator begins anew')
+        return answer?.ok === true && there.log().includes('restarting the coordinator')
       },
       'the clone has begun anew, under its address',
       30_000,

@@ -5,7 +5,7 @@ import { examples } from '../support/options.ts'
 import { serveOptions, withServe } from '../support/start-serve.ts'
 
 export const define = (command: Command, cli: Cli): void => {
-  command.option('--allow-zero-grace', 'allow sweeps in delete mode with a grace of 0')
+  command.option('--allow-zero-grace', 'allow a grace period of 0 in delete mode')
   withServe(command)
   examples(
     command,

@@ -68,7 +68,7 @@ export const directClient = (door: Door, answer: <T>(work: Promise<T>) => Promis
     const [, key, action] = /^\/v1\/leases\/([^/]+)(?:\/(access|heartbeat|release))?$/.exec(path) ?? []
     if (key !== undefined)
       return { status: 200, body: await ofLease(await resolveDirect(door, decodeURIComponent(key)), action, options.body ?? {}) }
-    if (method !== 'GET' && !switches.test(path)) throw usageError('this needs a coordinator: start one with "leasehold serve"')
+    if (method !== 'GET' && !switches.test(path)) throw usageError('this command needs a coordinator: start one with "leasehold serve"')
     return (await (routes ??= openRoutes(door)))(method, path, options)
   }
 

@@ -42,7 +42,7 @@ const openDatabase = async (folder: string, origin: string) => {
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     return await openSqliteStore(join(folder, 'leasehold.db'))
   } catch (error) {
-    throw new CliError(`the database in ${folder} could not be opened (data folder from ${origin}): ${messageOf(error)}`)
+    throw new CliError(`failed to open the database in ${folder} (data folder from ${origin}): ${messageOf(error)}`)
   }
 }
 

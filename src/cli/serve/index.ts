@@ -34,7 +34,7 @@ const lockFolder = async (data: string): Promise<() => void> => {
   if (release === null) {
     const pid = existsSync(pidFile) ? readFileSync(pidFile, 'utf8').trim() : 'unknown'
     throw new CliError(
-      `another coordinator, pid ${pid}, runs on the data folder ${data}: stop it, or give this one its own folder with --data`,
+      `another coordinator (pid ${pid}) is using the data folder ${data}: stop it, or choose another folder with --data`,
       exitCodes.failure,
     )
   }
@@ -51,7 +51,7 @@ const openDatabase = async (settings: ServeOptions['settings'], data: string): P
     return await openStore(url ?? join(data, 'leasehold.db'))
   } catch (error) {
     throw new CliError(
-      `the database could not be opened (${url === null ? join(data, 'leasehold.db') : origin}): ${messageOf(error)}`,
+      `failed to open the database (${url === null ? join(data, 'leasehold.db') : origin}): ${messageOf(error)}`,
       exitCodes.failure,
     )
   }
@@ -102,7 +102,7 @@ const warnOfDirect = (data: string, log: Logger): void => {
   if (leases.length === 0) return
   log.warn(
     { leases },
-    'this data folder has direct leases, which the coordinator leaves alone: see "leasehold list --direct" and "leasehold cleanup --url none"',
+    'this data folder has direct leases, which the coordinator does not manage: see "leasehold list --direct" and "leasehold cleanup --url none"',
   )
 }
 
@@ -115,7 +115,7 @@ export const serve = async (options: ServeOptions): Promise<void> => {
     if (end.kind === 'signal') return
     // Under the address that its clients know.
     port = end.port
-    log.warn({}, 'the database was forked: the coordinator begins anew')
+    log.warn({}, 'the database was forked; restarting the coordinator')
   }
 }
 
@@ -194,7 +194,7 @@ const serveOnce = async (
     const inUse = (error as { code?: string }).code === 'EADDRINUSE'
     throw new CliError(
       inUse
-        ? `port ${wantedPort} on ${settings.host.value} is in use (${settings.port.origin}): stop what uses it, or choose another with --port`
+        ? `port ${wantedPort} on ${settings.host.value} is in use (${settings.port.origin}): stop the process that uses it, or choose another port with --port`
         : `could not listen on ${settings.host.value}:${wantedPort}: ${messageOf(error)}`,
       exitCodes.failure,
     )
@@ -210,12 +210,12 @@ const serveOnce = async (
     `Leasehold ${packageVersion()} serves on ${url}`,
   )
   if (tokenFile !== null)
-    log.info({}, `first start: the admin's token is in ${tokenFile}; the commands of this user on this machine find it by themselves`)
+    log.info({}, `first start: wrote the admin token to ${tokenFile}; this user's local commands read it automatically`)
   warnOfDirect(data, log)
   for (const name of stopSignals) process.once(name, asked.resolve)
   const offering = setInterval(() => offerUrl(join(data, 'serve.url'), url), offerEveryMs)
   const signal = await Promise.race([asked.promise, engine.forked.then(() => null)])
   clearInterval(offering)
-  if (signal !== null) log.info({ signal }, 'stopping: calls in flight are let finish')
+  if (signal !== null) log.info({ signal }, 'stopping: waiting for in-flight calls to finish')
   return signal === null ? { kind: 'forked', port } : { kind: 'signal' }
 }

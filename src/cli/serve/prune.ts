@@ -39,7 +39,7 @@ const lockCache = async (data: string): Promise<{ cache: string; unlock: () => v
     mkdirSync(cache, { recursive: true, mode: 0o700 })
     return { cache, unlock }
   }
-  throw new CliError(`${mostCaches} processes use ${folder} already: give this one a data folder of its own`, exitCodes.failure)
+  throw new CliError(`${mostCaches} processes already use ${folder}: choose another data folder with --data`, exitCodes.failure)
 }
 
 const readCredentials = (file: string | null): string | null => {
@@ -47,7 +47,7 @@ const readCredentials = (file: string | null): string | null => {
   try {
     return readFileSync(file, 'utf8')
   } catch (error) {
-    throw new PruneSettingsError(`the file of credentials for repositories, ${file}, can't be read: ${messageOf(error)}`)
+    throw new PruneSettingsError(`cannot read the git credentials file ${file}: ${messageOf(error)}`)
   }
 }
 

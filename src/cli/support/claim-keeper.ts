@@ -38,7 +38,7 @@ export const keepClaims = (cli: Cli, { settings, client, direct }: Session): Cla
 
   const read = (leaseID: string): Claim | null => {
     const found = store.read(leaseID)
-    if (found.kind === 'bad') throw usageError(`the claim file of ${leaseID} ${found.problem}; look at ${store.folder}/${leaseID}.json`)
+    if (found.kind === 'bad') throw usageError(`the claim file of ${leaseID} ${found.problem}; check ${store.folder}/${leaseID}.json`)
     if (found.kind === 'claim' && isDirectClaim(found.claim)) throw usageError(`${leaseID} is a direct lease: add --direct`)
     return found.kind === 'claim' ? found.claim : null
   }
@@ -48,7 +48,7 @@ export const keepClaims = (cli: Cli, { settings, client, direct }: Session): Cla
     } catch (error) {
       if (error instanceof ClaimChanged) throw usageError(error.message)
       throw new CliError(
-        `the claim could not be written: ${messageOf(error)}. It goes into the data folder ${settings.data.value} (from ${settings.data.origin})`,
+        `failed to write the claim: ${messageOf(error)}. Check the data folder ${settings.data.value} (from ${settings.data.origin})`,
       )
     }
   }
@@ -68,7 +68,7 @@ export const keepClaims = (cli: Cli, { settings, client, direct }: Session): Cla
     try {
       await store.remove(claim)
     } catch (error) {
-      cli.warn(`the claim of ${claim.leaseID} stays: ${messageOf(error)}`)
+      cli.warn(`failed to remove the claim of ${claim.leaseID}: ${messageOf(error)}`)
     }
   }
 

@@ -81,7 +81,7 @@ const createRemotely = async (options: CreateOptions): Promise<Created> => {
     if (created && (refused || !sent.anything)) await keeper.drop(claim)
     else if (error instanceof NoAnswer) {
       throw new CliError(
-        `${error.message}. Whether lease ${id} was made is not known: look with "leasehold status ${id}", end it with "leasehold stop ${id}"`,
+        `${error.message}. Lease ${id} may have been created: check with "leasehold status ${id}", release it with "leasehold stop ${id}"`,
       )
     }
     throw error
@@ -126,8 +126,8 @@ const slugRewritten = (wanted: string | undefined, given: string): string | null
   if (wanted === undefined || wanted === given) return null
   const plain = slugify(wanted)
   if (plain === given)
-    return `the slug ${JSON.stringify(wanted)} was made ${JSON.stringify(given)}: slugs are lower-case letters, digits and -`
-  return `the slug ${JSON.stringify(plain ?? wanted)} is in use: this lease got ${JSON.stringify(given)}`
+    return `changed the slug ${JSON.stringify(wanted)} to ${JSON.stringify(given)}: slugs contain only lower-case letters, digits and -`
+  return `the slug ${JSON.stringify(plain ?? wanted)} is in use; using ${JSON.stringify(given)}`
 }
 
 const send = async ({ cli, client, request, signal }: CreateOptions, id: string, key: string | null, sent: Sent): Promise<LeaseAnswer> => {
@@ -151,7 +151,7 @@ const send = async ({ cli, client, request, signal }: CreateOptions, id: string,
       if (error instanceof NoAnswer && error.sent) sent.lost = true
       // Nobody was there from the start: say so at once rather than after a minute.
       if (!mayWork || !sent.anything || performance.now() > deadline) throw error
-      if (pauseMs === 250) cli.say(`${messageOf(error)}; for up to ${replayMs / 1000} s, asking again for the same lease`)
+      if (pauseMs === 250) cli.say(`${messageOf(error)}; retrying with the same idempotency key for up to ${replayMs / 1000} s`)
       await sleep(pauseMs, undefined, { signal }).catch(() => {
         throw signal.reason
       })
@@ -174,7 +174,7 @@ const untilActive = async ({ client, keeper, signal }: CreateOptions, first: Lea
   }
   if (lease.state === 'active') return lease
   const gone = await keeper.settle(lease)
-  const left = gone ? 'its box is proved gone' : `what may be left of it is being removed: leasehold status ${lease.id}`
+  const left = gone ? 'deletion of its box was verified' : `any remaining resources are being deleted: leasehold status ${lease.id}`
   throw new CliError(
     `lease ${lease.id} ${lease.state}: ${lease.failureError ?? lease.failureCode ?? 'it ended before it was ready'}; ${left}`,
   )
@@ -191,8 +191,8 @@ const cancel = async ({ cli, client, keeper }: CreateOptions, id: string, key: s
           })
     // Without a lease the tombstone stands alone: a create that arrives later makes nothing.
     if (!body.lease) await keeper.drop(claim)
-    else if (!(await keeper.settle(body.lease))) cli.say(`the create of ${id} is cancelled; its removal goes on: leasehold status ${id}`)
+    else if (!(await keeper.settle(body.lease))) cli.say(`cancelled the creation of ${id}; cleanup continues: leasehold status ${id}`)
   } catch (error) {
-    cli.warn(`the create of ${id} could not be cancelled: ${messageOf(error)}. End it with "leasehold stop ${id}"`)
+    cli.warn(`failed to cancel the creation of ${id}: ${messageOf(error)}. Release it with "leasehold stop ${id}"`)
   }
 }

@@ -114,31 +114,33 @@ export const createClient = (options: ClientOptions): Client => {
       text = await response.text()
     } catch (error) {
       if (signal?.aborted) throw signal.reason
-      if (deadline.aborted) throw new NoAnswer(`the coordinator at ${place} did not answer within ${deadlineMs / 1000} s`, true)
+      if (deadline.aborted) throw new NoAnswer(`the coordinator at ${place} did not respond within ${deadlineMs / 1000} s`, true)
       const cause = causeOf(error)
       // fetch refuses some ports itself ("bad port"), without a code.
       if (neverConnected.has(cause.code) || cause.message === 'bad port') {
         throw new NoAnswer(
-          `no coordinator answers at ${place}: ${cause.message}`,
+          `cannot connect to the coordinator at ${place}: ${cause.message}`,
           false,
-          'Start one with "npm start" or "leasehold serve", or name another with --url',
+          'Start one with "leasehold serve", or set --url',
         )
       }
       if (plainHttp(address, cause.code))
         throw new NoAnswer(
-          `no coordinator answers at ${place}: that port speaks plain http`,
+          `cannot connect to the coordinator at ${place}: the port uses plain HTTP, not TLS`,
           false,
-          `Write ${options.url.replace('https:', 'http:')}`,
+          `Use ${options.url.replace('https:', 'http:')}`,
         )
-      throw new NoAnswer(`the connection to the coordinator at ${place} broke: ${cause.message}`, true)
+      throw new NoAnswer(`lost the connection to the coordinator at ${place}: ${cause.message}`, true)
     }
     const parsed = parseAnswer(text)
     if (response.ok && parsed !== undefined) return { status: response.status, body: parsed as T }
     if (response.status >= 300 && response.status < 400) {
-      throw new CliError(`${place} redirects elsewhere; set the url to where the coordinator itself is`)
+      throw new CliError(`${place} returned a redirect; set the URL to the coordinator's own address`)
     }
     if (!isErrorAnswer(parsed))
-      throw new CliError(`what answers at ${place} is no Leasehold coordinator (HTTP ${response.status} without its JSON)`)
+      throw new CliError(
+        `${place} returned HTTP ${response.status} without a Leasehold response. The coordinator may be down, or the URL may be wrong`,
+      )
     const answer = response.status === 401 ? { ...parsed, message: `${parsed.message}: ${options.tokenHint}` } : parsed
     throw new ApiError(response.status, answer)
   }

@@ -8,7 +8,7 @@ export class Interrupted extends Error {
   readonly signal: NodeJS.Signals
 
   constructor(signal: NodeJS.Signals) {
-    super(`ended by ${signal}`)
+    super(`interrupted by ${signal}`)
     this.signal = signal
   }
 }

@@ -58,7 +58,7 @@ export const processIo = (): Io => {
       try {
         return process.cwd()
       } catch {
-        throw new CliError('the current folder is not there any more: change to another one')
+        throw new CliError('the working directory no longer exists: change to another one')
       }
     },
     home: homedir(),

@@ -19,8 +19,8 @@ import { idleSeconds, leaseRequest, withLeaseOptions } from './request.ts'
 /** `lease create`, `warmup`: prints the lease, and the token that may beat and release it. */
 export const defineCreate = (command: Command, cli: Cli): void => {
   command
-    .option('--id <lease id>', 'an id of your own (lh_ and 12 hex digits): the same create again answers the same lease')
-    .option('--keep', '"leasehold lease release" leaves the box then; "leasehold stop" (alias release) removes it all the same')
+    .option('--id <lease id>', 'client-chosen ID (lh_ and 12 hex digits); repeating the command returns the same lease')
+    .option('--keep', 'keep the box when the lease is released through the API; "leasehold stop" still deletes it')
   withJson(withConnection(withLeaseOptions(command)))
   act(command, async (flags) => {
     const fixedID = typeof flags['id'] === 'string' ? flags['id'] : null
@@ -41,7 +41,7 @@ export const defineCreate = (command: Command, cli: Cli): void => {
       cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () => describeLease(cli, lease))
       // Nothing runs in a simulated machine.
       const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${named(flags, lease)} -- COMMAND", `
-      if (!flags.json) cli.say(`${use}end it with "leasehold stop ${named(flags, lease)}"`)
+      if (!flags.json) cli.say(`${use}release it with "leasehold stop ${named(flags, lease)}"`)
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error
       cli.exitCode = signalStatus(error.signal)
@@ -54,10 +54,10 @@ export const defineCreate = (command: Command, cli: Cli): void => {
 /** `list`, `lease list`, `admin leases`. */
 export const defineList = (command: Command, cli: Cli): void => {
   command
-    .option('--state <state>', `only this state: ${leaseStates.join(', ')}`)
-    .option('--provider <provider>', 'only this provider')
-    .option('--limit <n>', 'at most so many, the newest (default 100)', wholeNumber(1, 500))
-    .option('--all', 'in the table also what has ended and left nothing behind; --json always has it')
+    .option('--state <state>', `filter by state: ${leaseStates.join(', ')}`)
+    .option('--provider <provider>', 'filter by provider')
+    .option('--limit <n>', 'maximum number of leases, newest first (default 100)', wholeNumber(1, 500))
+    .option('--all', 'include ended leases whose boxes are deleted (--json always does)')
   withReportFilters(command, 'created')
   withJson(withConnection(command))
   act(command, async (flags) => {
@@ -78,8 +78,8 @@ export const defineList = (command: Command, cli: Cli): void => {
     const ended = leases.filter((lease) => !shown.includes(lease))
     const others = ended.filter(isLeftToOther).length
     const notShown = [
-      ...(hidden > others ? [`${hidden - others} ended and gone`] : []),
-      ...(others > 0 ? [`${others} left to another installation by a fork`] : []),
+      ...(hidden > others ? [`${hidden - others} ended and deleted`] : []),
+      ...(others > 0 ? [`${others} owned by another installation since a fork`] : []),
     ]
     cli.list(
       flags,
@@ -99,7 +99,7 @@ export const defineList = (command: Command, cli: Cli): void => {
     if (!flags.json && !session.direct && keeper.store.list().claims.some(isDirectClaim))
       cli.say('this machine also has direct leases: "leasehold list --direct"')
     if (!flags.json && session.direct && shown.some((lease) => !lease.keep && Date.parse(lease.expiresAt) < cli.io.now()))
-      cli.say('some are past their end, and stay listed until "leasehold cleanup" takes them back')
+      cli.say('some leases have expired; delete them with "leasehold cleanup"')
     await settleAll(keeper, leases)
   })
 }
@@ -108,8 +108,8 @@ export const defineList = (command: Command, cli: Cli): void => {
 export const defineHeartbeat = (command: Command, cli: Cli): void => {
   command
     .argument('<id|slug>')
-    .option('--idle <duration>', 'a new idle time from here on', wholeSeconds)
-    .option('--provider <provider>', 'refuse unless the lease is of this provider')
+    .option('--idle <duration>', 'set a new idle timeout', wholeSeconds)
+    .option('--provider <provider>', 'fail unless the lease uses this provider')
   alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds)
   withJson(withConnection(command))
   act(command, async (flags, identifier = '') => {
@@ -121,15 +121,16 @@ export const defineHeartbeat = (command: Command, cli: Cli): void => {
       ...(typeof flags['provider'] === 'string' ? { expectedProvider: flags['provider'] } : {}),
     })
     if (lease.accessWarning !== null) cli.warn(lease.accessWarning)
-    cli.show(flags, lease, () => `${lease.id} (${lease.slug}) is in use until ${lease.expiresAt}, if nobody beats again\n`)
+    cli.show(flags, lease, () => `Renewed lease ${lease.id} (${lease.slug}). Expires at ${lease.expiresAt}.\n`)
   })
 }
 
 /** The lease of one command line, by argument or `--id`; exit 2 for none or two. */
 export const identifierOf = (argument: string | undefined, option: unknown): string => {
-  if (argument !== undefined && option !== undefined && argument !== option) throw usageError('name one lease, by its id or slug')
+  if (argument !== undefined && option !== undefined && argument !== option)
+    throw usageError('the argument and --id name different leases: use only one')
   const identifier = argument ?? option
-  if (typeof identifier !== 'string' || identifier === '') throw usageError('name the lease, by its id or slug')
+  if (typeof identifier !== 'string' || identifier === '') throw usageError('a lease ID or slug is required')
   return identifier
 }
 

@@ -26,9 +26,9 @@ export const explainEnd = async (
 }
 
 const fate = ({ cleanup }: LeaseView, command: 'ended' | 'running'): string => {
-  if (command === 'ended') return 'its command was ended'
-  if (cleanup.state !== 'held') return 'its command is being ended'
-  return `its box is held back by ${cleanup.heldBy ?? 'someone'}, so the command goes on until that is lifted`
+  if (command === 'ended') return 'the command was terminated'
+  if (cleanup.state !== 'held') return 'the command is being terminated'
+  return `deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}, so the command keeps running until that is lifted`
 }
 
 const howItEnded = async (client: Client, lease: LeaseView, commandEnded: boolean, nowMs: number): Promise<string | null> => {
@@ -38,7 +38,7 @@ const howItEnded = async (client: Client, lease: LeaseView, commandEnded: boolea
   const past = lease.cleanup.state !== 'none' || (commandEnded && nowMs >= Date.parse(lease.expiresAt) - ahead)
   if (lease.state !== 'expired' && !past) return null
   const hardEnd = Date.parse(lease.createdAt) + lease.ttlSeconds * 1000
-  return Date.parse(lease.expiresAt) >= hardEnd ? 'ended at its maximum lifetime' : 'ended after its idle time'
+  return Date.parse(lease.expiresAt) >= hardEnd ? 'reached its TTL' : 'reached its idle timeout'
 }
 
 /** The event of the release names who did it; the lease itself does not. */

@@ -13,18 +13,18 @@ export const hasEnded = (lease: LeaseView): boolean => terminal.has(lease.state)
 const cleanupText = (lease: LeaseView): string => {
   const { foundAgain } = lease.cleanup
   const text = ownCleanupText(lease)
-  return foundAgain.length === 0 ? text : `${text === '' ? '' : `${text}; `}listed with its ref: ${foundAgain.join(', ')}`
+  return foundAgain.length === 0 ? text : `${text === '' ? '' : `${text}; `}found again with its ref: ${foundAgain.join(', ')}`
 }
 
 const ownCleanupText = (lease: LeaseView): string => {
   const { state, stuck, heldBy, closedBy, mayBeLeft, leftTo } = lease.cleanup
-  if (leftTo !== null) return `left to installation ${leftTo}`
+  if (leftTo !== null) return `owned by installation ${leftTo}`
   if (mayBeLeft !== null)
-    return `closed by ${closedBy ?? 'somebody'}, ${mayBeLeft.length === 0 ? 'something' : mayBeLeft.join(', ')} may still be there`
+    return `closed by ${closedBy ?? 'an unknown user'}, ${mayBeLeft.length === 0 ? 'resources' : mayBeLeft.join(', ')} may still exist`
   if (lease.retainedAt !== null && state === 'none') return 'retained'
   if (state === 'none') return ''
   if (state === 'wiping') return 'being wiped for its fleet'
-  if (state === 'returned') return 'back in its fleet'
+  if (state === 'returned') return 'returned to its fleet'
   return `${state}${stuck ? ' (stuck)' : ''}${heldBy === null ? '' : ` (by ${heldBy})`}`
 }
 
@@ -71,7 +71,7 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
     ['instance', `${lease.instanceID} (ref ${lease.ref})`],
     ['resource', lease.cloudID],
     ['created', time(lease.createdAt, now)],
-    ['last touched', time(lease.lastTouchedAt, now)],
+    ['last heartbeat', time(lease.lastTouchedAt, now)],
     [hasEnded(lease) ? 'would have expired' : 'expires', time(lease.expiresAt, now)],
     ['ttl, idle', `${formatDuration(lease.ttlSeconds * 1000)}, ${formatDuration(lease.idleTimeoutSeconds * 1000)}`],
     ['keep', lease.keep ? 'yes' : null],
@@ -79,7 +79,7 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
     ['ended', time(lease.endedAt, now)],
     ['retained until', time(lease.retainUntil, now)],
     ['failure', lease.failureCode === null ? null : `${lease.failureCode}: ${lease.failureError ?? ''}`],
-    ['may exist', lease.provisioningResourceMayExist ? 'yes: the outcome of its create is uncertain' : null],
+    ['may exist', lease.provisioningResourceMayExist ? 'yes: the result of the create call is unknown' : null],
     ['access warning', lease.accessWarning],
     ['waiting', lease.waitsUntil === undefined ? null : waitText(Date.parse(lease.waitsUntil))],
     ['cleanup', cleanup.state === 'none' && cleanup.foundAgain.length === 0 ? null : cleanupText(lease)],
@@ -93,5 +93,9 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
 /** How the next command names this lease. */
 export const named = (flags: Flags, lease: LeaseView): string => (flags['direct'] ? `${lease.slug} --direct` : lease.slug)
 
+export const blockedText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>
+  `lease ${id} is ${state}, but deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}. ` +
+  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes it; see "leasehold hold list", "leasehold freeze --list" or "leasehold admin installation"`
+
 /** Without a coordinator nothing goes on once the command has ended. */
-export const directRetry = (lease: LeaseView): string => `Its claim stays; "leasehold stop ${lease.id}" or "leasehold cleanup" tries again`
+export const directRetry = (lease: LeaseView): string => `Its claim is kept; retry with "leasehold stop ${lease.id}" or "leasehold cleanup"`

@@ -9,7 +9,7 @@ import { hasEnded } from './lease-text.ts'
 
 export const leasePath = (identifier: string): string => `/v1/leases/${segment(identifier)}`
 
-const slugAdvice = '(a slug names live leases only; "leasehold list --all" shows ended ones, "leasehold explain" the newest of that slug)'
+const slugAdvice = '(slugs only match live leases; for ended ones, use "leasehold list --all" or "leasehold explain")'
 
 /**
  * By id or slug. The API resolves a slug only while its lease lives; for one that has ended the local claim may still know the
@@ -25,7 +25,7 @@ export const getLease = async (client: Client, identifier: string, claims?: Clai
     if (known.length > 0 && known.every(isDirectClaim))
       throw new ApiError(404, {
         ...error.answer,
-        message: `"${identifier}" is a direct lease, which the coordinator does not know: add --direct`,
+        message: `"${identifier}" is a direct lease, unknown to the coordinator: add --direct`,
       })
     if (isLeaseId(identifier)) throw error
     const unknown = new ApiError(404, { ...error.answer, message: `${error.answer.message} ${slugAdvice}` })

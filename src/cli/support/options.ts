@@ -9,7 +9,7 @@ const refuse = (problem: string): never => {
 
 /** Milliseconds, above zero. */
 export const positiveDuration = (text: string): number => {
-  if (text.trim() === '') return refuse('It is empty: write a number and a unit, such as 90s, 30m or 2h.')
+  if (text.trim() === '') return refuse('It is empty: use a number and a unit, such as 90s, 30m or 2h.')
   const result = parseDuration(text)
   if (!result.ok) return refuse(result.problem)
   return result.milliseconds > 0 ? result.milliseconds : refuse('It must be longer than zero.')
@@ -43,7 +43,7 @@ export const wholeNumber =
 /** Collects `key=value` of a repeatable option. */
 export const keyValue = (text: string, before: Record<string, string> = {}): Record<string, string> => {
   const at = text.indexOf('=')
-  if (at < 1) return refuse('Write it as key=value.')
+  if (at < 1) return refuse('Expected key=value.')
   if (Object.hasOwn(before, text.slice(0, at))) return refuse(`The key "${text.slice(0, at)}" is given twice.`)
   return { ...before, [text.slice(0, at)]: text.slice(at + 1) }
 }
@@ -52,7 +52,7 @@ export const keyValue = (text: string, before: Record<string, string> = {}): Rec
 export const withConnection = (command: Command): Command =>
   command
     .optionsGroup('Coordinator:')
-    .addOption(new Option('--url <url>', 'address of the coordinator, or none'))
+    .addOption(new Option('--url <url>', 'coordinator URL, or "none" for direct mode'))
     .addOption(new Option('--direct', 'work without a coordinator, even if one is configured'))
     .addOption(new Option('--data <folder>', 'data folder'))
     .addOption(new Option('--config <file>', 'configuration file'))
@@ -62,28 +62,28 @@ export const withConnection = (command: Command): Command =>
 export const withAppSet = (command: Command): Command =>
   command
     .optionsGroup('Applications:')
-    .addOption(new Option('--appset-file <file>', 'the app set is this file'))
-    .addOption(new Option('--appset-dir <folder>', 'or it is published to this folder'))
-    .addOption(new Option('--appset-repo <url>', 'or it is in this repository: https://… or an absolute path'))
-    .addOption(new Option('--appset-revision <revision>', "the repository's branch, tag or whole commit id"))
-    .addOption(new Option('--appset-path <path>', 'its path in the folder or repository (default applications.yaml)'))
-    .addOption(new Option('--appset-interval <duration>', 'how often it is read (default 3m from a repository, else 10s)'))
-    .addOption(new Option('--controller-id <id>', 'names this controller on a Swarm (default "default"); two on one Swarm must differ'))
+    .addOption(new Option('--appset-file <file>', 'read the app set from this file'))
+    .addOption(new Option('--appset-dir <folder>', 'read the app set from this folder'))
+    .addOption(new Option('--appset-repo <url>', 'read the app set from this git repository (https://… or an absolute path)'))
+    .addOption(new Option('--appset-revision <revision>', 'branch, tag or full commit ID of the repository'))
+    .addOption(new Option('--appset-path <path>', 'path of the app set in the folder or repository (default applications.yaml)'))
+    .addOption(new Option('--appset-interval <duration>', 'poll interval (default 3m for a repository, otherwise 10s)'))
+    .addOption(new Option('--controller-id <id>', 'controller ID, unique per Swarm (default "default")'))
     .addOption(
       new Option(
         '--swarms <list>',
-        'Engines of Swarms, as address or name=address, with commas between (default $LEASEHOLD_DOCKER_HOST, else this machine)',
+        'comma-separated Swarm Engines, as address or name=address (default $LEASEHOLD_DOCKER_HOST, or the local Engine)',
       ),
     )
     .addOption(
-      new Option('--abandon <swarms>', 'start without these Swarms, although releases are left on them: ids or names, with commas'),
+      new Option('--abandon <swarms>', 'comma-separated IDs or names of Swarms to stop managing although they still have releases'),
     )
-    .addOption(new Option('--volume-job-image <image>', 'an image with Node.js, for the job that deletes volumes on other nodes'))
-    .addOption(new Option('--node-engines <list>', 'Engines of nodes that the job does not reach, as name=address, with commas between'))
-    .addOption(new Option('--git-credentials <file>', 'lines of https://user:password@host for repositories'))
-    .addOption(new Option('--prune', 'take away the releases of applications that left the app set or moved (default: only show them)'))
-    .addOption(new Option('--prune-volumes', 'and their volumes; needs --prune'))
-    .addOption(new Option('--prune-grace <duration>', 'how long prune watches first, and then waits at zero replicas (default 15m)'))
+    .addOption(new Option('--volume-job-image <image>', 'Node.js image for the job that deletes volumes on other nodes'))
+    .addOption(new Option('--node-engines <list>', 'comma-separated name=address Engines of nodes that the volume job cannot reach'))
+    .addOption(new Option('--git-credentials <file>', 'file with one https://user:password@host line per git host'))
+    .addOption(new Option('--prune', 'delete the releases of applications that left the app set or moved (default: only report them)'))
+    .addOption(new Option('--prune-volumes', 'also delete their volumes; requires --prune'))
+    .addOption(new Option('--prune-grace <duration>', 'grace period before scaling to zero, and again before deleting (default 15m)'))
     .optionsGroup('Options:')
 
 /** `--json`, and `-o json` as in kubectl. The later one wins. */
@@ -96,10 +96,10 @@ export const withJson = (command: Command): Command =>
 /** `--delete` and `--no-delete`. Both at once are refused: by itself the later one would win. */
 export const withDelete = (command: Command): Command => {
   const given = new Set<string>()
-  command.option('--delete', 'remove the box, kept or not').option('--no-delete', 'leave the box, kept or not')
+  command.option('--delete', 'delete the box, even with --keep').option('--no-delete', 'retain the box, even without --keep')
   for (const name of ['delete', 'no-delete'])
     command.on(`option:${name}`, () => {
-      if (given.add(name).size > 1) throw usageError('--delete and --no-delete contradict each other: give one of them')
+      if (given.add(name).size > 1) throw usageError('--delete and --no-delete cannot be combined')
     })
   return command
 }

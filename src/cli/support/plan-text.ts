@@ -9,31 +9,31 @@ import { noProject } from '../../model/sweep/plans.ts'
 const became = (plan: PlanView, target: string): string => {
   if (plan.state === 'waiting') return ''
   const hold = plan.held.find((one) => one.target === target)
-  if (hold !== undefined) return `dropped: held by ${hold.by}`
-  if (plan.dropped.includes(target)) return 'dropped: it changed before it could begin'
-  if (plan.project === noProject && plan.pending.includes(target)) return 'not begun yet'
-  return plan.pending.includes(target) ? 'waits for a sweep that sees its place wholly' : 'begun'
+  if (hold !== undefined) return `dropped: blocked by ${hold.by}`
+  if (plan.dropped.includes(target)) return 'dropped: changed since planning'
+  if (plan.project === noProject && plan.pending.includes(target)) return 'not started yet'
+  return plan.pending.includes(target) ? 'waiting for a complete listing of its location' : 'started'
 }
 
 const nextStep = (plan: PlanView): string => {
   if (plan.project === noProject && plan.state === 'waiting')
-    return `leasehold prune apply --approve ${shortPlanId(plan.id)}   begins exactly this; what changed until then is dropped`
-  if (plan.project === noProject) return 'leasehold prune explain TARGET   says where one of them stands'
+    return `Approve: leasehold prune apply --approve ${shortPlanId(plan.id)}   (resources that change before then are skipped)`
+  if (plan.project === noProject) return 'Check a target: leasehold prune explain TARGET'
   switch (plan.state) {
     case 'waiting':
-      return `leasehold plans approve ${shortPlanId(plan.id)} --reason TEXT   begins exactly this, where sweeps run in mode delete; what changed until then is dropped`
+      return `Approve: leasehold plans approve ${shortPlanId(plan.id)} --reason TEXT   (needs delete mode; resources that change before then are skipped)`
     case 'approved':
-      return 'the next sweep begins it; "leasehold sweep" does so now'
+      return 'The next sweep starts these deletions. To start now: leasehold sweep'
     case 'begun':
     case 'dropped':
-      return `leasehold receipt TARGET   tells what became of one of them`
+      return 'Check a target: leasehold receipt TARGET'
   }
 }
 
 export const describePlan = (cli: Cli, plan: PlanView): string => {
   const now = cli.io.now()
-  const head = `${plan.id}\n${plan.state}: ${counted(plan.removals.length, 'removal')} ${plan.project === noProject ? 'by prune' : `on backend ${plan.project}/${plan.backend}`} (${printable(plan.scope)}), of ${plan.oursInScope} groups of ours there\n`
-  const made = `made by ${printable(plan.madeBy)} ${relative(plan.madeAt, now)}${plan.why === null ? '' : `: ${printable(plan.why)}`}\n`
+  const head = `${plan.id}\n${plan.state}: ${counted(plan.removals.length, 'removal')} ${plan.project === noProject ? 'by prune' : `on backend ${plan.project}/${plan.backend}`} (${printable(plan.scope)}), out of ${plan.oursInScope} managed groups in that scope\n`
+  const made = `created by ${printable(plan.madeBy)} ${relative(plan.madeAt, now)}${plan.why === null ? '' : `: ${printable(plan.why)}`}\n`
   const approval =
     plan.approvedBy === null
       ? ''

@@ -5,7 +5,7 @@ import type { Cli } from './cli.ts'
 import { messageOf } from './errors.ts'
 import { ApiError, NoAnswer } from './http.ts'
 import { inAMoment, onceMore, type Interrupts } from './interrupts.ts'
-import { directRetry } from './lease-text.ts'
+import { blockedText, directRetry } from './lease-text.ts'
 import { leasePath, waitForRemoval } from './leases.ts'
 import type { Session } from './session.ts'
 
@@ -32,7 +32,7 @@ const secondSignal = (interrupts: Interrupts, say: (text: string) => void): Abor
   const controller = new AbortController()
   interrupts.handle((signal) => {
     if (interrupts.total() > 1) return controller.abort()
-    const quiet = inAMoment(() => say(`waiting for the proof that the box is gone; ${onceMore(signal)} stops waiting`))
+    const quiet = inAMoment(() => say(`waiting for the deletion to be verified; ${onceMore(signal)} stops waiting`))
     controller.signal.addEventListener('abort', quiet)
   })
   return controller.signal
@@ -47,11 +47,11 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
   try {
     const released = await release(session, lease)
     if (session.direct && released.releaseDeletesServer === false)
-      return cli.warn(`the box of ${lease.id} is marked keep, so it stays; end it with "leasehold stop ${lease.id}"`)
+      return cli.warn(`kept the box of ${lease.id} because it is marked keep; delete it with "leasehold stop ${lease.id}"`)
     if (!wait) {
       const final = await keeper.settle(released)
-      if (session.direct && !final) cli.warn(`lease ${lease.id} is released, its removal is not proved. ${directRetry(lease)}`)
-      if (!session.direct && !quiet) cli.say(`lease ${lease.id} is released; its removal goes on`)
+      if (session.direct && !final) cli.warn(`released lease ${lease.id}, but its deletion is not verified. ${directRetry(lease)}`)
+      if (!session.direct && !quiet) cli.say(`released lease ${lease.id}; deletion continues in the background`)
       return
     }
     const removal = waitForRemoval(session.client, released, proofMs, signal)
@@ -61,26 +61,24 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
       return
     }
     if (held) {
-      cli.warn(
-        `lease ${lease.id} is released, its box is held back by ${latest.cleanup.heldBy ?? 'someone'}: ${session.direct ? '"leasehold cleanup" removes it' : 'it is removed'} once that is lifted ("leasehold hold list", "leasehold freeze --list", "leasehold admin installation")`,
-      )
+      cli.warn(blockedText(latest, session.direct !== undefined))
       return
     }
     if (over) {
       cli.warn(
-        `lease ${lease.id} is released, and its removal is not tried any more${latest.cleanup.error === null ? '' : `: ${latest.cleanup.error}`}. Look with "leasehold admin removals show ${latest.cleanup.removalID ?? ''}"`,
+        `released lease ${lease.id}, but its deletion will not be retried${latest.cleanup.error === null ? '' : `: ${latest.cleanup.error}`}. See "leasehold admin removals show ${latest.cleanup.removalID ?? ''}"`,
       )
       return
     }
-    const next = session.direct ? directRetry(lease) : `It goes on by itself; look with "leasehold status ${lease.id}"`
-    const why = latest.cleanup.error ?? (signal.aborted ? 'the wait was interrupted' : `no proof within ${proofMs / 1000} s`)
-    cli.warn(`lease ${lease.id} is released, its removal is not proved: ${why}. ${next}`)
+    const next = session.direct ? directRetry(lease) : `Deletion continues in the background; check with "leasehold status ${lease.id}"`
+    const why = latest.cleanup.error ?? (signal.aborted ? 'the wait was interrupted' : `timed out after ${proofMs / 1000} s`)
+    cli.warn(`released lease ${lease.id}, but its deletion is not verified: ${why}. ${next}`)
   } catch (error) {
     // The box stays, and this may have been its last command. If the touch fails too, the warning below covers it.
     await session.direct?.touch(lease.id, { state: 'ready' }).catch(() => {})
-    if (session.direct) return cli.warn(`lease ${lease.id} was not released: ${messageOf(error)}`)
+    if (session.direct) return cli.warn(`failed to release lease ${lease.id}: ${messageOf(error)}`)
     cli.warn(
-      `lease ${lease.id} could not be released: ${messageOf(error)}. It ends at ${lease.expiresAt} at the latest; end it with "leasehold stop ${lease.id}"`,
+      `failed to release lease ${lease.id}: ${messageOf(error)}. It expires at ${lease.expiresAt} at the latest; release it sooner with "leasehold stop ${lease.id}"`,
     )
   } finally {
     over = true

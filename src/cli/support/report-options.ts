@@ -10,7 +10,7 @@ import type { Column } from './table.ts'
 type Row = { unknown?: string[] }
 
 const once = (value: string, before: string | undefined): string => {
-  if (before !== undefined) throw new InvalidArgumentError('A filter takes one value: give it once.')
+  if (before !== undefined) throw new InvalidArgumentError('This filter can be given only once.')
   return value
 }
 
@@ -18,11 +18,11 @@ const once = (value: string, before: string | undefined): string => {
 export const withReportFilters = (command: Command, age: string): Command => {
   const known = new Set(command.options.map((option) => option.attributeName()))
   const add = (name: string, flags: string, text: string): void => void (known.has(name) || command.option(flags, text, once))
-  add('project', '--project <project>', 'only of this project')
-  add('owner', '--owner <owner>', 'only of this owner')
-  add('kind', '--kind <kind>', 'only about this kind of resource')
-  add('label', '--label <key=value>', 'only with this label')
-  command.option('--older-than <duration>', `only ${age} at least so long ago, such as 2h`, wholeSeconds)
+  add('project', '--project <project>', 'filter by project')
+  add('owner', '--owner <owner>', 'filter by owner')
+  add('kind', '--kind <kind>', 'filter by resource kind')
+  add('label', '--label <key=value>', 'filter by label')
+  command.option('--older-than <duration>', `only those ${age} at least this long ago, such as 2h`, wholeSeconds)
   return command
 }
 
@@ -51,7 +51,7 @@ export const sayUnknown = (cli: Cli, rows: readonly Row[]): void => {
   if (unknown.length === 0) return
   const what = [...new Set(unknown.flatMap((row) => row.unknown ?? []))].toSorted().join(' or ')
   cli.say(
-    `${unknown.length} of ${counted(rows.length, 'row')} ${unknown.length === 1 ? 'is' : 'are'} shown although the ${what} is not known`,
+    `${unknown.length} of ${counted(rows.length, 'row')} ${unknown.length === 1 ? 'is' : 'are'} included because the ${what} is unknown`,
   )
 }
 
@@ -74,5 +74,5 @@ export const emptyText = async (
   if (flags.json || rows.length > 0 || Object.values(filter).every((value) => value === undefined)) return none
   const there = (await all(mostCounted)).length
   if (there === 0) return none
-  return `none of ${there === mostCounted ? `${there} or more ${many ?? `${one}s`}` : counted(there, one, many)} ${there === 1 ? 'fits' : 'fit'} the filter`
+  return `nothing matches the filter (${there === mostCounted ? `${there} or more ${many ?? `${one}s`}` : counted(there, one, many)} in total)`
 }

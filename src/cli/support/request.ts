@@ -9,14 +9,14 @@ import { alsoKnownAs, keyValue, wholeSeconds } from './options.ts'
 export const withLeaseOptions = (command: Command): Command => {
   command
     .optionsGroup('Lease:')
-    .option('--ttl <duration>', 'longest life (default 90m, at most 24h)', wholeSeconds)
-    .option('--idle <duration>', 'ends when not used for so long (default 30m, at most 24h)', wholeSeconds)
-    .option('--slug <slug>', 'a name for people (default: one is made up)')
-    .option('--provider <provider>', 'a provider other than that of the default backend')
-    .option('--backend <backend>', "one of the project's backends")
-    .option('--fleet <fleet>', 'a box of this fleet that is ready; where none is, one is made')
-    .option('--project <project>', 'the project that owns it')
-    .option('--label <key=value>', 'a label; may be repeated', keyValue)
+    .option('--ttl <duration>', 'maximum lifetime (default 90m, at most 24h)', wholeSeconds)
+    .option('--idle <duration>', 'idle timeout (default 30m, at most 24h)', wholeSeconds)
+    .option('--slug <slug>', 'readable name (default: generated)')
+    .option('--provider <provider>', 'provider (default: that of the default backend)')
+    .option('--backend <backend>', "backend (default: the project's default backend)")
+    .option('--fleet <fleet>', 'take a ready box from this fleet, or create one if none is ready')
+    .option('--project <project>', 'project that owns the lease')
+    .option('--label <key=value>', 'label; repeatable', keyValue)
   return alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds)
 }
 

@@ -105,7 +105,7 @@ export const findToken = (settings: Settings, coordinator: Coordinator): { token
   const admin = readAdminToken(settings.data.value)
   if (!isThisMachine(coordinator.url)) return { token: null, origin: 'default', hint: 'no token is set; set LEASEHOLD_TOKEN' }
   if (admin.kind === 'token') return { token: admin.token, origin: `file ${admin.file}`, hint: `the token is from ${admin.file}` }
-  const why = admin.kind === 'none' ? `there is no ${admin.file}` : admin.why
+  const why = admin.kind === 'none' ? `${admin.file} does not exist` : admin.why
   return { token: null, origin: 'default', hint: `no token is set (LEASEHOLD_TOKEN), and ${why}` }
 }
 
@@ -116,12 +116,8 @@ export const connect = (settings: Settings): Session => {
     const why =
       settings.url.value === 'none'
         ? `url is "none" (from ${settings.url.origin})`
-        : `neither --url, LEASEHOLD_URL nor url: in leasehold.yml is set, and ${settings.data.value} holds no admin.token`
-    throw new CliError(
-      `no coordinator: ${why}`,
-      exitCodes.failure,
-      'Start one with "npm start" or "leasehold serve", or name one with --url',
-    )
+        : `--url, LEASEHOLD_URL and url: in leasehold.yml are unset, and ${settings.data.value} contains no admin.token`
+    throw new CliError(`no coordinator: ${why}`, exitCodes.failure, 'Start one with "leasehold serve", or set --url')
   }
   const { token, hint } = findToken(settings, coordinator)
   return { settings, client: createClient({ ...coordinator, token, tokenHint: hint }) }

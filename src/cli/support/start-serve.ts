@@ -15,8 +15,8 @@ export const withServe = (command: Command): Command =>
     withAppSet(
       command
         .option('--host <address>', 'address to listen on (default 127.0.0.1)')
-        .option('--port <port>', 'port to listen on (default 7400; 0: any free one)')
-        .addOption(new Option('--log-level <level>', 'least level that is logged (default info)')),
+        .option('--port <port>', 'port to listen on (default 7400; 0 picks a free port)')
+        .addOption(new Option('--log-level <level>', 'minimum log level (default info)')),
     ),
   )
 
@@ -29,7 +29,7 @@ export const serveOptions = async (cli: Cli, flags: Flags, work: ServeOptions['w
   for (const one of unknown) cli.warn(unknownVariableText(one))
   const { prune, warnings } = readPruneSettings(settings, cli.io.environment)
   if (prune === null && work === 'applications')
-    throw usageError('no app set is named, so there are no applications to follow: give --appset-file, --appset-dir or --appset-repo')
+    throw usageError('no app set is configured: use --appset-file, --appset-dir or --appset-repo')
   for (const one of warnings) cli.warn(one)
   return {
     settings,

@@ -96,7 +96,7 @@ export const superviseCommand = async (
     const delivered = fromTerminal && access.kind !== 'session' && isForeground()
     if (!delivered) door.signalInBox(access, child, signal)
     quiet = inAMoment(() =>
-      say(`the command has got ${signal}, and is waited for; ${onceMore(signal)} does not wait and takes the box back`),
+      say(`sent ${signal} to the command and waiting for it to exit; ${onceMore(signal)} stops waiting and deletes the box`),
     )
   })
   let inside: Inside | null = null
@@ -119,7 +119,7 @@ export const superviseCommand = async (
       child.unref()
       return { status: signalStatus(wanted ?? 'SIGINT'), unasked: false }
     }
-    throw new CliError(`the command could not be started: ${(error as Error).message}`, exitCodes.runFailed)
+    throw new CliError(`failed to start the command: ${(error as Error).message}`, exitCodes.runFailed)
   } finally {
     letStand()
     quiet()

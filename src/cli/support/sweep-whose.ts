@@ -25,13 +25,13 @@ export const whoseSweeps = async (
   coordinator: { url: string; origin: string; token: string | null },
   here: ReadonlyMap<string, SweepSettings>,
 ): Promise<string> => {
-  const whose = `the sweep settings shown are those that "leasehold serve" would take from this shell, not those of the coordinator at ${coordinator.url}`
+  const whose = `the sweep settings shown come from this shell's environment, not from the coordinator at ${coordinator.url}`
   try {
     const client = createClient({ ...coordinator, tokenHint: '' })
     const { status } = await client.get<{ status: StatusView }>('/v1/status', { deadlineMs })
     const different = differences(status.sweeps, here)
-    return different.length === 0 ? `${whose}, which runs with the same` : `${whose}: ${different.join(', ')}`
+    return different.length === 0 ? `${whose}, which uses the same values` : `${whose}: ${different.join(', ')}`
   } catch (error) {
-    return `${whose}, which could not be asked (${messageOf(error)}); "leasehold status" shows them`
+    return `${whose}, which could not be queried (${messageOf(error)}); see "leasehold status"`
   }
 }
