@@ -55,14 +55,14 @@ lh_due() {
     [ -f "$lh_folder/${guardFiles.labels}" ] && [ ! -h "$lh_folder/${guardFiles.labels}" ] && lh_read < "$lh_folder/${guardFiles.labels}" && lh_whole=1
   fi
   [ -n "$lh_whole" ] || return 1
-  lh_status='unarmed its labels do not say leasehold=true'
+  lh_status='unarmed its labels lack leasehold=true'
   case $lh_ours in
     ${anyCase(['true'])}) ;;
     *) return 1 ;;
   esac
   lh_status='unarmed its labels name another provider'
   [ "$lh_provider" = "$lh_here" ] || return 1
-  lh_status='unarmed its guard does not know the time until the lease is touched again'
+  lh_status='unarmed its guard has no time reference until the next heartbeat'
   case \${lh_offset#-} in
     '' | 0?* | *[!0-9]* | ?????????????*) return 1 ;;
   esac

@@ -23,7 +23,7 @@ export const withDeadline = async <T>(
     own.abort(reason)
     reject(reason)
   }
-  const timer = setTimeout(() => end(new DeadlineError(`${what} gave no answer within ${ms} ms`)), ms)
+  const timer = setTimeout(() => end(new DeadlineError(`${what} timed out after ${ms} ms`)), ms)
   // Not `AbortSignal.any`, which cost a removal more than all else that it does in memory.
   const stop = (): void => end(parent.reason as Error)
   parent.addEventListener('abort', stop, { once: true })

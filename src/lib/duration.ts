@@ -22,22 +22,23 @@ const refused = (problem: string): DurationResult => ({ ok: false, problem })
 /** Reads `90s`, `1h30m`, `1h 30m`, `500ms`, `1d`: largest unit first, each at most once; a leading `-` is read, not judged. */
 export const parseDuration = (text: string, options: DurationOptions = {}): DurationResult => {
   const trimmed = text.trim()
-  if (trimmed === '') return refused('is empty: write a number and a unit, such as 90s, 30m or 2h')
+  if (trimmed === '') return refused('is empty: use a number and a unit, such as 90s, 30m or 2h')
   if (/^-?\d+(\.\d+)?$/.test(trimmed)) {
     if (options.bare === 'seconds') return exact(Number(trimmed) * 1000, trimmed)
-    return refused(`"${trimmed}" has no unit: write ${trimmed}s, ${trimmed}m or ${trimmed}h`)
+    return refused(`"${trimmed}" has no unit: use ${trimmed}s, ${trimmed}m or ${trimmed}h`)
   }
   const negative = trimmed.startsWith('-')
   const parts = [...trimmed.slice(negative ? 1 : 0).matchAll(/\s*(\d+(?:\.\d+)?)(ms|[dhms])(?![a-z])/gy)]
   const consumed = parts.reduce((length, part) => length + part[0].length, negative ? 1 : 0)
   if (parts.length === 0 || consumed !== trimmed.length) {
-    return refused(`"${trimmed}" is not a duration: write a number and a unit (ms, s, m, h, d), such as 90s, 30m or 1h30m`)
+    return refused(`"${trimmed}" is not a duration: use a number and a unit (ms, s, m, h, d), such as 90s, 30m or 1h30m`)
   }
   let total = 0
   let last = Number.POSITIVE_INFINITY
   for (const [, amount, unit] of parts) {
     const size = millisecondsOf.get(unit as string) as number
-    if (size >= last) return refused(`"${trimmed}" is not in order: write the largest unit first and each unit once, such as 1h30m`)
+    if (size >= last)
+      return refused(`"${trimmed}" has its units out of order: put the largest unit first and use each unit once, such as 1h30m`)
     last = size
     total += Number(amount) * size
   }

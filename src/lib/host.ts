@@ -47,7 +47,7 @@ export const machineId = (paths?: readonly string[]): string => {
   const id = findMachineId(paths)
   if (id === null)
     throw new Error(
-      'this machine has no id: neither /etc/machine-id nor /var/lib/dbus/machine-id holds one; run systemd-machine-id-setup or dbus-uuidgen --ensure',
+      'no machine id found in /etc/machine-id or /var/lib/dbus/machine-id; run systemd-machine-id-setup or dbus-uuidgen --ensure',
     )
   return id
 }

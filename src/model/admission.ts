@@ -55,10 +55,10 @@ export const admit = (
     const creates = name.startsWith('creates')
     const earliestEnd = counted.reduce((earliest, lease) => Math.min(earliest, lease.endsAt), Number.POSITIVE_INFINITY)
     const plural = counted.length === 1 ? '' : 's'
-    const what = `${counted.length} ${creates ? `create${plural} under way` : `live lease${plural}`}`
+    const what = `${counted.length} ${creates ? `create${plural} in progress` : `live lease${plural}`}`
     const wait = creates
-      ? 'wait until one of them has ended'
-      : `release one, or wait: the first to end does so at ${new Date(earliestEnd).toISOString()} unless it is used`
+      ? 'wait for one of them to finish'
+      : `release one, or wait: the next one expires at ${new Date(earliestEnd).toISOString()} unless renewed`
     return new LeaseholdError('cap_reached', `${who} ${what}, and ${settings[name]} is ${cap}: ${wait}`, {
       cap: settings[name],
       limit: cap,

@@ -68,15 +68,20 @@ const missing = (from: number, to: number): string => (from === to ? `record ${f
 export const linkProblem = (before: ChainPoint, record: SealedText, hash: Hash): AuditProblemView | null => {
   const next = before.seq + 1
   if (record.seq < next)
-    return { what: 'changed', seq: record.seq, recordID: record.id, message: `number ${record.seq} stands on two records` }
+    return { what: 'changed', seq: record.seq, recordID: record.id, message: `two records have the sequence number ${record.seq}` }
   if (record.seq > next)
-    return { what: 'gap', seq: next, recordID: null, message: `${missing(next, record.seq - 1)}: after ${before.seq} comes ${record.seq}` }
+    return {
+      what: 'gap',
+      seq: next,
+      recordID: null,
+      message: `${missing(next, record.seq - 1)}: record ${before.seq} is followed by ${record.seq}`,
+    }
   if (chainHash(before.hash, record, hash) === record.hash) return null
   return {
     what: 'changed',
     seq: record.seq,
     recordID: record.id,
-    message: `record ${record.seq} (${record.id}) is not what was sealed: its text, its hash or its place was changed`,
+    message: `record ${record.seq} (${record.id}) does not match its seal: its content, hash or position was changed`,
   }
 }
 
@@ -94,14 +99,14 @@ export const endProblem = (last: ChainPoint, head: ChainPoint, newest: number): 
       what: 'beyond-head',
       seq: head.seq + 1,
       recordID: null,
-      message: `record ${head.seq + 1} and on, up to ${newest}, lie beyond the end that the chain's own row remembers: that row was set back`,
+      message: `records ${head.seq + 1} to ${newest} are beyond the stored chain head: the head was rolled back`,
     }
   if (last.hash !== head.hash)
     return {
       what: 'changed',
       seq: head.seq,
       recordID: null,
-      message: `the hash that the chain's own row remembers for ${head.seq} is not that of the record`,
+      message: `the hash stored in the chain head does not match record ${head.seq}`,
     }
   return null
 }
@@ -125,8 +130,8 @@ export const startProblem = (from: ChainPoint, hash: string | undefined): AuditP
     recordID: null,
     message:
       hash === undefined
-        ? `record ${from.seq}, from which to go on, is missing`
-        : `record ${from.seq} has another hash than the one given to go on from: a hash that was copied wrong, that of another chain, or everything up to it was written anew; nothing after it was looked at`,
+        ? `the starting record ${from.seq} is missing`
+        : `record ${from.seq} does not match the given starting hash: the hash is mistyped or from another chain, or the chain was rewritten up to this record; later records were not checked`,
   }
 }
 
@@ -137,13 +142,13 @@ export const expectationProblem = (expected: ChainPoint, reached: ChainPoint | n
       what: 'not-as-expected',
       seq: end + 1,
       recordID: null,
-      message: `the chain ends at ${end}; ${expected.seq} was expected: its end was cut off, or it is another chain`,
+      message: `the chain ends at ${end}, but ${expected.seq} was expected: the chain was truncated, or it is a different chain`,
     }
   if (reached.hash === expected.hash) return null
   return {
     what: 'not-as-expected',
     seq: expected.seq,
     recordID: null,
-    message: `record ${expected.seq} has another hash than expected: everything up to it may have been written anew`,
+    message: `record ${expected.seq} does not match the expected hash: the chain may have been rewritten up to this record`,
   }
 }

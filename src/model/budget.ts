@@ -186,4 +186,4 @@ export const learn = (budget: Budget, operation: OperationClass, report: RateRep
 }
 
 /** @param untilMs the database's time */
-export const waitText = (untilMs: number): string => `waits for the account's rate budget until ${new Date(untilMs).toISOString()}`
+export const waitText = (untilMs: number): string => `waiting for the account's rate limit until ${new Date(untilMs).toISOString()}`

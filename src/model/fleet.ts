@@ -126,7 +126,7 @@ export const decideFleet = (fleet: FleetFacts, members: readonly MemberFacts[], 
   if (quiet || coming >= fleet.size) return { ...nothing, remove }
   const young = youngEnds(fleet, members, now)
   if (young.length >= churnLimit)
-    return { ...nothing, remove, hold: `${young.length} of its boxes ended within 30 min of being made, without having served anybody` }
+    return { ...nothing, remove, hold: `${young.length} of its boxes ended within 30 min of creation without being leased` }
   const last = Math.max(0, ...young.map((one) => one.changedAt))
   if (young.length > 0 && now < last + young.length * pauseAfterYoungMs) return { ...nothing, remove }
   const missing = fleet.size - coming

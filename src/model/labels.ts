@@ -31,21 +31,21 @@ const isReserved = (key: string): boolean => {
  */
 export const checkUserLabels = (labels: Record<string, string>): Record<string, string> => {
   const entries = Object.entries(labels)
-  if (entries.length > 32) throw new LeaseholdError('bad_request', `labels: at most 32 are taken, ${entries.length} came`)
+  if (entries.length > 32) throw new LeaseholdError('bad_request', `labels: at most 32 are allowed, got ${entries.length}`)
   for (const [key, value] of entries) {
-    if (isReserved(key)) throw new LeaseholdError('bad_request', `labels: "${key}" is reserved for Leasehold itself; use another key`)
+    if (isReserved(key)) throw new LeaseholdError('bad_request', `labels: "${key}" is reserved for Leasehold; use another key`)
     // Overwritten silently it would say something else than its holder meant: "keep" would protect nothing.
     if (writtenByUs.has(key.trim().toLowerCase()))
       throw new LeaseholdError(
         'bad_request',
         key.trim().toLowerCase() === 'keep'
-          ? `labels: "${key}" is written by Leasehold itself; say "keep": true to keep the box`
-          : `labels: "${key}" is written by Leasehold itself; use another key`,
+          ? `labels: "${key}" is set by Leasehold; use "keep": true to keep the box`
+          : `labels: "${key}" is set by Leasehold; use another key`,
       )
     if (!/^[A-Za-z0-9][A-Za-z0-9_./-]{0,62}$/.test(key))
       throw new LeaseholdError(
         'bad_request',
-        `labels: "${key}" is no label key: letters, digits and _ . / - only, at most 63, a letter or digit first`,
+        `labels: "${key}" is not a valid label key: use at most 63 letters, digits and _ . / -, starting with a letter or digit`,
       )
     if (value.length > 256) throw new LeaseholdError('bad_request', `labels: the value of "${key}" is longer than 256 characters`)
   }

@@ -53,10 +53,10 @@ export const whyNotOurs = (verdict: MacVerdict, written: boolean): string | null
     case 'valid':
       return null
     case 'none':
-      return written ? 'its leasehold_mac tag, which was written at its creation, is gone' : null
+      return written ? 'its leasehold_mac tag, set at creation, is missing' : null
     case 'unknown-key':
-      return `its leasehold_mac tag was made by key ${verdict.keyId}, which this database does not have`
+      return `its leasehold_mac tag was signed with key ${verdict.keyId}, which this database does not have`
     case 'wrong':
-      return 'its leasehold_mac tag is not what the key of this installation makes of its other tags'
+      return 'its leasehold_mac tag is not a valid signature of its other tags by this installation'
   }
 }

@@ -14,7 +14,7 @@ export interface WaitingBox {
   checkedAt: number | null
 }
 
-export const contradictedText = 'what stands under its name is not, or not provably, what was made (see its finding)'
+export const contradictedText = 'the resource with its name cannot be verified as the one that was created (see its finding)'
 
 /**
  * Why, or null: nothing stands against giving it out. A contradiction, a stop because another database may have given it to somebody (decisions 6), or a person's

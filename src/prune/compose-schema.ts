@@ -32,7 +32,7 @@ const versions: ReadonlySet<string> = new Set(['3', ...Array.from({ length: 14 }
 export const checkCompose = (document: Document, value: JsonMap, refused: readonly Path[]): Fault[] => {
   const version = value['version']
   if (version !== undefined && typeof version === 'string' && !versions.has(version)) {
-    return [faultAt(document.spotOf(['version']), `format ${version} is not known`, 'Write version: "3.8", or leave it out')]
+    return [faultAt(document.spotOf(['version']), `unknown Compose file version ${version}`, 'Use version: "3.8", or omit the key')]
   }
   if (check({ version: '3.9', ...value })) return []
   const known = new Set(refused.map((one) => JSON.stringify(one)))
@@ -76,39 +76,40 @@ const faultOfError = (document: Document, value: JsonMap, path: Path, error: Err
     case 'additionalProperties': {
       const key = String(path.at(-1))
       const known = Object.keys((error.parentSchema?.['properties'] ?? {}) as object)
-      if (known.length === 0) return faultAt(document.spotOf(path, 'key'), `"${key}" is no name`, 'Use letters, digits, ".", "_" and "-"')
+      if (known.length === 0)
+        return faultAt(document.spotOf(path, 'key'), `"${key}" is not a valid name`, 'Use letters, digits, ".", "_" and "-"')
       const near = nearest(key, known)
-      return faultAt(document.spotOf(path, 'key'), `unknown key "${key}"`, near === null ? 'Take it out' : `Did you mean ${near}?`)
+      return faultAt(document.spotOf(path, 'key'), `unknown key "${key}"`, near === null ? 'Remove the key' : `Did you mean ${near}?`)
     }
     case 'type':
-      return faultAt(document.spotOf(path), `${where} must be ${typesText(error.params['type'])}, and is ${kindOf(found)}`)
+      return faultAt(document.spotOf(path), `${where} must be ${typesText(error.params['type'])}, not ${kindOf(found)}`)
     case 'oneOf':
-      return faultAt(document.spotOf(path), `${where} must be ${choiceText(error.schema)}, and is ${kindOf(found)}`)
+      return faultAt(document.spotOf(path), `${where} must be ${choiceText(error.schema)}, not ${kindOf(found)}`)
     case 'format':
       return faultAt(
         document.spotOf(path),
-        `${where} is no ${String(error.params['format'])}`,
-        'Write a number and a unit, such as 30s or 1m30s',
+        `${where} is not a valid ${String(error.params['format'])}`,
+        'Use a number and a unit, such as 30s or 1m30s',
       )
     case 'enum':
       return faultAt(document.spotOf(path), `${where} must be one of ${(error.params['allowedValues'] as unknown[]).join(', ')}`)
     case 'uniqueItems':
-      return faultAt(document.spotOf(path), `${where} says the same twice`, 'Take one of them out')
+      return faultAt(document.spotOf(path), `${where} has duplicate entries`, 'Remove the duplicate')
     case 'required':
-      return faultAt(document.spotOf(path, 'key'), `${where} needs ${String(error.params['missingProperty'])}`)
+      return faultAt(document.spotOf(path, 'key'), `${where} requires ${String(error.params['missingProperty'])}`)
     default:
-      return faultAt(document.spotOf(path), `${where} ${error.message ?? 'does not fit'}`)
+      return faultAt(document.spotOf(path), `${where} ${error.message ?? 'is invalid'}`)
   }
 }
 
 const words: Readonly<Record<string, string>> = {
-  string: 'a text',
+  string: 'a string',
   number: 'a number',
-  integer: 'a whole number',
+  integer: 'an integer',
   boolean: 'true or false',
   object: 'a mapping',
   array: 'a list',
-  null: 'nothing',
+  null: 'null',
 }
 const typesText = (types: unknown): string =>
   (Array.isArray(types) ? types : [types]).map((one) => words[String(one)] ?? String(one)).join(' or ')

@@ -54,8 +54,8 @@ export const renderRelease = async (input: RenderInput): Promise<RenderResult> =
 const readDocument = async ({ tree, releaseFile }: RenderInput, path: string, named: Path, faults: Fault[]): Promise<Document | null> => {
   const file = await tree.read(path)
   const text = file.ok ? textOf(file.bytes) : null
-  if (!file.ok) faults.push(faultAt(releaseFile.spotOf(named), `${path}: ${file.message}`, 'Paths are read from the folder of this file'))
-  else if (text === null) faults.push(faultOf(path, 'it is no text in UTF-8'))
+  if (!file.ok) faults.push(faultAt(releaseFile.spotOf(named), `${path}: ${file.message}`, "Paths are relative to this file's directory"))
+  else if (text === null) faults.push(faultOf(path, 'the file is not valid UTF-8'))
   if (text === null) return null
   const parsed = parseYaml(path, text)
   if (parsed.ok) return parsed.document
@@ -83,7 +83,7 @@ const readCompose = async (document: Document, values: Values, around: Around): 
     void faults.push(faultAt(document.spotOf(problem.path, problem.of), problem.message, problem.fix))
   if (!isMap(document.value)) {
     faults.push(
-      faultAt(document.spotOf([]), `a Compose file must be a mapping, and is ${kindOf(document.value)}`, 'Write services: at its top'),
+      faultAt(document.spotOf([]), `a Compose file must be a mapping, not ${kindOf(document.value)}`, 'Add a top-level services: key'),
     )
     return { compose: empty }
   }
@@ -103,7 +103,7 @@ const readCompose = async (document: Document, values: Values, around: Around): 
     else
       faults.push(
         lines.fault ??
-          faultAt(document.spotOf(path), `${file}: ${lines.message}`, 'Paths are read from the folder of the first Compose file'),
+          faultAt(document.spotOf(path), `${file}: ${lines.message}`, 'Paths are relative to the directory of the first Compose file'),
       )
   }
   const normal = normalizeCompose(whole, { values, envFile: (file) => envFiles.get(file) })
@@ -116,16 +116,16 @@ type EnvResult = { ok: true; lines: readonly EnvLine[] } | { ok: false; message:
 const readEnvFile = async (file: string, { tree, folder }: Around): Promise<EnvResult> => {
   const path = joinPath(folder, file)
   const read = path === null ? null : await tree.read(path)
-  if (path === null || read === null) return { ok: false, message: 'the path leads out of the repository', fault: null }
+  if (path === null || read === null) return { ok: false, message: 'the path points outside the repository', fault: null }
   if (!read.ok) return { ok: false, message: read.message, fault: null }
   const text = textOf(read.bytes)
-  if (text === null) return { ok: false, message: '', fault: faultOf(path, 'it is no text in UTF-8') }
+  if (text === null) return { ok: false, message: '', fault: faultOf(path, 'the file is not valid UTF-8') }
   const parsed = parseEnvFile(text)
   if (parsed.ok) return parsed
   return {
     ok: false,
     message: '',
-    fault: { file: path, line: parsed.line, column: 1, message: parsed.message, fix: 'Write NAME=value, one a line' },
+    fault: { file: path, line: parsed.line, column: 1, message: parsed.message, fix: 'Write one NAME=value per line' },
   }
 }
 
@@ -149,13 +149,13 @@ const assemble = async (input: RenderInput, { files, composes, folder }: Files, 
     for (const [key, { file, external }] of Object.entries(merged.compose[section])) {
       if (external || file === undefined) continue
       const path = joinPath(folder, file)
-      const read = path === null ? { ok: false as const, message: 'the path leads out of the repository' } : await input.tree.read(path)
+      const read = path === null ? { ok: false as const, message: 'the path points outside the repository' } : await input.tree.read(path)
       if (read.ok) contents.set(file, read.bytes)
       else
         blame({
           path: [section, key, 'file'],
           message: `${file}: ${read.message}`,
-          fix: 'Paths are read from the folder of the first Compose file',
+          fix: 'Paths are relative to the directory of the first Compose file',
         })
     }
   }

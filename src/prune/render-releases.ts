@@ -38,8 +38,8 @@ export const renderReleases = async ({
   }
   for (const { kind, name, first, second } of collisions(rendered.map((one) => one.objects))) {
     const index = releases.find((one) => one.name === second)?.index ?? 0
-    const message = `the release ${second} would make the ${kind} "${name}", which is of the release ${first}`
-    faults.push(faultAt(releaseFile.spotOf(['releases', index, 'name']), message, 'Give it another name, or use it as an external one'))
+    const message = `release ${second} would create ${kind} "${name}", which belongs to release ${first}`
+    faults.push(faultAt(releaseFile.spotOf(['releases', index, 'name']), message, 'Rename it, or declare it as external'))
   }
   return { rendered, faults: inOrder(faults) }
 }

@@ -47,7 +47,7 @@ export const validateFile = async (path: string, from: string): Promise<FileRepo
   }
   const file = await tree.read(inside)
   const text = file.ok ? textOf(file.bytes) : null
-  if (text === null) return report(null, [faultOf(inside, file.ok ? 'it is no text in UTF-8' : file.message)])
+  if (text === null) return report(null, [faultOf(inside, file.ok ? 'the file is not valid UTF-8' : file.message)])
   const parsed = parseYaml(inside, text)
   if (!parsed.ok) return report(null, parsed.faults)
   const { document } = parsed
@@ -69,7 +69,7 @@ export const validateFile = async (path: string, from: string): Promise<FileRepo
 const neither = (document: Document): Fault => {
   const compose = isMap(document.value) && 'services' in document.value
   const message = compose ? 'this is a Compose file' : 'this is neither an app set (applications:) nor a release file (releases:)'
-  const fix = compose ? 'Check the release file that names it' : 'Write one of these keys at the top'
+  const fix = compose ? 'Validate the release file that references it' : 'Add one of these keys at the top level'
   return faultAt(document.spotOf([]), message, fix)
 }
 

@@ -18,17 +18,17 @@ export const parseYaml = (file: string, source: string): ParseResult => {
     return {
       ok: false,
       faults: [
-        faultOf(file, `the file is larger than ${longestFileBytes / 1024 / 1024} MiB`, 'Split it, or check that it is the right one'),
+        faultOf(file, `the file is larger than ${longestFileBytes / 1024 / 1024} MiB`, 'Split the file, or check that it is the right one'),
       ],
     }
   }
-  if (opensTooMuch(source)) return { ok: false, faults: [faultOf(file, 'it is nested too deeply')] }
+  if (opensTooMuch(source)) return { ok: false, faults: [faultOf(file, 'the file is nested too deeply')] }
   try {
     return parse(file, source)
   } catch (error) {
     // The parser recurses: what is nested far too deeply ends its stack rather than in a fault of its own.
-    const why = error instanceof RangeError ? 'it is nested too deeply' : error instanceof Error ? error.message : 'unknown'
-    return { ok: false, faults: [faultOf(file, `the file can't be read as YAML: ${why}`)] }
+    const why = error instanceof RangeError ? 'the file is nested too deeply' : error instanceof Error ? error.message : 'unknown'
+    return { ok: false, faults: [faultOf(file, `invalid YAML: ${why}`)] }
   }
 }
 
@@ -83,7 +83,7 @@ const parse = (file: string, source: string): ParseResult => {
   } catch {
     return {
       ok: false,
-      faults: [faultOf(file, 'aliases (*name) make far more of this file than is written', 'Write it out, or use fewer')],
+      faults: [faultOf(file, 'aliases (*name) expand this file beyond the size limit', 'Inline the values, or use fewer aliases')],
     }
   }
   const spotOf: Document['spotOf'] = (path, of = 'value') => {
@@ -108,7 +108,7 @@ const startOf = (node: unknown): number => (node as Node | null)?.range?.[0] ?? 
 const walk = (node: unknown, path: Path, to: Walk): void => {
   if (!to.spots.has(JSON.stringify(path))) to.spots.set(JSON.stringify(path), { key: startOf(node), value: startOf(node) })
   if (path.length > deepest) {
-    to.faults.push(faultAt(to.spot(startOf(node)), 'this is nested too deeply'))
+    to.faults.push(faultAt(to.spot(startOf(node)), 'this value is nested too deeply'))
   } else if (isMap(node)) {
     const seen = new Set<string>()
     for (const pair of node.items) walkPair(pair, path, seen, to)
@@ -125,12 +125,12 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
 const walkPair = (pair: Pair, path: Path, seen: Set<string>, to: Walk): void => {
   const key = pair.key
   const at = startOf(key)
-  if (isAlias(key) || !isScalar(key)) return void to.faults.push(faultAt(to.spot(at), 'a key must be a plain text'))
+  if (isAlias(key) || !isScalar(key)) return void to.faults.push(faultAt(to.spot(at), 'a key must be a plain string'))
   if (key.value === '<<' || typeof key.value === 'symbol') return walk(pair.value, [...path, '<<'], to)
   if (typeof key.value !== 'string')
-    return void to.faults.push(faultAt(to.spot(at), `the key ${key.source ?? ''} is no text`, 'Put it in quotes'))
-  if (key.value === '__proto__') return void to.faults.push(faultAt(to.spot(at), 'the key __proto__ is not taken'))
-  if (seen.has(key.value)) to.faults.push(faultAt(to.spot(at), 'this key is there twice', 'Keep one of them'))
+    return void to.faults.push(faultAt(to.spot(at), `the key ${key.source ?? ''} is not a string`, 'Quote the key'))
+  if (key.value === '__proto__') return void to.faults.push(faultAt(to.spot(at), 'the key __proto__ is not allowed'))
+  if (seen.has(key.value)) to.faults.push(faultAt(to.spot(at), 'duplicate key', 'Remove one of them'))
   seen.add(key.value)
   const value = pair.value === null || (isScalar(pair.value) && pair.value.value === null) ? at : startOf(pair.value)
   to.spots.set(JSON.stringify([...path, key.value]), { key: at, value })
@@ -141,12 +141,12 @@ const scalarProblem = (node: Scalar): { message: string; fix: string } | null =>
   const source = node.source ?? ''
   if (typeof node.value === 'boolean' && !/^(?:true|false)$/i.test(source)) {
     return {
-      message: `"${source}" is a truth value to some readers of YAML and a word to others`,
-      fix: 'Write true or false, or put it in quotes',
+      message: `"${source}" is ambiguous: some YAML parsers read it as a boolean, others as a string`,
+      fix: 'Use true or false, or quote the value',
     }
   }
   if (typeof node.value !== 'number') return null
   const exact = Number.isInteger(node.value) ? Number.isSafeInteger(node.value) : Number.isFinite(node.value)
   if (exact && !/^[-+]?[\d.]+e/i.test(source)) return null
-  return { message: `${source} is a number that can't be kept exactly`, fix: 'Put it in quotes' }
+  return { message: `the number ${source} cannot be represented exactly`, fix: 'Quote the value' }
 }

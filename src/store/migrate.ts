@@ -36,7 +36,7 @@ export const migrateWithin = async (
   const now = await read(db)
   if (now.oldest_binary > known)
     throw new DatabaseTooNewError(
-      `the database is at schema ${now.version} and needs a Leasehold that knows schema ${now.oldest_binary}; this one knows ${known}: upgrade it`,
+      `the database has schema ${now.version} and needs a Leasehold that supports schema ${now.oldest_binary}; this version supports ${known}: upgrade Leasehold`,
     )
   let oldest = now.oldest_binary
   for (const migration of migrations.filter((m) => m.number > now.version)) {

@@ -76,20 +76,24 @@ describe('the API refuses bad input', () => {
   test.each([
     ['/v1/tokens', {}, 'the field "name" is missing; it must be text'],
     ['/v1/tokens', { name: 'ci', role: 'root' }, 'role: must be one of user, operator, approver, admin, not "root"'],
-    ['/v1/tokens', { name: 'system', role: 'user' }, /^name: "system" can't be one/],
+    ['/v1/tokens', { name: 'system', role: 'user' }, /^name: "system" is not a valid/],
     [
       '/v1/tokens',
       { name: 'ci', role: 'user', expiresInSeconds: 0 },
       'expiresInSeconds: must be a whole number from 1 to 316224000, not 0',
     ],
     ['/v1/projects', { name: 'Web' }, /^name: .*at most 39.*not "Web"$/],
-    ['/v1/backends', { name: 'b', provider: 'nimbus' }, 'provider: "nimbus" is none that this coordinator has; it has process'],
+    ['/v1/backends', { name: 'b', provider: 'nimbus' }, 'provider: unknown provider "nimbus"; available: process'],
     [
       '/v1/holds',
       { targetType: 'resource', targetID: 'x', reason: 'because' },
-      'targetID: "x" names no resource; write provider/location/native-id',
+      'targetID: "x" is not a valid resource id; use provider/location/native-id',
     ],
-    ['/v1/holds', { targetType: 'lease', targetID: 'x', reason: ' ' }, 'reason: say why, for those who find it held'],
+    [
+      '/v1/holds',
+      { targetType: 'lease', targetID: 'x', reason: ' ' },
+      'reason: must not be empty; it is shown wherever the hold blocks a removal',
+    ],
     ['/v1/freezes', {}, 'the field "reason" is missing; it must be text'],
   ])('POST %s %j', async (path, body, message) => {
     const { status, body: answer } = await bench().call('POST', path, body)

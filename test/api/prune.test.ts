@@ -118,11 +118,11 @@ describe('the routes of applications', () => {
   test('bad input is refused with what is wrong and what would be right', async () => {
     await controller.round()
     const cases = [
-      ['GET', '/v1/prune/applications/nobody', undefined, 404, /no application "nobody" is in the app set/],
-      ['GET', '/v1/prune/applications/nobody/diff', undefined, 404, /no application "nobody"/],
-      ['GET', '/v1/prune/applications/nobody/history', undefined, 404, /no application "nobody"/],
-      ['POST', '/v1/prune/applications/nobody/apply', {}, 404, /no application "nobody"/],
-      ['POST', '/v1/prune/plans', { application: 'nobody' }, 404, /no application "nobody"/],
+      ['GET', '/v1/prune/applications/nobody', undefined, 404, /application "nobody" is not in/],
+      ['GET', '/v1/prune/applications/nobody/diff', undefined, 404, /application "nobody" is not in/],
+      ['GET', '/v1/prune/applications/nobody/history', undefined, 404, /application "nobody" is not in/],
+      ['POST', '/v1/prune/applications/nobody/apply', {}, 404, /application "nobody" is not in/],
+      ['POST', '/v1/prune/plans', { application: 'nobody' }, 404, /application "nobody" is not in/],
       ['GET', '/v1/prune/applications/Edge', undefined, 400, /^name: must be the name of an application: lower-case letters/],
       ['GET', '/v1/prune/applications?sync=ok', undefined, 400, /^sync: must be one of synced, out-of-sync, unknown, not "ok"/],
       ['GET', '/v1/prune/applications?state=ok', undefined, 400, /unknown query parameter "state"/],
@@ -130,16 +130,10 @@ describe('the routes of applications', () => {
       ['POST', '/v1/prune/applications/edge/apply', { force: true }, 400, /unknown field "force"; known are approve/],
       ['POST', '/v1/prune/plans', { name: 'edge' }, 400, /unknown field "name"; known are application/],
       ['POST', '/v1/prune/controller/reclaim', {}, 400, /the field "instance" is missing/],
-      ['POST', '/v1/prune/controller/reclaim', { instance: 'x', swarm: 'west', reason: 'x' }, 503, /the settings know no Swarm "west"/],
-      ['POST', '/v1/prune/controller/reclaim', { instance: 'x', reason: 'x' }, 409, /is this installation's already/],
+      ['POST', '/v1/prune/controller/reclaim', { instance: 'x', swarm: 'west', reason: 'x' }, 503, /"west" is not configured/],
+      ['POST', '/v1/prune/controller/reclaim', { instance: 'x', reason: 'x' }, 409, /already owns/],
       ['POST', '/v1/prune/controller/adopt', { from: 'old' }, 400, /the field "original" is missing/],
-      [
-        'POST',
-        '/v1/prune/controller/adopt',
-        { from: 'old', original: 'stopped', reason: 'x' },
-        404,
-        /no controller "old" has anything on this Swarm/,
-      ],
+      ['POST', '/v1/prune/controller/adopt', { from: 'old', original: 'stopped', reason: 'x' }, 404, /"old" has no records/],
       [
         'POST',
         '/v1/prune/controller/adopt',
@@ -162,7 +156,7 @@ describe('the routes of applications', () => {
     expect((await status()).swarms).toMatchObject([{ error: expect.stringMatching(/dead/) as string }])
     expect(await refused('GET', '/v1/prune/applications/edge/history')).toMatchObject({ status: 503, error: 'not_ready' })
     const { body } = await bench.call<{ plans: PlanAnswerView[] }>('POST', '/v1/prune/plans', {})
-    expect(body.plans).toMatchObject([{ kind: 'failed', error: expect.stringMatching(/the Swarm can't be asked/) as string }])
+    expect(body.plans).toMatchObject([{ kind: 'failed', error: expect.stringMatching(/cannot reach the Swarm/) as string }])
   })
 
   test('no more than four plans are made at once; a fifth is told when to come again', async () => {
@@ -190,7 +184,7 @@ describe('the routes of applications', () => {
       const wrong = await other.call('POST', '/v1/prune/controller/reclaim', { instance: 'somebody', reason: 'x' })
       expect(wrong).toMatchObject({
         status: 400,
-        body: { message: expect.stringMatching(/and not by somebody: nothing was done/) as string },
+        body: { message: expect.stringMatching(/owner is not somebody/) as string },
       })
       const taken = await other.call('POST', '/v1/prune/controller/reclaim', { instance: standing.rival.instance, reason: 'x' })
       expect(taken).toMatchObject({ status: 200, body: { swarm: '', clusterId: fake.clusterId, epoch: 2 } })
@@ -215,7 +209,7 @@ describe('the routes of applications', () => {
     const other = await makeBench(second, { start: false, prune: renamed.prune })
     try {
       const early = await other.call('POST', '/v1/prune/controller/adopt', { from: 'default', original: 'stopped', reason: 'x' })
-      expect(early).toMatchObject({ status: 503, body: { message: expect.stringMatching(/may not write on the Swarm/) as string } })
+      expect(early).toMatchObject({ status: 503, body: { message: expect.stringMatching(/may not write/) as string } })
       await renamed.round()
       const { status: code, body } = await other.call('POST', '/v1/prune/controller/adopt', {
         from: 'default',

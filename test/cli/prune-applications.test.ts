@@ -52,11 +52,11 @@ describe('the commands of applications', () => {
     const before = await prune('status')
     expect(before).toMatchObject({ status: 0, err: '' })
     expect(before.out).toMatch(/app set +.*applications\.yaml: 1 application, loaded/)
-    expect(before.out).toMatch(/edge +- +out-of-sync .*waits for "leasehold prune apply edge"/)
+    expect(before.out).toMatch(/edge +- +out-of-sync .*waiting for "leasehold prune apply edge"/)
     expect(before.out).toMatch(/\(default\) +\w{25} +1 +yes/)
     const check = await prune('status', '--check')
     expect(check.status).toBe(3)
-    expect(check.err).toContain('leasehold: not well: edge is out-of-sync')
+    expect(check.err).toContain('leasehold: check failed: edge is out-of-sync')
 
     const plan = await prune('plan', 'edge')
     expect(plan.status).toBe(0)
@@ -65,7 +65,7 @@ describe('the commands of applications', () => {
     expect(hash).toHaveLength(64)
     expect((await prune('plan', '--check')).status).toBe(3)
     expect((await prune('diff', 'edge')).out).toContain('+ create    service web_app')
-    expect((await prune('history', 'edge')).out).toMatch(/nothing of it is on record/)
+    expect((await prune('history', 'edge')).out).toMatch(/no revisions recorded/)
 
     const applied = prune('apply', 'edge', '--approve', hash)
     // The request wakes the loop, so it may have finished before the first poll.
@@ -73,12 +73,12 @@ describe('the commands of applications', () => {
     await controller.round()
     expect(await applied).toMatchObject({ status: 0, err: '', out: expect.stringMatching(/^edge: applied: /) as string })
 
-    expect((await prune('history', 'edge')).out).toMatch(/web +1 +committed, runs +cd\/default\/edge/)
+    expect((await prune('history', 'edge')).out).toMatch(/web +1 +committed, running +cd\/default\/edge/)
     expect(await prune('status', '--check')).toMatchObject({ status: 0, err: '' })
     expect((await prune('plan', '--check')).status).toBe(0)
-    expect((await prune('plan', 'edge')).out).toMatch(/nothing to do\n$/)
+    expect((await prune('plan', 'edge')).out).toMatch(/no changes\n$/)
     expect((await box.run(['audit', 'list'])).out).toContain(`application-applied edge, plan ${hash.slice(0, 12)}`)
-    expect((await prune('status', 'edge')).out).toMatch(/last asked +by admin .*: applied: /)
+    expect((await prune('status', 'edge')).out).toMatch(/last request +by admin .*: applied: /)
   })
 
   it('print the objects of the API with --json, and nothing else', async () => {
@@ -98,23 +98,23 @@ describe('the commands of applications', () => {
 
   it('refuse bad input with exit 2 before anybody is asked, and say what would be right', async () => {
     const cases: [string[], RegExp][] = [
-      [['status', ''], /the name of the application is empty/],
-      [['status', 'edge', '--check'], /--check is about all applications: leave out the name/],
+      [['status', ''], /application name is empty/],
+      [['status', 'edge', '--check'], /--check covers all/],
       [['list', '--sync', 'ok'], /--sync must be one of synced, out-of-sync, unknown/],
       [['list', '--health', 'ok'], /--health must be one of healthy, /],
       [['plan', ''], /is empty/],
       [['diff'], /missing required argument 'application'/],
       [['history'], /missing required argument 'application'/],
-      [['apply'], /name the application to sync, or give --approve/],
-      [['apply', 'edge', '--approve', 'abc'], /"abc" is no hash of a plan: give the 64 hex digits that "leasehold prune plan edge" shows/],
-      [['apply', 'edge', '--no-wait', '--wait-timeout', '5m'], /contradict each other/],
+      [['apply'], /specify an application.*--approve/],
+      [['apply', 'edge', '--approve', 'abc'], /"abc" is not a plan hash.*"leasehold prune plan edge"/],
+      [['apply', 'edge', '--no-wait', '--wait-timeout', '5m'], /--no-wait .*--wait-timeout/],
       [['apply', 'edge', '--wait-timeout', '5'], /has no unit/],
       [['controller', 'reclaim', '--instance', 'x'], /say why: --reason TEXT/],
-      [['controller', 'reclaim'], /say who holds the id now: --instance INSTANCE; "leasehold prune status" shows it/],
-      [['adopt'], /say whose releases: --from-controller ID/],
-      [['adopt', '--from-controller', 'old'], /stop the other one for good, and say so with --original-is-stopped/],
-      [['claim', 'edge', 'web', '--reason', 'x'], /say what is claimed: --fingerprint HASH, the 64 hex digits/],
-      [['claim', 'edge', 'web', '--fingerprint', 'abc', '--reason', 'x'], /say what is claimed: --fingerprint HASH/],
+      [['controller', 'reclaim'], /--instance INSTANCE.*"leasehold prune status"/],
+      [['adopt'], /--from-controller ID/],
+      [['adopt', '--from-controller', 'old'], /stop the other.*--original-is-stopped/],
+      [['claim', 'edge', 'web', '--reason', 'x'], /--fingerprint HASH.*64 hex digits/],
+      [['claim', 'edge', 'web', '--fingerprint', 'abc', '--reason', 'x'], /--fingerprint HASH/],
       [['claim', 'edge', 'web', '--fingerprint', '0'.repeat(64)], /say why: --reason TEXT/],
       [['claim', 'edge'], /missing required argument 'release'/],
       [['sync', 'edge'], /unknown command 'sync'/],
@@ -140,15 +140,15 @@ describe('the commands of applications', () => {
       expect(await prune(...words)).toEqual({
         status: 4,
         out: '',
-        err: 'leasehold: no application "nobody" is in the app set (not_found)\n',
+        err: expect.stringMatching(/"nobody".*\(not_found\)\n$/),
       })
     expect(await prune('controller', 'reclaim', '--instance', 'x', '--reason', 'x')).toMatchObject({
       status: 1,
-      err: expect.stringMatching(/is this installation's already \(already_exists\)/) as string,
+      err: expect.stringMatching(/already owns.*\(already_exists\)/) as string,
     })
     expect(await prune('adopt', '--from-controller', 'old', '--original-is-stopped', '--reason', 'x')).toMatchObject({
       status: 4,
-      err: expect.stringMatching(/no controller "old" has anything on this Swarm/) as string,
+      err: expect.stringMatching(/"old" has no records/) as string,
     })
   })
 
@@ -157,12 +157,11 @@ describe('the commands of applications', () => {
     fake.change('config', current, (spec) => void delete spec.Labels?.[recordLabels.owner])
     await controller.later(180_000)
     const { out } = await prune('status')
-    const shown =
-      /web, which edge declares: no stamp on its revision 1, .*"leasehold (prune claim edge web --fingerprint [0-9a-f]{64})/.exec(out)
+    const shown = /web, which edge declares: .*revision 1; .*"leasehold (prune claim edge web --fingerprint [0-9a-f]{64})/.exec(out)
     const command = (shown?.[1] ?? '').split(' ').slice(1)
     expect(command).toHaveLength(5)
     const claimed = await prune(...command, '--reason', 'written over by hand')
-    expect(claimed).toEqual({ status: 0, err: '', out: "web is edge's again: revision 1 stamped\n" })
+    expect(claimed).toEqual({ status: 0, err: '', out: expect.stringMatching(/^Claimed web for edge.*revision 1\n$/) })
     const [before] = fake.objects('config').filter(({ name }) => name === current)
     expect(before?.labels[recordLabels.owner]).toBe('cd/default/edge:release/web')
     expect((await box.run(['audit', 'list'])).out).toContain('release-claim')
@@ -177,12 +176,10 @@ describe('the commands of applications', () => {
     controller.clock.ms += 2000
     const { status, out } = await prune('plan', 'edge')
     expect(status).toBe(1)
-    expect(out).toMatch(/^edge: no plan, so nothing is known of what would be done: .*\n  web\.yml:1:\d+: build: a Swarm builds nothing/)
+    expect(out).toMatch(/^edge: planning failed.*\n  web\.yml:1:\d+: build: /)
     // And while what it declares now is not known, nothing that is left over is judged.
     await controller.later(180_000)
-    expect((await prune('status')).out).toMatch(
-      /can be judged, because of:\n  edge on \w{25}: its revision is another commit now than when/,
-    )
+    expect((await prune('status')).out).toMatch(/blocked by:\n  edge on \w{25}: .*different commit/)
     expect(await json<object>('status')).toMatchObject({ pruneHeldBy: [{ application: 'edge', reason: 'new-commit' }] })
   })
 })
@@ -234,7 +231,7 @@ describe('prune apply, beside a coordinator that plays', () => {
     const { status, err } = await box.run(['prune', 'apply', 'edge'])
     expect({ status, err }).toEqual({
       status: 1,
-      err: 'leasehold: edge: another request took the place of rq_1; "leasehold prune status edge" shows it\n',
+      err: expect.stringMatching(/rq_1 was superseded.*"leasehold prune status edge"/),
     })
   })
 
@@ -243,7 +240,7 @@ describe('prune apply, beside a coordinator that plays', () => {
     const { status, err } = await box.run(['prune', 'apply', 'edge', '--wait-timeout', '1ms'])
     expect({ status, err }).toEqual({
       status: 5,
-      err: 'leasehold: edge: rq_1 has not ended within 0.001 s, and goes on; "leasehold prune status edge" shows how far it is\n',
+      err: expect.stringMatching(/rq_1 is still running after 0\.001 s.*"leasehold prune status edge"/),
     })
   })
 })

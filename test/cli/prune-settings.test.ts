@@ -42,7 +42,7 @@ describe('the settings of applications', () => {
   it.each([
     ['volumeJobImage: node:24-alpine\nnodeEngines:\n  w2: ssh://ops@w2\n', 0, 'ssh://ops@w2'],
     ['volumeJobImage: two words\n', 2, 'must name an image'],
-    ['nodeEngines:\n  w2: tcp://w2:2375\n', 2, 'wrong address for the node "w2"'],
+    ['nodeEngines:\n  w2: tcp://w2:2375\n', 2, 'invalid address for the node "w2"'],
   ])('say how nodes are reached: %j', async (text, status, said) => {
     writeFileSync(join(box.root, 'repository', 'leasehold.yml'), text)
     const result = await box.run(['config'])
@@ -64,16 +64,16 @@ describe('the settings of applications', () => {
 
   it('which contradict each other, or are half of something, stop the start with exit 2 and are told by config (prune 2.1)', async () => {
     const cases: [Record<string, string>, RegExp][] = [
-      [{ APPSET_FILE: '/a', APPSET_DIR: '/b' }, /appsetFile \(environment LEASEHOLD_APPSET_FILE\) and appsetDir .* leave one of them/],
-      [{ APPSET_REPO: 'https://h/x' }, /needs a revision: set appsetRevision/],
-      [{ APPSET_REPO: 'https://me:secret@h/x', APPSET_REVISION: 'main' }, /has a credential in it\. Take it out, and put it into the file/],
-      [{ APPSET_REPO: '/srv/x', APPSET_REVISION: '-x' }, /"-x" is no revision\. Name a branch/],
-      [{ APPSET_REPO: '/srv/x', APPSET_REVISION: 'main', APPSET_PATH: '../x' }, /no path in the folder or the repository.*without "\.\."/],
-      [{ APPSET_REVISION: 'main' }, /none is named: set appsetFile, appsetDir or appsetRepo/],
-      [{ APPSET_FILE: '/a', APPSET_REVISION: 'main' }, /goes with appsetRepo/],
-      [{ APPSET_FILE: '/a', APPSET_PATH: 'x' }, /goes with appsetDir or appsetRepo/],
-      [{ SWARMS: 'tcp://h:2375' }, /without TLS obeys everybody/],
-      [{ CONTROLLER_ID: 'a/b' }, /has a \/ or a : in it/],
+      [{ APPSET_FILE: '/a', APPSET_DIR: '/b' }, /appsetFile \(environment LEASEHOLD_APPSET_FILE\) and appsetDir .* set only one/],
+      [{ APPSET_REPO: 'https://h/x' }, /requires a revision: set appsetRevision/],
+      [{ APPSET_REPO: 'https://me:secret@h/x', APPSET_REVISION: 'main' }, /contains a credential.*credentials file/],
+      [{ APPSET_REPO: '/srv/x', APPSET_REVISION: '-x' }, /"-x" is not a valid revision/],
+      [{ APPSET_REPO: '/srv/x', APPSET_REVISION: 'main', APPSET_PATH: '../x' }, /not a path inside.*without "\.\."/],
+      [{ APPSET_REVISION: 'main' }, /requires an app set: set appsetFile, appsetDir or appsetRepo/],
+      [{ APPSET_FILE: '/a', APPSET_REVISION: 'main' }, /requires appsetRepo/],
+      [{ APPSET_FILE: '/a', APPSET_PATH: 'x' }, /requires appsetDir or appsetRepo/],
+      [{ SWARMS: 'tcp://h:2375' }, /without TLS/],
+      [{ CONTROLLER_ID: 'a/b' }, /contains "\/" or ":"/],
     ]
     for (const [given, message] of cases) {
       const set = Object.fromEntries(Object.entries(given).map(([name, value]) => [`LEASEHOLD_${name}`, value]))
@@ -102,7 +102,7 @@ describe('the settings of applications', () => {
     const start = (...more: string[]) =>
       box.run(['config', ...more], { environment: { ...box.environment, LEASEHOLD_DOCKER_HOST: 'ssh://ops:hunter2@manager' } })
     const { err } = await start('--appset-file', '/a')
-    expect(err).toMatch(/serve refuses to start: LEASEHOLD_DOCKER_HOST, where no swarms are set: an ssh:\/\/ address holds no password/)
+    expect(err).toMatch(/serve refuses to start: LEASEHOLD_DOCKER_HOST .*ssh:\/\/ address must not contain a password/)
     expect(err).not.toContain('hunter2')
     expect((await start('--appset-file', '/a', '--swarms', 'unix:///s')).err).toBe('')
     // A backend may have the TLS files for it.
@@ -113,7 +113,7 @@ describe('the settings of applications', () => {
     const { status, err } = await box.run(['config', '--controller-id', 'prod'])
     expect(status).toBe(0)
     expect(err).toBe(
-      'leasehold: warning: no app set is named, so controllerId (flag --controller-id) does nothing: set appsetFile, appsetDir or appsetRepo\n',
+      'leasehold: warning: no app set is configured, so controllerId (flag --controller-id) has no effect: set appsetFile, appsetDir or appsetRepo\n',
     )
   })
 
@@ -133,10 +133,10 @@ describe('the settings of applications', () => {
     const start = (...words: string[]) => box.run(['serve', '--port', '0', '--log-level', 'silent', ...words])
     const gone = await start('--appset-file', 'gone.yaml')
     expect(gone.status).toBe(2)
-    expect(gone.err).toMatch(/the app set can't be read: .*gone\.yaml.*there is no such file/)
+    expect(gone.err).toMatch(/cannot read the app set: .*gone\.yaml.*not found/)
     const broken = await start('--appset-file', 'applications.yaml', '--git-credentials', 'creds')
     expect(broken.status).toBe(2)
-    expect(broken.err).toMatch(/credentials for repositories, line 2: it must be https:\/\/user:password@host/)
+    expect(broken.err).toMatch(/credentials file, line 2: .*https:\/\/user:password@host/)
     expect(broken.err).not.toMatch(/hunter/)
     const missing = await start('--appset-file', 'applications.yaml', '--git-credentials', 'nowhere')
     expect(missing.status).toBe(2)

@@ -28,8 +28,11 @@ it(
 
     w.declare({ name: 'broken' })
     await w.pass()
-    expect(await out('prune status')).toContain('held: broken: it has not been planned yet')
-    expect(await out('prune let-pass broken --reason new')).toContain('holds no sweep until')
+    expect(await out('prune status')).toContain('blocked: broken: it has not been planned yet')
+    for (const spelling of ['override', 'let-pass'])
+      expect(await out(`prune ${spelling} broken --reason new`)).toContain('broken does not block prune until')
+    expect(await out('prune --help')).toContain('override')
+    expect(await out('prune --help')).not.toContain('let-pass')
     w.declare()
     await w.pass()
     expect(await kinds('prune plan --json')).toEqual(['plan', 'prune'])
@@ -37,23 +40,23 @@ it(
     expect(await out('prune explain shop_key')).toContain('shop of shop (departed): quarantine')
     expect(await out(`prune explain swarm/${w.fake.clusterId}/keep`)).toContain('keep declares the release')
     expect(await out(`explain ${(await w.sweep()).items[0]?.finding}`)).toContain('left the app set')
-    expect((await run('prune explain nothing')).err).toContain('prune knows nothing called "nothing"')
+    expect((await run('prune explain nothing')).err).toContain('no record of "nothing"')
 
     w.scratch.appSet()
     await w.pass()
     const [, command = '', id = ''] = /^leasehold (prune apply --approve (pl_\w+))/m.exec(await out('prune plan')) ?? []
-    expect(await out(`plans ${id}`)).toContain('they claim the secret shop_key')
+    expect(await out(`plans ${id}`)).toContain('claim secret shop_key')
     expect(await out('findings')).toContain('plan-waiting')
     await out(`hold add swarm/${w.fake.clusterId}/keep --reason needed`)
     expect(await out(command)).toContain('approved: 2 removals begin')
     await w.pass(3)
     expect([w.names(), w.replicas('keep_app')]).toEqual([[], 1])
-    expect(await out('prune status')).toMatch(/held back by hold[^]*pruned: shop/)
+    expect(await out('prune status')).toMatch(/blocked by hold[^]*pruned: shop/)
     expect(await out('receipt shop')).toMatch(/approved by [^]*proved absent: secret shop_key/)
 
     for (const line of ['prune apply', 'prune let-pass keep', 'prune apply keep --reason x']) expect((await run(line)).status, line).toBe(2)
     // prune R44
     const half = await run(`prune controller --appset-file ${w.scratch.appSetPath} --prune-volumes`)
-    expect([half.status, half.err]).toEqual([2, expect.stringContaining('needs --prune')])
+    expect([half.status, half.err]).toEqual([2, expect.stringContaining('requires --prune')])
   },
 )

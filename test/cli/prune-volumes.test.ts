@@ -15,7 +15,7 @@ eachStore('the commands of volumes', (open) => {
     onTestFinished(() => box.remove())
     const run = (words: string) => box.run(words.split(' '))
     try {
-      expect((await run('prune volumes')).out).toBe('no removal waits for volumes\n')
+      expect((await run('prune volumes')).out).toBe('no removal is waiting for volume cleanup\n')
       // As many nodes as before, and no task tells of the old one any more.
       const fresh = playedNode('node4')
       w.wire.nodes[2] = fresh.listed
@@ -23,12 +23,12 @@ eachStore('the commands of volumes', (open) => {
       w.engines.delete('c')
       await w.depart()
       expect((await run('prune volumes')).out).toMatch(
-        /volumes may be left.*host-node3 \(node3\): left.*not deleted: db_data.*prune acknowledge db node3/s,
+        /volumes may remain.*host-node3 \(node3\): left.*not deleted: db_data.*prune acknowledge db node3/s,
       )
       for (const [words, why] of [
         ['db node3', 'say why'],
         ['db node4 --reason x', 'has not left the Swarm'],
-        ['db nobody --reason x', 'it waits for host-node4, host-node3'],
+        ['db nobody --reason x', 'waiting for host-node4, host-node3'],
       ] as const) {
         const { status, err } = await run(`prune acknowledge ${words}`)
         expect([status === 0, err]).toEqual([false, expect.stringContaining(why)])
@@ -37,11 +37,11 @@ eachStore('the commands of volumes', (open) => {
       await w.pass()
       expect([await w.rows(), await w.stages()]).toEqual([['done', 'done', 'nothing', 'left'], ['db residual']])
 
-      expect((await run('prune acknowledge db host-node3 --reason shredded')).out).toMatch(/given up by .*: shredded/)
+      expect((await run('prune acknowledge db host-node3 --reason shredded')).out).toMatch(/skipped by .*: shredded/)
       await w.pass()
       expect([w.left(), w.records()]).toEqual([['', '', 'db_data'], []])
       expect(JSON.parse((await run('prune volumes db --json')).out)).toMatchObject([{ release: 'db', complete: true }])
-      expect((await run('prune explain db')).out).not.toContain('every node')
+      expect((await run('prune explain db')).out).not.toContain('all nodes')
       expect((await run('audit list')).out).toMatch(/volumes-acknowledge.*shredded/)
       await sealAll(w.store, 'test')
       const verified = await run('audit verify')

@@ -45,11 +45,11 @@ describe('prune validate', () => {
     expect(status).toBe(2)
     expect(out.split('\n')).toEqual([
       'deploy/compose.yml:3:12: the variable TAG has no value. Add it to a values file, or write ${TAG:-default}',
-      'deploy/compose.yml:4:5: build: a Swarm builds nothing. Name an image',
-      'deploy/releases.yaml:6:13: deploy/gone.yml: there is no such file. Paths are read from the folder of this file',
-      'deploy/releases.yaml: 3 faults',
-      'applications.yaml:1:1: this is neither an app set (applications:) nor a release file (releases:). Write one of these keys at the top',
-      'applications.yaml: 1 fault',
+      'deploy/compose.yml:4:5: build: Swarm does not build images. Set image instead',
+      "deploy/releases.yaml:6:13: deploy/gone.yml: file not found. Paths are relative to this file's directory",
+      'deploy/releases.yaml: 3 errors',
+      'applications.yaml:1:1: this is neither an app set (applications:) nor a release file (releases:). Add one of these keys at the top level',
+      'applications.yaml: 1 error',
       '',
     ])
   })
@@ -65,7 +65,7 @@ describe('prune validate', () => {
         {
           file: 'applications.yaml',
           kind: 'app-set',
-          faults: [{ line: 2, column: 3, message: 'applications[0].source must be a mapping of keys to values, and is nothing' }],
+          faults: [{ line: 2, column: 3, message: 'applications[0].source must be a mapping of keys to values, not null' }],
         },
       ],
     })
@@ -75,7 +75,7 @@ describe('prune validate', () => {
     writeFileSync(join(box.root, 'outside.yml'), 'services: {web: {image: x}}')
     put({ 'r.yaml': 'releases:\n- {name: web, compose: [link.yml]}\n', 'real.yml': 'services: {web: {image: x}}' })
     symlinkSync('../outside.yml', join(folder, 'link.yml'))
-    expect((await validate('--file', 'r.yaml')).out).toMatch(/a link leads out of the folder/)
+    expect((await validate('--file', 'r.yaml')).out).toMatch(/symlink points outside/)
     put({ 'r2.yaml': 'releases:\n- {name: web, compose: [link2.yml]}\n' })
     symlinkSync('real.yml', join(folder, 'link2.yml'))
     expect((await validate('--file', 'r2.yaml')).status).toBe(0)
@@ -90,16 +90,14 @@ describe('prune validate', () => {
       'b.yml': `services: {web: {image: x, networks: [net]}}\nnetworks: {net: {name: ${name}}}\n`,
     })
     put(two('SHARED'))
-    expect((await validate('--file', 'r.yaml')).out).toMatch(
-      /^r\.yaml:3:10: the release b would make the network "SHARED", which is of the release a\./,
-    )
+    expect((await validate('--file', 'r.yaml')).out).toMatch(/^r\.yaml:3:10: release b .*network "SHARED".*release a\./)
     put(two('other'))
     expect((await validate('--file', 'r.yaml')).status).toBe(0)
   })
 
   it('needs a file, and says which is not there', async () => {
     expect((await validate()).status).toBe(2)
-    expect(await validate('--file', 'no.yaml')).toMatchObject({ status: 2, out: 'no.yaml:1:1: there is no such file\nno.yaml: 1 fault\n' })
+    expect(await validate('--file', 'no.yaml')).toMatchObject({ status: 2, out: 'no.yaml:1:1: file not found\nno.yaml: 1 error\n' })
   })
 
   it('shows no value of a secret or a variable in any fault', async () => {

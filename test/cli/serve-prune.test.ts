@@ -108,7 +108,7 @@ eachStore('applications of a coordinator', (open, database) => {
     const error = await refusal(startPrune(file))
     expect(error).toMatchObject({
       exitCode: exitCodes.usage,
-      message: expect.stringMatching(/^the app set can't be read: .*nowhere/) as string,
+      message: expect.stringMatching(/^cannot read the app set: .*nowhere/) as string,
     })
     await file.close(0)
     const published = await opened(store, { appSet: { mode: 'folder', folder: scratch.folder, path: 'nowhere.yaml' }, intervalMs: 1 })

@@ -35,9 +35,9 @@ export const wipeConformance = (name: string, setup: () => Promise<ConformanceWo
     it('moves no clock for who may have lost the box to another holder, and moves it for who has it', async () => {
       const resource = await make()
       if (provider.rearm === undefined) return
-      await expect(provider.rearm(resource, 0, world.config, rearming(1, false))).rejects.toThrow(/lost/)
+      await expect(provider.rearm(resource, 0, world.config, rearming(1, false))).rejects.toThrow(/no longer own/)
       const aborted = { ...rearming(), signal: AbortSignal.abort(new Error('the lock on this row was lost')) }
-      await expect(provider.rearm(resource, 0, world.config, aborted)).rejects.toThrow(/lost/)
+      await expect(provider.rearm(resource, 0, world.config, aborted)).rejects.toThrow(/lost|no longer own/)
       expect(await provider.read(resource, world.config, context())).toMatchObject({ kind: 'present', found: { existence: 'exists' } })
       await provider.rearm(resource, 600, world.config, rearming())
     })

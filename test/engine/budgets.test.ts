@@ -53,7 +53,7 @@ eachStore('a throttled account', (open, database) => {
     expect((await status(engine)).waiting.creates, 'it waits').toBe(1)
     expect(provider.count('create')).toBe(1)
     const told = await explainKey(engine.context, ann, lease.id, new AbortController().signal)
-    expect(told.heldBack[0]?.what).toMatch(/^waits for the account's rate budget until 2026-06-01T12:00:3[01]\.\d{3}Z$/)
+    expect(told.heldBack[0]?.what).toMatch(/rate limit until 2026-06-01T12:00:3[01]\.\d{3}Z$/)
     expect((await getLease(engine.context, ann, lease.id)).waitsUntil).toMatch(/^2026-06-01T12:00:3[01]/)
     const view = await status(engine)
     expect(view.budgets).toMatchObject([
@@ -83,7 +83,7 @@ eachStore('a throttled account', (open, database) => {
     expect(await getRemoval(engine.context, root, waiting.id)).toMatchObject({
       stuck: false,
       waitsUntil: expect.stringMatching(/^2026-06-01T12:00:2/),
-      nextStep: expect.stringContaining("waits for the account's rate budget until 2026-06-01T12:00:2"),
+      nextStep: expect.stringContaining("waiting for the account's rate limit until 2026-06-01T12:00:2"),
     })
     const audit = await store.read(({ db }) =>
       db.selectFrom('audit').selectAll().where('removal_id', '=', waiting.id).orderBy('id').execute(),

@@ -36,7 +36,7 @@ const clockedBoxes = () => {
       await boxes.beforeMove(seconds)
       const clock = clocks.get(nativeId)
       if (!clock || clock.endsAt <= boxes.now) throw new Error('it does not run')
-      if (clock.order > order) throw new Error('it was set for a later holder')
+      if (clock.order > order) throw new Error('it was already set for a later lease')
       Object.assign(clock, { order, endsAt: boxes.now + seconds * 1000 })
     } finally {
       boxes.tried.push(seconds)

@@ -42,7 +42,7 @@ eachStore('a look at a fleet’s box', (open) => {
     await advance(context.store, 120_000)
     await drain(engine)
     expect([provider.contents.get(box), provider.count('clear'), provider.boxes.has(box)]).toEqual([['their data'], 0, true])
-    expect((await fleetNamed(engine))?.setAsideWhy).toMatch(/not, or not provably, what was made/)
+    expect((await fleetNamed(engine))?.setAsideWhy).toMatch(/cannot be verified/)
     expect((await getLease(context, ann, lease.id)).cleanup.state).toBe('wiping')
 
     // The twin: once its tags are what they were, it is wiped and given out again, and the finding ends.
@@ -73,7 +73,7 @@ eachStore('a look at a fleet’s box', (open) => {
     ).toBe(true)
     const { lease, warnings } = await createLease(context, ann, { fleet: 'ci', ttlSeconds: 600 })
     expect(lease.instanceID).not.toBe(row?.id)
-    if (lease.state === 'provisioning') expect(warnings.join()).toMatch(/not, or not provably, what was made/)
+    if (lease.state === 'provisioning') expect(warnings.join()).toMatch(/cannot be verified/)
     expect((await listFindings(context, root, { code: ['contradiction'], state: 'open', limit: 10 })).length).toBe(1)
     expect([provider.count('remove'), provider.calls.filter((call) => call.op === 'rearm' && call.id === `${row?.ref}-1`).length]).toEqual([
       0,
@@ -129,7 +129,7 @@ eachStore('a look at a fleet’s box', (open) => {
       const hold = await addHold(context, root, { targetType, targetID, reason: 'under the microscope' })
       const first = await createLease(context, ann, { fleet: 'ci', ttlSeconds: 600 })
       expect(first.lease.instanceID).not.toBe(row?.id)
-      expect(first.warnings.join()).toContain(`1 box that is not given out (hold ${hold.id})`)
+      expect(first.warnings.join()).toContain(`1 box that is excluded from leasing (hold ${hold.id})`)
       await fleetWhen(engine, 'another one is made', (fleet) => fleet.ready === 1 && fleet.setAside === 1)
       expect((await fleetNamed(engine))?.setAsideWhy).toBe(`hold ${hold.id}`)
       await removeHold(context, root, hold.id)

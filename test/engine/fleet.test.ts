@@ -304,7 +304,7 @@ eachStore('a box of a fleet that is given back', (open) => {
   it.each([
     [
       'the wipe fails',
-      (p: ReturnType<typeof wipingProvider>) => (p.onClear = () => ({ kind: 'failed', why: 'process 4711 does not end' })),
+      (p: ReturnType<typeof wipingProvider>) => (p.onClear = () => ({ kind: 'failed', why: 'process 4711 did not exit' })),
     ],
     ['the wipe throws', (p: ReturnType<typeof wipingProvider>) => (p.onClear = () => Promise.reject(new Error('HTTP 500')))],
     [

@@ -57,8 +57,8 @@ describe.skipIf(process.platform !== 'linux').each(shells)('the guard in %s', (s
     [{ keep: 'TRUE' }, 'armed'],
     [{ state: 'running' }, 'armed'],
     [{ expires_at: '3000' }, 'armed'],
-    [{ expires_at: '089' }, 'unarmed expires_at is missing or is not a time in unix seconds'],
-    [{ leasehold: 'false' }, 'unarmed its labels do not say leasehold=true'],
+    [{ expires_at: '089' }, 'unarmed expires_at is missing or is not a Unix timestamp in seconds'],
+    [{ leasehold: 'false' }, 'unarmed its labels lack leasehold=true'],
     [{ provider: 'docker' }, 'unarmed its labels name another provider'],
   ])('leaves the same box with %o, and says "%s" (leases R103)', (changes, said) => {
     expect(look(file(changes))).toEqual(['stays', said])
@@ -68,7 +68,7 @@ describe.skipIf(process.platform !== 'linux').each(shells)('the guard in %s', (s
     const whole = file()
     const cuts = [0, 10, whole.indexOf('keep='), whole.length - 4, whole.length - 1].map((length) => whole.slice(0, length))
     for (const text of [...cuts, `${whole}keep=true\n`, `${whole}keep=true`, whole.replace('keep=false', 'keep')]) {
-      expect(look(text)).toEqual(['stays', "unarmed its labels can't be read"])
+      expect(look(text)).toEqual(['stays', 'unarmed its labels cannot be read'])
       expect(currentLabels(expired, text)).toBeNull()
     }
     expect(currentLabels({ team: 'web', ttl_secs: '5' }, whole)).toEqual({ ...expired, team: 'web' })
@@ -77,12 +77,12 @@ describe.skipIf(process.platform !== 'linux').each(shells)('the guard in %s', (s
   it('follows no link', () => {
     writeFileSync(join(folder, 'other'), file())
     symlinkSync('other', join(folder, 'labels'))
-    expect(look(null)).toEqual(['stays', "unarmed its labels can't be read"])
+    expect(look(null)).toEqual(['stays', 'unarmed its labels cannot be read'])
   })
 
   it('does not count on from a time of another boot, or from one that is no number', () => {
     for (const text of [file().replace(/^clock \S+/, 'clock other'), file().replace(/\S+\n/, '9999+1\n')])
-      expect(look(text)).toEqual(['stays', expect.stringContaining('unarmed its guard does not know the time')])
+      expect(look(text)).toEqual(['stays', expect.stringContaining('unarmed its guard has no time reference')])
   })
 
   it('obeys a touch that lands between its decision and the end', () => {
@@ -102,6 +102,9 @@ describe("the guard's files", () => {
   })
 
   it.each([null, '', 'armed', 'unarmed \u001B[2J\n'])('count the status %j as no report', (status) => {
-    expect(guardState({ process: 'running', status, labels: expired })).toEqual({ kind: 'unarmed', why: 'its guard has not reported' })
+    expect(guardState({ process: 'running', status, labels: expired })).toEqual({
+      kind: 'unarmed',
+      why: 'its guard has not reported a status',
+    })
   })
 })

@@ -47,7 +47,7 @@ export const guardSuite = (world: () => GuardWorld): void => {
     // It has stopped, and shows the labels that it stopped by: by then the function says the same of them.
     expect(found).toMatchObject({
       labels: { expires_at: '1500000002' },
-      guard: { kind: 'ended', why: 'its guard ended it: it has expired' },
+      guard: { kind: 'ended', why: 'its guard stopped it: it has expired' },
     })
     expect(decideDirect(found.labels ?? null, bornMs + dueMs).action).toBe('delete')
     expect((await stopped(direct, stale)).guard).toMatchObject({ why: expect.stringContaining('more than 12 hours ago') })
@@ -66,7 +66,7 @@ export const guardSuite = (world: () => GuardWorld): void => {
     const later = expiryMs + 60_000
     expect(await direct.move(touched, { lastTouchedAt: later }, later)).toEqual({ kind: 'moved' })
     await direct.move(released, { state: 'released' })
-    expect((await stopped(direct, released)).guard).toMatchObject({ why: 'its guard ended it: its lease has ended' })
+    expect((await stopped(direct, released)).guard).toMatchObject({ why: 'its guard stopped it: its lease has ended' })
     expect(await direct.read(touched)).toMatchObject({ providerState: 'running', guard: { kind: 'armed' } })
   })
 
@@ -76,20 +76,20 @@ export const guardSuite = (world: () => GuardWorld): void => {
     const guard = async () => (await direct.read(resource)).guard
 
     await world().tamper(resource, "printf 'clock a 1\\nleasehold=false\\nstate=released\\nend\\n' > labels")
-    await expect.poll(guard).toEqual({ kind: 'unarmed', why: 'its labels do not say leasehold=true' })
+    await expect.poll(guard).toEqual({ kind: 'unarmed', why: 'its labels lack leasehold=true' })
     for (const script of ["printf 'clock a 1\\nleasehold=true\\nstate=released\\n' > labels", 'rm labels']) {
       await world().tamper(resource, script)
       expect(await direct.read(resource)).toMatchObject({
         existence: 'exists',
         labels: null,
-        guard: { kind: 'unarmed', why: "its labels can't be read" },
+        guard: { kind: 'unarmed', why: 'its labels cannot be read' },
       })
     }
     expect(await direct.move(resource, {})).toEqual({ kind: 'moved' })
     await expect.poll(guard).toEqual({ kind: 'armed' })
 
     const resume = await world().pause(resource)
-    await expect.poll(guard).toEqual({ kind: 'unarmed', why: 'the box is paused, and its guard with it' })
+    await expect.poll(guard).toEqual({ kind: 'unarmed', why: 'the box and its guard are paused' })
     await resume()
     await expect.poll(guard).toEqual({ kind: 'armed' })
   })

@@ -42,7 +42,7 @@ describe('a call with a deadline', () => {
     await vi.advanceTimersByTimeAsync(1)
     await call
     expect(ended).toBeInstanceOf(DeadlineError)
-    expect((ended as Error).message).toBe('removing box-1 gave no answer within 30000 ms')
+    expect((ended as Error).message).toBe('removing box-1 timed out after 30000 ms')
     expect(signal?.aborted).toBe(true)
   })
 

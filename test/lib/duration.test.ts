@@ -31,7 +31,7 @@ describe('durations', () => {
   })
 
   it('refuses a number without a unit and says which units there are', () => {
-    expect(problem('90')).toContain('write 90s, 90m or 90h')
+    expect(problem('90')).toContain('use 90s, 90m or 90h')
     expect(milliseconds('90', { bare: 'seconds' })).toBe(90_000)
   })
 

@@ -17,12 +17,12 @@ describe('admission', () => {
       code: 'cap_reached',
       status: 429,
       message:
-        'ann has 2 live leases, and maxLeasesPerOwner is 2: release one, or wait: the first to end does so at 2026-06-01T12:00:20.000Z unless it is used',
+        'ann has 2 live leases, and maxLeasesPerOwner is 2: release one, or wait: the next one expires at 2026-06-01T12:00:20.000Z unless renewed',
       details: { cap: 'maxLeasesPerOwner', limit: 2, count: 2, retryAfterSeconds: 20 },
     })
     expect(ask(live, { leasesPerProject: 3 })?.message).toMatch(/^project "ci" has 3 live leases/)
     expect(ask(live, { createsPerOwner: 1 })).toMatchObject({
-      message: 'ann has 1 create under way, and maxCreatesPerOwner is 1: wait until one of them has ended',
+      message: 'ann has 1 create in progress, and maxCreatesPerOwner is 1: wait for one of them to finish',
       details: { retryAfterSeconds: 5 },
     })
     expect(ask(live, { createsPerProject: 1 })?.details).toMatchObject({ cap: 'maxCreatesPerProject' })

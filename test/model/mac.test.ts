@@ -59,9 +59,9 @@ describe('the keyed tag', () => {
   it('a wrong one, one by an unknown key, and a missing one where one was written speak against it; a missing one that never was does not', () => {
     expect(whyNotOurs({ kind: 'valid', epoch: 3 }, true)).toBeNull()
     expect(whyNotOurs({ kind: 'none' }, false)).toBeNull()
-    expect(whyNotOurs({ kind: 'none' }, true)).toMatch(/is gone/)
+    expect(whyNotOurs({ kind: 'none' }, true)).toMatch(/is missing/)
     for (const written of [true, false]) {
-      expect(whyNotOurs({ kind: 'wrong' }, written)).toMatch(/not what the key/)
+      expect(whyNotOurs({ kind: 'wrong' }, written)).toMatch(/not a valid signature/)
       expect(whyNotOurs({ kind: 'unknown-key', keyId: 'zzzzzz' }, written)).toMatch(/key zzzzzz/)
     }
   })

@@ -42,7 +42,7 @@ describe('the app set', { timeout: 120_000 }, () => {
   it('stands as it was while its file is broken or gone, says so on every try, and goes on once it is well (prune 2.1, R20)', async () => {
     const path = join(scratch.folder, 'apps.yaml')
     const kept = keepLastGood(() => loadAppSet({ mode: 'file', path }))
-    expect(await kept.refresh(1)).toMatchObject({ good: null, stale: false, faults: [{ message: 'there is no such file' }] })
+    expect(await kept.refresh(1)).toMatchObject({ good: null, stale: false, faults: [{ message: 'file not found' }] })
     writeFileSync(path, set('a', 'b'))
     const first = await kept.refresh(2)
     expect([namesOf(first), first.changed, first.faults]).toEqual([['a', 'b'], true, []])
@@ -92,7 +92,7 @@ describe('the app set', { timeout: 120_000 }, () => {
     writeFileSync(join(scratch.folder, 'apps.yaml'), set('a'))
     symlinkSync('../apps.yaml', join(folder, 'apps.yaml'))
     const loaded = await loadAppSet({ mode: 'folder', folder, path: 'apps.yaml' })
-    expect(loaded.ok ? [] : loaded.faults.map((one) => one.message)).toEqual(['a link leads out of the folder'])
+    expect(loaded.ok ? [] : loaded.faults.map((one) => one.message)).toEqual(['a symlink points outside the directory'])
   })
 })
 
@@ -119,7 +119,7 @@ describe('a release file', () => {
 
   it('refuses two releases that a Swarm takes for one (prune R80)', async () => {
     expect(await faults('releases:\n- {name: web, compose: [c]}\n- {name: Web, compose: [c]}\n')).toEqual([
-      '3:10: "Web" and "web" are one name to a Swarm, which compares without case',
+      '3:10: "Web" and "web" conflict, because Swarm names are case-insensitive',
     ])
   })
 

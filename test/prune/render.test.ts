@@ -48,33 +48,33 @@ describe('a release from Compose files', () => {
     )
     expect(await renderFaults([`${text}  "bad name": {image: x}\nnets: {}\n`], { values: 'MANY: many' })).toEqual([
       'a.yml:4:5: unknown key "imag". Did you mean image?',
-      'a.yml:5:26: services.web.ports[1].target must be a whole number, and is a text',
-      'a.yml:6:24: what the variable gives is no value for this key. Set it to a number, or to true or false',
-      'a.yml:6:64: services.web.deploy.resources.limits.memory must be a text, and is a number',
-      'a.yml:7:29: services.web.healthcheck.interval must be a text, and is a number',
-      'a.yml:8:15: services.web.networks must be a list or a mapping, and is a number',
-      'a.yml:9:3: "bad name" is no name. Use letters, digits, ".", "_" and "-"',
-      'a.yml:10:1: unknown key "nets". Take it out',
+      'a.yml:5:26: services.web.ports[1].target must be an integer, not a string',
+      'a.yml:6:24: services.web.deploy.replicas must be an integer after substituting MANY. Correct the value in the values file, or the default',
+      'a.yml:6:64: services.web.deploy.resources.limits.memory must be a string, not a number',
+      'a.yml:7:29: services.web.healthcheck.interval must be a string, not a number',
+      'a.yml:8:15: services.web.networks must be a list or a mapping, not a number',
+      'a.yml:9:3: "bad name" is not a valid name. Use letters, digits, ".", "_" and "-"',
+      'a.yml:10:1: unknown key "nets". Remove the key',
     ])
   })
 
   it('refuses what refers to nothing', async () => {
     const text = web('networks: [net]\nvolumes: ["vol:/v"]\nconfigs: [c]\nsecrets: [s]\n')
     expect(said(await renderFaults([text]))).toEqual([
-      'there is no network "net". Declare it under networks, at the top of the file',
-      'there is no volume "vol". Declare it under volumes, at the top of the file',
-      'there is no config "c". Declare it under configs, at the top of the file',
-      'there is no secret "s". Declare it under secrets, at the top of the file',
+      'undefined network "net". Declare it in the top-level networks section',
+      'undefined volume "vol". Declare it in the top-level volumes section',
+      'undefined config "c". Declare it in the top-level configs section',
+      'undefined secret "s". Declare it in the top-level secrets section',
     ])
   })
 
   it('refuses names that a Swarm would refuse half-way through (prune R79, R80)', async () => {
     const long = 'x'.repeat(60)
-    expect((await renderFaults([`services:\n  ${long}: {image: x}\n`])).join()).toMatch(/has 64 characters; a Swarm takes 63/)
+    expect((await renderFaults([`services:\n  ${long}: {image: x}\n`])).join()).toMatch(/has 64 characters; .*at most 63/)
     expect(await renderFaults([`services:\n  ${long.slice(1)}: {image: x}\n`])).toEqual([])
-    expect((await renderFaults(['services:\n  web: {image: x}\n  Web: {image: x}\n'])).join()).toMatch(/compares without case/)
+    expect((await renderFaults(['services:\n  web: {image: x}\n  Web: {image: x}\n'])).join()).toMatch(/case-insensitive/)
     const twins = 'services:\n  web: {image: x}\nconfigs:\n  a: {file: ./f, name: same}\n  b: {file: ./f, name: SAME}\n'
-    expect((await renderFaults([twins], { files: { f: 'x' } })).join()).toMatch(/compares without case/)
+    expect((await renderFaults([twins], { files: { f: 'x' } })).join()).toMatch(/case-insensitive/)
   })
 
   it('refuses labels that say whose a thing is', async () => {
@@ -91,13 +91,13 @@ describe('a release from Compose files', () => {
     expect(service(objects, 'app_web').TaskTemplate.ContainerSpec.Env).toEqual(['A=1', 'B=b', 'C=c'])
     expect(Buffer.from(objects.configs[0]?.Data.reveal() ?? []).toString()).toBe('hi')
     expect(await renderFaults([text])).toEqual([
-      'a.yml:4:15: e.env: there is no such file. Paths are read from the folder of the first Compose file',
+      'a.yml:4:15: e.env: file not found. Paths are relative to the directory of the first Compose file',
     ])
     expect((await renderFaults([text.replace('sub/c.txt', '../c.txt')], { files: { 'e.env': '' } })).join()).toMatch(
-      /leads out of the repository/,
+      /outside the repository/,
     )
     expect((await renderFaults([text.replace('sub/c.txt', '/etc/passwd')], { files: { 'e.env': '' } })).join()).toMatch(
-      /leads out of the repository/,
+      /outside the repository/,
     )
   })
 
@@ -117,10 +117,10 @@ describe('a release from Compose files', () => {
     const text = `${web('networks: [pub]\nvolumes: [/srv/data:/d, "ext:/e"]\nsecrets: [s]\n')}networks: {pub: {external: true, name: public}}\nvolumes: {ext: {external: true}}\nsecrets: {s: {external: true}}\n`
     const none = { hostPaths: [], secrets: [], configs: [], volumes: [], networks: [] }
     expect(said(await renderFaults([text], { allow: none }))).toEqual([
-      'the application may not reach /srv/data of the nodes. If it may, add "/srv/data" to allow.hostPaths of the application',
-      'the network "public" is not of this release, and the application may not reach it. If it may, add "public" to allow.networks of the application',
-      'the volume "ext" is not of this release, and the application may not reach it. If it may, add "ext" to allow.volumes of the application',
-      'the secret "s" is not of this release, and the application may not reach it. If it may, add "s" to allow.secrets of the application',
+      'the application is not allowed to access the host path /srv/data. To allow this, add "/srv/data" to the application\'s allow.hostPaths',
+      'the application is not allowed to use network "public", which is outside this release. To allow this, add "public" to the application\'s allow.networks',
+      'the application is not allowed to use volume "ext", which is outside this release. To allow this, add "ext" to the application\'s allow.volumes',
+      'the application is not allowed to use secret "s", which is outside this release. To allow this, add "s" to the application\'s allow.secrets',
     ])
     const all = { ...none, hostPaths: ['/srv'], secrets: ['s'], volumes: ['ext'], networks: ['public'] }
     expect(await renderFaults([text], { allow: all })).toEqual([])

@@ -14,16 +14,16 @@ describe('YAML of applications', () => {
   })
 
   it('refuses a key that is there twice, with its line and column (prune 2.2)', () => {
-    expect(faultsOf('a: 1\nb:\n  c: 1\n  c: 2\n')).toEqual(['4:3: this key is there twice. Keep one of them'])
+    expect(faultsOf('a: 1\nb:\n  c: 1\n  c: 2\n')).toEqual(['4:3: duplicate key. Remove one of them'])
   })
 
   it('refuses what programs read differently, and what a number does not keep', () => {
     expect(faultsOf('a: yes\nb: 1e6\nc: 12345678901234567890\n1: x\n__proto__: y\n').map((one) => one.split('. ')[0])).toEqual([
-      '1:4: "yes" is a truth value to some readers of YAML and a word to others',
-      "2:4: 1e6 is a number that can't be kept exactly",
-      "3:4: 12345678901234567890 is a number that can't be kept exactly",
-      '4:1: the key 1 is no text',
-      '5:1: the key __proto__ is not taken',
+      '1:4: "yes" is ambiguous: some YAML parsers read it as a boolean, others as a string',
+      '2:4: the number 1e6 cannot be represented exactly',
+      '3:4: the number 12345678901234567890 cannot be represented exactly',
+      '4:1: the key 1 is not a string',
+      '5:1: the key __proto__ is not allowed',
     ])
   })
 
@@ -48,7 +48,7 @@ describe('YAML of applications', () => {
   it('takes a mapping of very many keys in time that does not grow with their square', () => {
     // With the square of 30,000 this would take minutes.
     const many = Array.from({ length: 30_000 }, (_, at) => `k${at}: v`).join('\n')
-    expect(faultsOf(`${many}\nk7: v`)).toEqual(['30001:1: this key is there twice. Keep one of them'])
+    expect(faultsOf(`${many}\nk7: v`)).toEqual(['30001:1: duplicate key. Remove one of them'])
   })
 
   it('refuses a file of more than 4 MiB, and takes one of less', () => {

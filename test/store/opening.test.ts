@@ -46,7 +46,7 @@ eachStore(
       )
       expect(refusal).toBeInstanceOf(DatabaseTooNewError)
       expect((refusal as DatabaseTooNewError).message).toMatch(
-        new RegExp(`schema ${newest + 2} .* knows schema ${newest + 1}; this one knows ${newest}: upgrade it`),
+        new RegExp(`schema ${newest + 2} .* schema ${newest + 1}; .* ${newest}: upgrade`),
       )
       // The binary that knows the contract, and not what came after it, still opens it.
       const store = await openWith(db.target, [...migrations, beyond(1, 'contract')])

@@ -15,7 +15,7 @@ export type Files = Readonly<Record<string, string>>
 export const memoryTree = (files: Files): FileTree => ({
   name: 'memory',
   read: async (path) =>
-    Object.hasOwn(files, path) ? { ok: true, bytes: Buffer.from(files[path] as string) } : { ok: false, message: 'there is no such file' },
+    Object.hasOwn(files, path) ? { ok: true, bytes: Buffer.from(files[path] as string) } : { ok: false, message: 'file not found' },
 })
 
 export const parsed = (text: string, file = 'f.yaml'): Document => {

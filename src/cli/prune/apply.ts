@@ -35,17 +35,17 @@ const waitForEnd = async (client: Client, name: string, id: string, waitMs: numb
 }
 
 const remedies: Readonly<Record<string, string>> = {
-  changed: '; "leasehold prune plan" shows what would be done now',
-  refused: '; "leasehold prune status" shows what stands in the way',
+  changed: '; run "leasehold prune plan" to see the current plan',
+  refused: '; run "leasehold prune status" to see what blocks the sync',
 }
 
 const approvePrune = async (cli: Cli, flags: Flags): Promise<void> => {
   const hash = flags['approve'] as string | undefined
-  if (!hash) throw usageError('name the application to sync, or give --approve with a plan that "leasehold prune plan" shows')
+  if (!hash) throw usageError('specify an application to sync, or pass --approve with a plan from "leasehold prune plan"')
   const reason = approvalReason(flags['reason'] ?? 'approved with "leasehold prune apply"')
   const { client } = await cli.session(flags)
   const shown = await client.get<{ plan: PlanView }>(`/v1/plans/${segment(hash)}`)
-  if (shown.plan.project !== noProject) throw usageError(`${hash} is no plan of prune: "leasehold approve" begins it`)
+  if (shown.plan.project !== noProject) throw usageError(`${hash} is not a prune plan; approve it with "leasehold plans approve"`)
   const plan = await approvePlan(client, shown.plan.id, reason)
   cli.show(flags, plan, () => approvedText(plan))
   if (plan.warning !== undefined) cli.warn(plan.warning)
@@ -53,15 +53,19 @@ const approvePrune = async (cli: Cli, flags: Flags): Promise<void> => {
 
 export const defineApply = (command: Command, cli: Cli): void => {
   command
-    .summary('bring one application to what git says, or approve a plan of prune')
+    .summary('Sync an application from git, or approve a prune plan')
     .description(
-      'Asks for a sync, which the process that works carries out, and waits for its end. With --approve exactly the plan of that hash is carried out, or nothing. A sync creates and changes, and deletes nothing. Without an application, --approve begins a plan of prune that waits for a person.',
+      'Requests a sync from the active controller and waits for it to finish. With --approve, the sync applies exactly the plan with that hash, or nothing. A sync creates and updates resources but never deletes them. Without an application, --approve starts a prune plan that needs approval.',
     )
     .argument('[application]')
-    .option('--approve <hash>', 'exactly this plan, as "prune plan" shows its hash')
-    .option('--reason <text>', 'why a plan of prune is approved; kept in the audit')
-    .option('--no-wait', "don't wait for its end")
-    .option('--wait-timeout <duration>', 'wait at most so long (default 10m); exit code 5 then, and the sync goes on', positiveDuration)
+    .option('--approve <hash>', 'apply only the plan with this hash, from "prune plan"')
+    .option('--reason <text>', 'reason for approving a prune plan, for the audit log')
+    .option('--no-wait', 'do not wait for the sync to finish')
+    .option(
+      '--wait-timeout <duration>',
+      'maximum wait (default 10m); on timeout, exit with status 5 while the sync continues',
+      positiveDuration,
+    )
   withJson(withConnection(command))
   examples(
     command,
@@ -73,35 +77,35 @@ export const defineApply = (command: Command, cli: Cli): void => {
   )
   act(command, async (flags, name?: string) => {
     if (name === undefined) return approvePrune(cli, flags)
-    if (flags['reason'] !== undefined) throw usageError('--reason goes with a plan of prune: leave out the application, or the reason')
-    if (name === '') throw usageError('the name of the application is empty')
+    if (flags['reason'] !== undefined) throw usageError('--reason applies only to prune plans: omit the application or --reason')
+    if (name === '') throw usageError('the application name is empty')
     const approve = flags['approve'] as string | undefined
     if (approve !== undefined && !/^[0-9a-f]{64}$/.test(approve))
       throw usageError(
-        `--approve: "${approve.slice(0, 100)}" is no hash of a plan: give the 64 hex digits that "leasehold prune plan ${name}" shows`,
+        `--approve: "${approve.slice(0, 100)}" is not a plan hash; use the 64 hex digits from "leasehold prune plan ${name}"`,
       )
     const wait = flags['wait'] !== false
-    if (!wait && flags['waitTimeout'] !== undefined) throw usageError('--no-wait and --wait-timeout contradict each other')
+    if (!wait && flags['waitTimeout'] !== undefined) throw usageError('--no-wait cannot be combined with --wait-timeout')
     const { client } = await cli.session(flags)
     const body = approve === undefined ? {} : { approve }
     const asked = (await client.call<ApplyAnswerView>('POST', `/v1/prune/applications/${segment(name)}/apply`, { body })).body
     const { id } = asked.request
     if (!wait)
-      return cli.show(flags, asked, () => `asked for${asked.coalesced ? ` already, by ${printable(asked.request.by)}` : ''}: ${id}\n`)
+      return cli.show(flags, asked, () => `sync requested${asked.coalesced ? ` already, by ${printable(asked.request.by)}` : ''}: ${id}\n`)
     const waitMs = (flags['waitTimeout'] as number | undefined) ?? defaultWaitMs
     const end = await waitForEnd(client, name, id, waitMs)
     if (end.kind === 'timeout') {
       cli.exitCode = exitCodes.waitTimeout
       cli.show(flags, asked, () => '')
       return cli.say(
-        `${name}: ${id} has not ended within ${waitMs / 1000} s, and goes on; "leasehold prune status ${name}" shows how far it is`,
+        `${name}: sync ${id} is still running after ${waitMs / 1000} s; check its progress with "leasehold prune status ${name}"`,
       )
     }
     const { application } = end
     if (end.kind === 'overtaken') {
       cli.exitCode = exitCodes.failure
       cli.show(flags, application, () => '')
-      return cli.say(`${name}: another request took the place of ${id}; "leasehold prune status ${name}" shows it`)
+      return cli.say(`${name}: sync ${id} was superseded by another request; see "leasehold prune status ${name}"`)
     }
     const { outcome, text } = application.ended as NonNullable<ApplicationView['ended']>
     if (outcome !== 'applied' && outcome !== 'unchanged') cli.exitCode = exitCodes.failure

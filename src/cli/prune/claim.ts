@@ -18,27 +18,27 @@ const hash = '3f9a1c0b7d2284e65a1f3f9a1c0b7d2284e65a1f3f9a1c0b7d2284e65a1f1b2c'
 
 export const defineClaim = (command: Command, cli: Cli): void => {
   command
-    .summary('claim a declared release that lost its stamp')
+    .summary('Restore the ownership labels of a declared release')
     .description(
-      'Gives the revisions of a release their stamps back, of exactly what "prune status" shows: the application declares it, and other hands took the stamp off its records. Neither its content nor an object is touched.',
+      'Restores ownership labels that were removed from the revision records of a release that the application declares. Applies only to the revisions shown by "prune status". Their content and the deployed objects are not modified.',
     )
     .argument('<application>')
     .argument('<release>')
-    .option('--fingerprint <hash>', 'of what is claimed, as "prune status" shows it (needed)')
-    .option('--reason <text>', 'why (needed); kept in the audit')
+    .option('--fingerprint <hash>', 'fingerprint of the revisions, from "prune status" (required)')
+    .option('--reason <text>', 'reason, for the audit log (required)')
   withJson(withConnection(command))
-  examples(command, `prune claim edge web --fingerprint ${hash} --reason "the labels were written over by hand"`)
+  examples(command, `prune claim edge web --fingerprint ${hash} --reason "labels were overwritten manually"`)
   act(command, async (flags, application = '', release = '') => {
-    if (application === '' || release === '') throw usageError('say which release of which application: prune claim APPLICATION RELEASE')
+    if (application === '' || release === '') throw usageError('specify the application and the release: prune claim APPLICATION RELEASE')
     const fingerprint = flags['fingerprint']
     if (typeof fingerprint !== 'string' || !/^[0-9a-f]{64}$/.test(fingerprint))
-      throw usageError('say what is claimed: --fingerprint HASH, the 64 hex digits that "leasehold prune status" shows')
+      throw usageError('pass --fingerprint HASH with the 64 hex digits from "leasehold prune status"')
     const reason = approvalReason(flags['reason'])
     const { client } = await cli.session(flags)
     const body = { release, fingerprint, reason }
     const path = `/v1/prune/applications/${segment(application)}/claim`
     const { body: claimed } = await client.call<Claimed>('POST', path, { body, deadlineMs: 90_000 })
     const which = `${claimed.revisions.length === 1 ? 'revision' : 'revisions'} ${claimed.revisions.join(', ')}`
-    cli.show(flags, claimed, () => printableLines(`${release} is ${application}'s again: ${which} stamped\n`))
+    cli.show(flags, claimed, () => printableLines(`Claimed ${release} for ${application}: restored the ownership labels of ${which}\n`))
   })
 }

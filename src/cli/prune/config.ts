@@ -37,7 +37,7 @@ const pathIn = ({ appsetPath }: Settings): string => {
   const path = joinPath('', given)
   if (path === null || path === '')
     throw usageError(
-      `appsetPath (${appsetPath.origin}): "${given}" is no path in the folder or the repository: write it from its top, without ".."`,
+      `appsetPath (${appsetPath.origin}): "${given}" is not a path inside the directory or repository; use a path relative to its root, without ".."`,
     )
   return path
 }
@@ -45,19 +45,18 @@ const pathIn = ({ appsetPath }: Settings): string => {
 const locationOf = (settings: Settings): AppSetLocation | null => {
   const named = places.filter((name) => settings[name].value !== null)
   if (named.length > 1)
-    throw usageError(`${named.map((name) => said(settings, name)).join(' and ')} name different places of the app set: leave one of them`)
+    throw usageError(`${named.map((name) => said(settings, name)).join(' and ')} specify different app set sources: set only one`)
   const [place] = named
   if (place === undefined) {
     const lost = beside.find((name) => settings[name].value !== null)
-    if (lost !== undefined)
-      throw usageError(`${said(settings, lost)} says how an app set is read, and none is named: set appsetFile, appsetDir or appsetRepo`)
+    if (lost !== undefined) throw usageError(`${said(settings, lost)} requires an app set: set appsetFile, appsetDir or appsetRepo`)
     return null
   }
   if (place !== 'appsetRepo' && settings.appsetRevision.value !== null)
-    throw usageError(`${said(settings, 'appsetRevision')} goes with appsetRepo: leave it out, or name the repository`)
+    throw usageError(`${said(settings, 'appsetRevision')} requires appsetRepo: unset it, or set the repository`)
   if (place === 'appsetFile') {
     if (settings.appsetPath.value !== null)
-      throw usageError(`${said(settings, 'appsetPath')} goes with appsetDir or appsetRepo: appsetFile names the file itself`)
+      throw usageError(`${said(settings, 'appsetPath')} requires appsetDir or appsetRepo; appsetFile already includes the file path`)
     return { mode: 'file', path: settings.appsetFile.value as string }
   }
   const path = pathIn(settings)
@@ -67,7 +66,7 @@ const locationOf = (settings: Settings): AppSetLocation | null => {
   const repository = repositoryProblem(url)
   if (repository !== null) throw usageError(`${said(settings, 'appsetRepo')}: ${fix(repository).replaceAll('repoURL', 'it')}`)
   if (revision === null)
-    throw usageError(`${said(settings, 'appsetRepo')} needs a revision: set appsetRevision to a branch, a tag, or a whole commit id`)
+    throw usageError(`${said(settings, 'appsetRepo')} requires a revision: set appsetRevision to a branch, a tag, or a full commit id`)
   const problem = revisionProblem(revision)
   if (problem !== null) throw usageError(`${said(settings, 'appsetRevision')}: ${fix(problem)}`)
   return { mode: 'git', url, revision, path }
@@ -80,7 +79,9 @@ const theOne = (environment: Environment): SwarmSetting => {
   } catch (error) {
     if (!(error instanceof AddressError)) throw error
     const mapping = 'a mapping of host, tlsCa, tlsCert and tlsKey in leasehold.yml'
-    throw usageError(`LEASEHOLD_DOCKER_HOST, where no swarms are set: ${error.message}; or set swarms, for tcp:// to ${mapping}`)
+    throw usageError(
+      `LEASEHOLD_DOCKER_HOST (used because swarms is not set): ${error.message}; or set swarms, which for tcp:// takes ${mapping}`,
+    )
   }
 }
 
@@ -105,7 +106,7 @@ export const readPruneSettings = (settings: Settings, environment: Environment):
   const appSet = locationOf(settings)
   const optIn = { prune: settings.prune.value, pruneVolumes: settings.pruneVolumes.value }
   const half = optInProblem(optIn)
-  if (half !== null) throw usageError(`${said(settings, 'pruneVolumes')} needs --prune: ${half}`)
+  if (half !== null) throw usageError(`${said(settings, 'pruneVolumes')} requires --prune: ${half}`)
   const swarms = settings.swarms.value === null ? null : swarmsOf(settings.swarms.value)
   if (appSet === null) {
     const idle = useless.filter((name) => isGiven(settings[name]))
@@ -115,7 +116,9 @@ export const readPruneSettings = (settings: Settings, environment: Environment):
       warnings:
         idle.length === 0
           ? []
-          : [`no app set is named, so ${set} ${idle.length === 1 ? 'does' : 'do'} nothing: set appsetFile, appsetDir or appsetRepo`],
+          : [
+              `no app set is configured, so ${set} ${idle.length === 1 ? 'has' : 'have'} no effect: set appsetFile, appsetDir or appsetRepo`,
+            ],
     }
   }
   const seconds = settings.appsetIntervalSeconds.value

@@ -11,8 +11,10 @@ import { serveOptions, withServe } from '../support/start-serve.ts'
 
 export const defineController = (command: Command, cli: Cli): void => {
   command
-    .summary('follow an app set without leases; reclaim a controller id')
-    .description('Runs applications alone in the foreground, with the same API as "leasehold serve": no lease is made, and no sweep runs.')
+    .summary('Run only the GitOps controller, or reclaim a controller id')
+    .description(
+      'Reconciles applications in the foreground, with the same API as "leasehold serve". Leases and backend sweeps are disabled.',
+    )
   withServe(command)
   examples(
     command,
@@ -36,13 +38,13 @@ interface Reclaimed {
 
 const defineReclaim = (command: Command, cli: Cli): void => {
   command
-    .summary('give the controller id to this installation')
+    .summary('Reassign the controller id to this installation')
     .description(
-      'Takes the controller id on one Swarm from the instance that holds it, because its key is lost. Name that instance as "prune status" shows it: it must run nowhere any more, or both write.',
+      'Reassigns the controller id on one Swarm when the instance that owns it has lost its key. Specify that instance as shown by "prune status". It must no longer be running, or both controllers will write to the Swarm.',
     )
-    .option('--instance <instance>', 'who holds the id now (needed)')
-    .option('--swarm <swarm>', 'as the settings call it (default: the one that is meant where none is named)')
-    .option('--reason <text>', 'why (needed); kept in the audit')
+    .option('--instance <instance>', 'instance that currently owns the id (required)')
+    .option('--swarm <swarm>', 'configured Swarm name (default: the default Swarm)')
+    .option('--reason <text>', 'reason, for the audit log (required)')
   withJson(withConnection(command))
   examples(
     command,
@@ -50,7 +52,7 @@ const defineReclaim = (command: Command, cli: Cli): void => {
     'prune controller reclaim --instance k3f9a1bc --swarm west --reason "its key is lost"',
   )
   act(command, async (flags) => {
-    if (!flags['instance']) throw usageError('say who holds the id now: --instance INSTANCE; "leasehold prune status" shows it')
+    if (!flags['instance']) throw usageError('pass --instance INSTANCE with the current owner of the id, from "leasehold prune status"')
     const reason = approvalReason(flags['reason'])
     const { client } = await cli.session(flags)
     const body = { instance: flags['instance'], reason, ...(flags['swarm'] === undefined ? {} : { swarm: flags['swarm'] }) }
@@ -59,7 +61,7 @@ const defineReclaim = (command: Command, cli: Cli): void => {
       flags,
       taken,
       () =>
-        `this installation has the id on Swarm ${swarmText(taken.swarm)} (${taken.clusterId}) from epoch ${taken.epoch} on, and writes there within a minute\n`,
+        `Reclaimed the controller id on Swarm ${swarmText(taken.swarm)} (${taken.clusterId}) from epoch ${taken.epoch}. This installation can write there within a minute.\n`,
     )
   })
 }
@@ -73,21 +75,21 @@ interface Adopted {
 
 export const defineAdopt = (command: Command, cli: Cli): void => {
   command
-    .summary('take over the releases of another controller id')
+    .summary('Adopt the releases of another controller id')
     .description(
-      'Moves the releases of another controller id on one Swarm to this one, after the id was changed or the other one was given up. No object is touched. The other controller must run nowhere any more: two would deploy one release in turn.',
+      "Moves the releases of another controller id on one Swarm to this controller, after the id was changed or the other controller was retired. No deployed object is modified. The other controller must no longer be running, or the two will overwrite each other's deployments.",
     )
-    .option('--from-controller <id>', 'the other id (needed)')
-    .option('--original-is-stopped', 'that it runs nowhere any more (needed)')
-    .option('--swarm <swarm>', 'as the settings call it (default: the one that is meant where none is named)')
-    .option('--reason <text>', 'why (needed); kept in the audit')
+    .option('--from-controller <id>', 'controller id to adopt from (required)')
+    .option('--original-is-stopped', 'confirm that the other controller is permanently stopped (required)')
+    .option('--swarm <swarm>', 'configured Swarm name (default: the default Swarm)')
+    .option('--reason <text>', 'reason, for the audit log (required)')
   withJson(withConnection(command))
   examples(command, 'prune adopt --from-controller old --original-is-stopped --reason "the id was changed"')
   act(command, async (flags) => {
-    if (!flags['fromController']) throw usageError('say whose releases: --from-controller ID')
+    if (!flags['fromController']) throw usageError('pass --from-controller ID with the controller to adopt from')
     if (!flags['originalIsStopped'])
       throw usageError(
-        'two controllers would deploy one release in turn: stop the other one for good, and say so with --original-is-stopped',
+        "two controllers would overwrite each other's deployments: stop the other one permanently, then confirm with --original-is-stopped",
       )
     const reason = approvalReason(flags['reason'])
     const { client } = await cli.session(flags)
@@ -101,8 +103,8 @@ export const defineAdopt = (command: Command, cli: Cli): void => {
     if (adopted.left.length > 0) cli.exitCode = exitCodes.failure
     cli.show(flags, adopted, () =>
       [
-        `${counted(adopted.moved.length, 'release is', 'releases are')} this controller's now${adopted.moved.length === 0 ? '' : `: ${adopted.moved.join(', ')}`}`,
-        ...adopted.left.map(({ release, why }) => `left: ${release}: ${why}`),
+        `Adopted ${counted(adopted.moved.length, 'release')}${adopted.moved.length === 0 ? '' : `: ${adopted.moved.join(', ')}`}`,
+        ...adopted.left.map(({ release, why }) => `not adopted: ${release}: ${why}`),
       ]
         .map((line) => `${printable(line)}\n`)
         .join(''),

@@ -1,4 +1,4 @@
-/** `leasehold prune explain` and `prune let-pass`: why something goes or stays, and the way past an application that holds every sweep. */
+/** `leasehold prune explain` and `prune override`: why something goes or stays, and the way past an application that holds every sweep. */
 import type { Command } from 'commander'
 import type { PruneItemView } from '../../prune/wire.ts'
 import { approvalReason } from '../approve.ts'
@@ -10,8 +10,8 @@ import { explainedText } from './sweep-text.ts'
 
 export const defineExplain = (command: Command, cli: Cli): void => {
   command
-    .summary('why something is pruned, or is not')
-    .description('Says where something stands with prune, on what evidence, and what happens next; also after it is gone.')
+    .summary('Explain why a resource is or is not pruned')
+    .description('Shows the prune status of a resource, the evidence and the next step. Also works after the resource was deleted.')
     .argument('<name>', 'an application, a release, an object by name or id, a finding or a removal')
   withJson(withConnection(command))
   examples(command, 'prune explain edge', 'prune explain web_worker --json')
@@ -25,19 +25,19 @@ export const defineExplain = (command: Command, cli: Cli): void => {
 
 export const defineLetPass = (command: Command, cli: Cli): void => {
   command
-    .summary("let prune go on although an application can't be planned")
+    .summary('Unblock prune when an application cannot be planned')
     .description(
-      "An application that can't be planned holds all pruning on its Swarm, because it may have taken over a release that looks abandoned. This says that it has not. It lasts a day, or until the application or its commit changes; what the application declared last stays spared.",
+      'An application that cannot be planned blocks all pruning on its Swarm, because it may have taken over a release that looks abandoned. This command confirms that it has not. The override lasts one day, or until the application or its commit changes. The resources that the application last declared stay protected.',
     )
     .argument('<application>')
-    .option('--reason <text>', 'why (needed); kept in the audit')
+    .option('--reason <text>', 'reason, for the audit log (required)')
   withJson(withConnection(command))
-  examples(command, 'prune let-pass edge --reason "its repository is being moved"')
+  examples(command, 'prune override edge --reason "its repository is being moved"')
   act(command, async (flags, name = '') => {
-    if (name === '') throw usageError('the name of the application is empty')
+    if (name === '') throw usageError('the application name is empty')
     const reason = approvalReason(flags['reason'])
     const { client } = await cli.session(flags)
     const { body } = await client.call<{ endsAt: string }>('POST', `/v1/prune/applications/${segment(name)}/let-pass`, { body: { reason } })
-    cli.show(flags, body, () => `${name} holds no sweep until ${body.endsAt}, or until it changes\n`)
+    cli.show(flags, body, () => `Override added: ${name} does not block prune until ${body.endsAt}, or until it changes.\n`)
   })
 }

@@ -9,17 +9,17 @@ import { applicationColumns, describeApplication, describeStatus, notWell } from
 
 export const defineStatus = (command: Command, cli: Cli): void => {
   command
-    .summary('where applications stand, or one of them')
+    .summary('Show the status of one or all applications')
     .description(
-      'Shows the app set, each application by three axes (sync: git beside the records on the Swarm; health; drift: the Swarm beside what was deployed), the Swarms and who may write there, and what stands beside what is declared. All of it as of the newest pass of each application (every 3 minutes by default); "prune plan --check" looks now.',
+      'Shows the app set, the Swarms and their write access, resources that the app set does not account for, and three statuses per application: sync (git compared with the Swarm records), health, and drift (the live state compared with the last deployment). The data is from each application\'s latest reconciliation (every 3 minutes by default); use "prune plan --check" for a live check.',
     )
     .argument('[application]')
-    .option('--check', 'exit code 3 if anything is not as declared, or not known to be')
+    .option('--check', 'exit with status 3 if anything differs from its declaration or is unknown')
   withJson(withConnection(command))
   examples(command, 'prune status', 'prune status edge', 'prune status --check', 'prune status --json')
   act(command, async (flags, name) => {
-    if (name === '') throw usageError('the name of the application is empty')
-    if (name !== undefined && flags['check']) throw usageError('--check is about all applications: leave out the name')
+    if (name === '') throw usageError('the application name is empty')
+    if (name !== undefined && flags['check']) throw usageError('--check covers all applications: omit the name')
     const { client } = await cli.session(flags)
     if (name !== undefined) {
       const { application } = await client.get<{ application: ApplicationView }>(`/v1/prune/applications/${segment(name)}`)
@@ -29,7 +29,7 @@ export const defineStatus = (command: Command, cli: Cli): void => {
     cli.show(flags, status, () => describeStatus(cli, status))
     if (!flags['check']) return
     const wrong = notWell(status)
-    for (const one of wrong) cli.say(`not well: ${one}`)
+    for (const one of wrong) cli.say(`check failed: ${one}`)
     if (wrong.length > 0) cli.exitCode = exitCodes.checkFailed
   })
 }
@@ -42,12 +42,12 @@ const axes = {
 
 export const defineList = (command: Command, cli: Cli): void => {
   command
-    .summary('list applications')
-    .description('Lists applications, each with the one thing that a person should know first.')
-    .option('--swarm <swarm>', 'only those that go to it: its name in the settings, or the id of the cluster')
-    .option('--sync <sync>', `only ${axes.sync.join(', ')}`)
-    .option('--health <health>', `only ${axes.health.join(', ')}`)
-    .option('--drift <drift>', `only ${axes.drift.join(', ')}`)
+    .summary('List applications')
+    .description('Lists applications, each with its most important status note.')
+    .option('--swarm <swarm>', 'filter by destination Swarm: its configured name or cluster id')
+    .option('--sync <sync>', `filter by sync status: ${axes.sync.join(', ')}`)
+    .option('--health <health>', `filter by health: ${axes.health.join(', ')}`)
+    .option('--drift <drift>', `filter by drift: ${axes.drift.join(', ')}`)
   withJson(withConnection(command))
   examples(command, 'prune list', 'prune list --sync out-of-sync', 'prune list --swarm west --json')
   act(command, async (flags) => {
@@ -59,7 +59,7 @@ export const defineList = (command: Command, cli: Cli): void => {
     const { client } = await cli.session(flags)
     const { applications } = await client.get<{ applications: ApplicationView[] }>('/v1/prune/applications', { query: filters })
     const filtered = Object.values(filters).some((value) => value !== undefined)
-    const empty = filtered ? 'no such applications' : 'no applications; "leasehold prune status" says what is known of the app set'
+    const empty = filtered ? 'no matching applications' : 'no applications; run "leasehold prune status" to check the app set'
     cli.list(flags, applications, applicationColumns(cli.io.now()), empty)
   })
 }

@@ -17,19 +17,19 @@ export const explainedText = (item: PruneItemView): string =>
     ...itemLines(item),
     ...item.proof.map((one) => `  because ${one}`),
     ...(['quarantine', 'waiting', 'begun', 'scaled'].includes(item.stage)
-      ? [`leasehold hold add ${item.target} --reason TEXT   keeps it`]
+      ? [`leasehold hold add ${item.target} --reason TEXT   protects it from deletion`]
       : []),
-    ...(item.removal === null ? [] : [`leasehold receipt ${item.removal}   shows each call and its proof`]),
+    ...(item.removal === null ? [] : [`leasehold receipt ${item.removal}   shows the audit trail`]),
   ])
 
 export const pruneSweepText = (sweep: PruneSweepView, nowMs: number): string => {
   const { swarm, clusterId, mode, sweptAt, why, items, plan, pruned, residual } = sweep
   const idle = sweep.gate === 'open' && items.length === 0
   return lines([
-    `Prune on ${swarm === '' ? clusterId : `${swarm} (${clusterId})`}, --prune ${mode === 'delete' ? 'on' : 'off'}, swept ${relative(sweptAt, nowMs)}: ${idle && why === 'open' ? 'nothing to take away' : why}`,
+    `Prune on ${swarm === '' ? clusterId : `${swarm} (${clusterId})`}, --prune ${mode === 'delete' ? 'on' : 'off'}, swept ${relative(sweptAt, nowMs)}: ${idle && why === 'open' ? 'nothing to delete' : why}`,
     ...items.flatMap(itemLines).map((line) => `  ${line}`),
     ...(pruned.length === 0 ? [] : [`  pruned: ${pruned.join(', ')}`]),
     ...(residual.length === 0 ? [] : [`  pruned (residual): ${residual.join(', ')}`]),
-    ...(plan === null ? [] : [`A plan waits for a person: ${plan.why}`, `${plan.command}   begins exactly that plan`]),
+    ...(plan === null ? [] : [`A plan needs approval: ${plan.why}`, `${plan.command}   approves exactly this plan`]),
   ])
 }

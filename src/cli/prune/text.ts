@@ -21,13 +21,13 @@ const axisStyle = (value: string): Style | null => {
 const firstWord = (one: ApplicationView): string | null => {
   if (one.error !== null) return one.failures > 1 ? `${one.error} (${one.failures} times)` : one.error
   if (one.state !== 'active') return one.state
-  if (one.request !== null) return `${one.request.by} asked for a sync`
-  if (one.waitsForPerson) return `waits for "leasehold prune apply ${one.name}"`
+  if (one.request !== null) return `sync requested by ${one.request.by}`
+  if (one.waitsForPerson) return `waiting for "leasehold prune apply ${one.name}"`
   const note = one.releases.flatMap((release) => release.notes.map(({ text }) => `${release.release}: ${text}`))[0]
   if (note !== undefined) return note
   const [dropped] = one.releases.flatMap((release) => release.orphaned)
   if (dropped !== undefined) return `${dropped.kind} ${dropped.name} is no longer declared: "leasehold prune explain ${dropped.name}"`
-  return one.drift === 'detected' ? `changed behind its back: "leasehold prune plan ${one.name}"` : null
+  return one.drift === 'detected' ? `drift detected: "leasehold prune plan ${one.name}"` : null
 }
 
 export const applicationColumns = (nowMs: number): Column<ApplicationView>[] => [
@@ -39,28 +39,28 @@ export const applicationColumns = (nowMs: number): Column<ApplicationView>[] => 
   { title: 'RELEASES', cell: (one) => one.releases.length, align: 'right' },
   { title: 'COMMIT', cell: (one) => one.commit?.slice(0, 12) },
   { title: 'PLANNED', cell: (one) => relative(one.plannedAt, nowMs) },
-  { title: 'WHAT', cell: firstWord },
+  { title: 'NOTE', cell: firstWord },
 ]
 
 const appSetText = (one: AppSetView, nowMs: number): string => {
   const at = one.commit === null ? '' : ` at ${one.commit.slice(0, 12)}`
   const state =
     one.loadedAt === null
-      ? 'not loaded yet: nothing is known of applications'
-      : `${counted(one.applications, 'application')}, loaded ${relative(one.loadedAt, nowMs)}${one.stale ? '; what is in its place now does not load' : ''}`
+      ? 'not loaded yet, so the applications are unknown'
+      : `${counted(one.applications, 'application')}, loaded ${relative(one.loadedAt, nowMs)}${one.stale ? '; the current version failed to load' : ''}`
   return `${one.source}${at}: ${state}`
 }
 
 const mayWrite = ({ error, standing }: SwarmView): string => {
   if (error !== null) return `unknown: ${error}`
-  if (standing === null) return 'not asked yet'
+  if (standing === null) return 'not checked yet'
   return standing.mode === 'act' ? 'yes' : `no: ${standing.why}`
 }
 
 /** The same id, and none of our records: another installation has it. */
 const whoseText = (controller: string | null, own: string): string => {
-  if (controller === null) return 'nobody known'
-  return controller === own ? `another installation with the controller id ${own}` : `the controller ${controller}`
+  if (controller === null) return 'an unknown owner'
+  return controller === own ? `another installation with the controller id ${own}` : `controller ${controller}`
 }
 
 /** What stands in the way, and the word that settles it (prune R11, R75). */
@@ -69,8 +69,8 @@ const unclaimedText = (
   own: string,
 ): string =>
   fingerprint === null
-    ? `it is of ${whoseText(controller, own)}, and never claimed by itself`
-    : `no stamp on ${unstamped.length === 1 ? 'its revision' : 'its revisions'} ${unstamped.join(', ')}, and never stamped by itself: "leasehold prune claim ${application} ${release} --fingerprint ${fingerprint} --reason TEXT"`
+    ? `it belongs to ${whoseText(controller, own)} and is never claimed automatically`
+    : `ownership labels are missing from ${unstamped.length === 1 ? 'revision' : 'revisions'} ${unstamped.join(', ')}; restore them with "leasehold prune claim ${application} ${release} --fingerprint ${fingerprint} --reason TEXT"`
 
 const leftLines = (one: LeftoversView, own: string): string[] => {
   const where = `${one.swarm === '' ? '' : `${one.swarm} `}${one.clusterId}`
@@ -78,27 +78,27 @@ const leftLines = (one: LeftoversView, own: string): string[] => {
     ...(one.unknown === null ? [] : [`unknown: ${one.unknown}`]),
     ...one.left.map(({ release, application, reason }) => `${release} of ${application}: ${reason}`),
     ...one.unclaimed.map((each) => `${each.release}, which ${each.application} declares: ${unclaimedText(each, own)}`),
-    ...one.unmanaged.map(({ release, controller }) => `${release}: of ${whoseText(controller, own)}`),
-    ...one.poison.map(({ name, why }) => `the record ${name}: ${why}`),
+    ...one.unmanaged.map(({ release, controller }) => `${release}: owned by ${whoseText(controller, own)}`),
+    ...one.poison.map(({ name, why }) => `record ${name}: ${why}`),
   ].map((line) => `  ${where}: ${line}\n`)
 }
 
 /** What is not as it is declared, or not known to be; empty: all is well. */
 export const notWell = (status: PruneStatusView): string[] => [
-  ...(status.appSet.loadedAt === null ? ['the app set did not load yet'] : []),
-  ...(status.appSet.faults.length === 0 ? [] : ['the app set does not load']),
-  ...(status.appSet.empty ? ['the app set has no application in it'] : []),
-  ...(status.holder === null ? ['no process works'] : []),
+  ...(status.appSet.loadedAt === null ? ['the app set has not loaded yet'] : []),
+  ...(status.appSet.faults.length === 0 ? [] : ['the app set failed to load']),
+  ...(status.appSet.empty ? ['the app set is empty'] : []),
+  ...(status.holder === null ? ['no controller is active'] : []),
   ...status.swarms.flatMap((one) => {
     // Another process of one's own is at work: that is no fault.
     const well = one.error === null && (one.standing?.mode === 'act' || one.standing?.code === 'standing-by')
     return well
       ? []
-      : [`Swarm ${swarmText(one.name)}: ${one.error ?? (one.standing?.mode === 'report' ? one.standing.why : 'not asked yet')}`]
+      : [`Swarm ${swarmText(one.name)}: ${one.error ?? (one.standing?.mode === 'report' ? one.standing.why : 'not checked yet')}`]
   }),
-  ...status.sweeps.flatMap(({ plan }) => (plan === null ? [] : [`a plan of prune waits for a person: ${plan.why}`])),
+  ...status.sweeps.flatMap(({ plan }) => (plan === null ? [] : [`a prune plan needs approval: ${plan.why}`])),
   ...status.sweeps.flatMap(({ items }) =>
-    items.filter((one) => one.stage === 'residual').map((one) => `${one.release} is not wholly pruned: ${one.why}`),
+    items.filter((one) => one.stage === 'residual').map((one) => `${one.release} is only partly pruned: ${one.why}`),
   ),
   ...status.applications.flatMap((one) => {
     const axes = [one.sync === 'synced', one.health === 'healthy', one.drift === 'none']
@@ -113,18 +113,14 @@ export const describeStatus = (cli: Cli, status: PruneStatusView): string => {
   const head = cli.fields([
     ['controller', status.controllerId],
     [
-      'works',
-      status.holder === null
-        ? 'no process does now; start one with "leasehold serve" or "leasehold prune controller"'
-        : `process ${status.holder}`,
+      'active',
+      status.holder === null ? 'none active; start one with "leasehold serve" or "leasehold prune controller"' : `process ${status.holder}`,
     ],
     ['app set', appSetText(status.appSet, now)],
-    ['written', relative(status.updatedAt, now)],
+    ['updated', relative(status.updatedAt, now)],
   ])
   const faults = status.appSet.faults.map((one) => `  ${printable(faultLine(one))}\n`).join('')
-  const empty = status.appSet.empty
-    ? 'The app set has no application in it: nothing is taken away for that unless a person approves it.\n'
-    : ''
+  const empty = status.appSet.empty ? 'The app set is empty. Its former applications are not pruned without approval.\n' : ''
   const applications = status.applications.length === 0 ? '' : `\n${cli.table(applicationColumns(now), status.applications)}`
   const swarms = cli.table(
     [
@@ -143,31 +139,31 @@ export const describeStatus = (cli: Cli, status: PruneStatusView): string => {
     ({ application, clusterId, why }) => `  ${printable(application)}${clusterId === null ? '' : ` on ${printable(clusterId)}`}: ${why}\n`,
   )
   const sweeps = status.sweeps.map((one) => `\n${pruneSweepText(one, now)}`).join('')
-  const held = holds.length === 0 ? '' : `Nothing that is left over can be judged, because of:\n${holds.join('')}`
-  return `${head}${faults}${empty}${applications}${status.swarms.length === 0 ? '' : `\n${swarms}`}${left === '' ? '' : `\nBeside what is declared:\n${left}`}${held}${sweeps}`
+  const held = holds.length === 0 ? '' : `Prune is blocked by:\n${holds.join('')}`
+  return `${head}${faults}${empty}${applications}${status.swarms.length === 0 ? '' : `\n${swarms}`}${left === '' ? '' : `\nNot accounted for by the app set:\n${left}`}${held}${sweeps}`
 }
 
 export const describeApplication = (cli: Cli, one: ApplicationView): string => {
   const now = cli.io.now()
   const { source, policy, request, ended } = one
   const asked = (by: string, at: string, approve: string | null): string =>
-    `by ${by} ${relative(at, now)}${approve === null ? '' : `, of the plan ${approve.slice(0, 12)}`}`
+    `by ${by} ${relative(at, now)}${approve === null ? '' : `, for plan ${approve.slice(0, 12)}`}`
   const head = cli.fields([
     ['name', one.name],
     ['state', one.state],
-    ['sync', one.waitsForPerson ? `${one.sync}; waits for "leasehold prune apply ${one.name}"` : one.sync],
+    ['sync', one.waitsForPerson ? `${one.sync}; waiting for "leasehold prune apply ${one.name}"` : one.sync],
     ['health', one.health],
     ['drift', one.drift],
     ['swarm', `${swarmText(one.swarm)}${one.clusterId === null ? '' : ` (${one.clusterId})`}`],
     ['source', `${source.repoURL} ${source.revision} ${source.releaseFile}`],
     ['commit', one.commit],
-    ['policy', `${policy.automated ? 'automatic' : 'by a person'}, every ${policy.intervalSeconds} s`],
+    ['policy', `${policy.automated ? 'automatic' : 'manual'}, every ${policy.intervalSeconds} s`],
     ['planned', one.plannedAt === null ? 'never' : relative(one.plannedAt, now)],
     ['synced', one.syncedAt === null ? 'never' : relative(one.syncedAt, now)],
     ['next', one.dueAt === null ? null : relative(one.dueAt, now)],
     ['plan', one.planHash],
-    ['asked', request === null ? null : asked(request.by, request.at, request.approve)],
-    ['last asked', ended === null ? null : `${asked(ended.by, ended.at, ended.approve)}: ${ended.outcome}: ${ended.text}`],
+    ['requested', request === null ? null : asked(request.by, request.at, request.approve)],
+    ['last request', ended === null ? null : `${asked(ended.by, ended.at, ended.approve)}: ${ended.outcome}: ${ended.text}`],
     ['error', one.error],
     ['failures', one.failures === 0 ? null : String(one.failures)],
   ])
@@ -194,7 +190,7 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
     .flatMap((each) => [
       ...each.notes.map(({ code, text }) => `${each.release}: ${code}: ${text}`),
       ...each.orphaned.map(
-        ({ kind, name }) => `${each.release}: ${kind} ${name} is declared no more; see "leasehold prune explain ${name}"`,
+        ({ kind, name }) => `${each.release}: ${kind} ${name} is no longer declared; see "leasehold prune explain ${name}"`,
       ),
     ])
     .map((line) => `  ${printable(line)}\n`)

@@ -11,16 +11,16 @@ const andAlso = (file: string, before: string[] | undefined): string[] => [...(b
 
 export const defineValidate = (validate: Command, cli: Cli): void => {
   validate
-    .summary('check files of applications, offline')
+    .summary('Validate app set and release files offline')
     .description(
-      'Checks app sets and release files with all that these name, and asks nobody: no Swarm, no network. Every fault has its line, column and remedy; exit code 2 if there is any.',
+      'Validates app sets, release files and the files they reference, without contacting a Swarm or the network. Each error has a line, a column and a suggested fix. Exits with status 2 if there are errors.',
     )
-    .requiredOption('--file <file>', 'an app set or a release file; may be given several times', andAlso)
+    .requiredOption('--file <file>', 'app set or release file (repeatable)', andAlso)
   withJson(validate)
   examples(validate, 'prune validate --file applications.yaml', 'prune validate --file deploy/releases.yaml --json')
   act(validate, async (flags) => {
     const files = flags['file'] as string[]
-    if (files.includes('')) throw usageError('--file is empty: name a file')
+    if (files.includes('')) throw usageError('--file is empty: specify a file')
     // Loaded here: help needs neither YAML nor the schema.
     const { validateFile } = await import('../../prune/validate.ts')
     const { faultLine } = await import('../../model/prune/fault.ts')
@@ -34,7 +34,7 @@ export const defineValidate = (validate: Command, cli: Cli): void => {
 
 const reportText = (report: FileReport, faultLine: (fault: FileReport['faults'][number]) => string): string => {
   if (!report.ok) {
-    const count = report.faults.length === 1 ? '1 fault' : `${report.faults.length} faults`
+    const count = report.faults.length === 1 ? '1 error' : `${report.faults.length} errors`
     return `${[...report.faults.map(faultLine), `${report.file}: ${count}`].map(printable).join('\n')}\n`
   }
   const what =

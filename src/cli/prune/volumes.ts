@@ -12,7 +12,7 @@ const nodeLines = (release: string, node: VolumeCoverageView['nodes'][number]): 
   const lines = [`  ${hostname ? `${hostname} (${nodeId})` : nodeId}: ${coverage}${why === null ? '' : `: ${why}`}`]
   if (deleted.length > 0) lines.push(`    deleted: ${deleted.join(', ')}`)
   if (left.length > 0) lines.push(`    not deleted: ${left.join(', ')}`)
-  if (acknowledged !== null) lines.push(`    given up by ${acknowledged.by}: ${acknowledged.reason}`)
+  if (acknowledged !== null) lines.push(`    skipped by ${acknowledged.by}: ${acknowledged.reason}`)
   else if (coverage === 'left') lines.push(`    to stop waiting for it: leasehold prune acknowledge ${release} ${nodeId} --reason TEXT`)
   return lines
 }
@@ -20,7 +20,7 @@ const nodeLines = (release: string, node: VolumeCoverageView['nodes'][number]): 
 const describe = ({ release, clusterId, removalId, complete, nodes, reported }: VolumeCoverageView): string =>
   printableLines(
     [
-      `${release} on the Swarm ${clusterId} (${removalId}): ${complete ? 'no node is open' : 'volumes may be left'}`,
+      `${release} on Swarm ${clusterId} (${removalId}): ${complete ? 'no nodes pending' : 'volumes may remain'}`,
       ...nodes.flatMap((node) => nodeLines(release, node)),
       ...reported.map((line) => `  ${line}`),
       '',
@@ -29,35 +29,35 @@ const describe = ({ release, clusterId, removalId, complete, nodes, reported }: 
 
 export const defineVolumes = (command: Command, cli: Cli): void => {
   command
-    .summary('volumes of pruned releases, node by node')
+    .summary('Show volume cleanup of pruned releases per node')
     .description(
-      'Shows for each node which volumes of a release were deleted, and which may be left and why. Lists the removals that have not ended; with a release, all removals of that release.',
+      'Shows for each node which volumes of a release were deleted, and which may remain and why. Lists unfinished removals, or all removals of the given release.',
     )
     .argument('[release]')
   withJson(withConnection(command))
   examples(command, 'prune volumes', 'prune volumes web --json')
   act(command, async (flags, release) => {
-    if (release === '') throw usageError('the name of the release is empty')
+    if (release === '') throw usageError('the release name is empty')
     const { client } = await cli.session(flags)
     const { coverage } = await client.get<{ coverage: VolumeCoverageView[] }>('/v1/prune/volumes', { query: { release } })
-    const none = release === undefined ? 'no removal waits for volumes\n' : 'no node was asked for volumes of that release\n'
+    const none = release === undefined ? 'no removal is waiting for volume cleanup\n' : 'no node was checked for volumes of that release\n'
     cli.show(flags, coverage, () => coverage.map(describe).join('\n') || none)
   })
 }
 
 export const defineAcknowledge = (command: Command, cli: Cli): void => {
   command
-    .summary('give up volumes on a node that left the Swarm')
+    .summary('Skip volume cleanup on a node that left the Swarm')
     .description(
-      'Lets the removal of a release end although a node that held its data has left the Swarm. No volume is deleted: if the machine still exists, the data is still on it.',
+      'Lets the removal of a release finish although a node with its data has left the Swarm. No volume is deleted: if the machine still exists, the data is still on it.',
     )
     .argument('<release>')
-    .argument('<node>', 'its id or host name, as "prune volumes" shows it')
-    .option('--reason <text>', 'why (needed); kept in the audit')
+    .argument('<node>', 'node id or host name, from "prune volumes"')
+    .option('--reason <text>', 'reason, for the audit log (required)')
   withJson(withConnection(command))
   examples(command, 'prune acknowledge web worker-3 --reason "its disk was destroyed"')
   act(command, async (flags, release = '', node = '') => {
-    if (release === '' || node === '') throw usageError('say which release and which node: prune acknowledge RELEASE NODE')
+    if (release === '' || node === '') throw usageError('specify the release and the node: prune acknowledge RELEASE NODE')
     const body = { release, node, reason: approvalReason(flags['reason']) }
     const { client } = await cli.session(flags)
     const { coverage } = (await client.call<{ coverage: VolumeCoverageView }>('POST', '/v1/prune/volumes/acknowledge', { body })).body

@@ -52,7 +52,7 @@ export interface VerifyInput {
 const pointOf = (name: string, text: string | undefined): ChainPoint | null => {
   if (text === undefined) return null
   const point = parsePoint(text)
-  if (point === null) throw new LeaseholdError('bad_request', `${name}: must be a number and a hash of 64 hex digits, as SEQ:HASH`)
+  if (point === null) throw new LeaseholdError('bad_request', `${name}: must be SEQ:HASH, a sequence number and a hash of 64 hex digits`)
   return point
 }
 
@@ -103,7 +103,7 @@ const checkCalls = async (session: Session, records: readonly SealedText[]): Pro
         what: 'removal-missing',
         seq: record.seq,
         recordID: record.id,
-        message: `record ${record.seq} (${record.id}) is of removal ${record.removal_id}, whose row is not there any more`,
+        message: `record ${record.seq} (${record.id}) refers to removal ${record.removal_id}, which is missing from the database`,
       })),
     ...outcomes
       .filter((record) => record.intent_id === null || !known.has(record.intent_id))
@@ -111,7 +111,7 @@ const checkCalls = async (session: Session, records: readonly SealedText[]): Pro
         what: 'outcome-without-intent',
         seq: record.seq,
         recordID: record.id,
-        message: `record ${record.seq} (${record.id}) is the outcome of intent ${record.intent_id ?? '(none)'}, which is not there`,
+        message: `record ${record.seq} (${record.id}) is the outcome of intent ${record.intent_id ?? '(none)'}, which is missing`,
       })),
     ...open
       .filter((record) => unexplained(record, removals.get(record.removal_id ?? '')))
@@ -119,7 +119,7 @@ const checkCalls = async (session: Session, records: readonly SealedText[]): Pro
         what: 'gone-without-outcome',
         seq: record.seq,
         recordID: record.id,
-        message: `removal ${record.removal_id} is gone, and beside intent ${record.seq} (${record.id}) there is neither an outcome nor a proof of absence`,
+        message: `removal ${record.removal_id} is marked gone, but intent ${record.seq} (${record.id}) has neither an outcome nor a verification record`,
       })),
   ].toSorted((a, b) => (a.seq ?? 0) - (b.seq ?? 0))
   return {
@@ -141,7 +141,7 @@ const unsealedProblem = (waiting: { count: number; oldestAt: number | null }, no
         what: 'unsealed',
         seq: null,
         recordID: null,
-        message: `${waiting.count >= mostCounted ? `${mostCounted} or more` : waiting.count} audit records wait for their seal, the oldest since ${iso(waiting.oldestAt)}: no coordinator seals, or it is behind`,
+        message: `${waiting.count >= mostCounted ? `${mostCounted} or more` : waiting.count} audit records are not sealed yet, the oldest since ${iso(waiting.oldestAt)}: no coordinator is sealing records, or sealing is behind`,
       }
 
 /**

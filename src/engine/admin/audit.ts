@@ -42,7 +42,7 @@ const requireRemoval = async (session: Session, actor: Actor, id: string): Promi
     .where('id', '=', id as RemovalId)
     .executeTakeFirst()
   if (!row || !seesProject(actor, row.project))
-    throw new LeaseholdError('not_found', `no removal ${JSON.stringify(id)} is visible to this token`)
+    throw new LeaseholdError('not_found', `removal ${JSON.stringify(id)} was not found, or this token cannot read it`)
 }
 
 /**

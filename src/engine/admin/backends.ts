@@ -53,10 +53,7 @@ export interface BackendInput {
 export const providerNamed = (context: EngineContext, name: string): Provider => {
   const provider = context.providers.get(name)
   if (!provider)
-    throw new LeaseholdError(
-      'bad_request',
-      `provider: "${name}" is none that this coordinator has; it has ${[...context.providers.keys()].join(', ')}`,
-    )
+    throw new LeaseholdError('bad_request', `provider: unknown provider "${name}"; available: ${[...context.providers.keys()].join(', ')}`)
   return provider
 }
 
@@ -87,7 +84,7 @@ export const addBackend = async (context: EngineContext, actor: Actor, input: Ba
   if (answer.kind === 'unknown')
     throw new LeaseholdError(
       'backend_unavailable',
-      `the account behind backend "${input.name}" can't be read, so nothing was added: ${errorText(answer.error)}. Mend its credentials, its network or --set, and add it again`,
+      `backend "${input.name}" was not added because its account could not be read: ${errorText(answer.error)}. Fix the credentials, the network or the --set values, then retry`,
     )
   const row = await context.store.write(async (tx) => {
     await requireLiving(tx, actor, project)
@@ -96,7 +93,7 @@ export const addBackend = async (context: EngineContext, actor: Actor, input: Ba
     if (await findBackend(tx, project, input.name))
       throw new LeaseholdError(
         'already_exists',
-        `project "${project}" has a backend "${input.name}", which may be draining; take another name`,
+        `project "${project}" already has a backend "${input.name}", which may be draining; choose another name`,
       )
     const values = {
       project,
@@ -107,7 +104,7 @@ export const addBackend = async (context: EngineContext, actor: Actor, input: Ba
       is_default: isDefault ? 1 : 0,
     }
     if (!(await insertBackend(tx, values)))
-      throw new LeaseholdError('already_exists', `project "${project}" has a backend "${input.name}"; take another name`)
+      throw new LeaseholdError('already_exists', `project "${project}" already has a backend "${input.name}"; choose another name`)
     await rememberScope(tx, { name: answer.scope, provider: provider.name, description: answer.description })
     const payload = { provider: provider.name, scope: answer.scope }
     await appendEvents(tx, [event(tx, 'backend.created', payload, { project, actor: actor.name, targets: [target(values)] })])
@@ -127,7 +124,7 @@ const refuseForFleets = async (tx: Tx, project: string, backend: string): Promis
   const fleets = (await listFleets(tx, project)).filter((row) => row.backend === backend && row.deleted_at === null)
   if (fleets.length === 0) return
   const names = fleets.map((row) => row.name)
-  throw new LeaseholdError('in_use', `backend "${backend}" keeps boxes ready (fleet ${names.join(', ')}); "leasehold fleet delete" first`)
+  throw new LeaseholdError('in_use', `backend "${backend}" is used by fleet ${names.join(', ')}; run "leasehold fleet delete" first`)
 }
 
 /**
@@ -144,7 +141,7 @@ export const deleteBackend = async (context: EngineContext, actor: Actor, name: 
     ).executeTakeFirst()
     if (!known) {
       if (named !== undefined) await requireKnown(context, tx, actor, { project })
-      throw new LeaseholdError('not_found', `project "${project}" has no backend "${name}"; "leasehold backend list" shows all`)
+      throw new LeaseholdError('not_found', `project "${project}" has no backend "${name}"; see "leasehold backend list"`)
     }
     if (known.deleted_at !== null) return known
     const live = await tx.db

@@ -45,7 +45,7 @@ export const ensureDefaults = async (tx: Tx): Promise<void> => {
  */
 export const firstStart = async (context: EngineContext, given?: string): Promise<{ adminToken: string | null }> => {
   if (given !== undefined && !(given.startsWith(tokenPrefix) && given.length >= tokenPrefix.length + 43))
-    throw new LeaseholdError('bad_request', `the secret for the admin token is none of ours: ${tokenPrefix} and at least 43 characters`)
+    throw new LeaseholdError('bad_request', `the admin token is invalid: expected ${tokenPrefix} followed by at least 43 characters`)
   return context.store.write(async (tx) => {
     await ensureDefaults(tx)
     const anyToken = await tx.db.selectFrom('tokens').select('id').limit(1).executeTakeFirst()

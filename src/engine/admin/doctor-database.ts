@@ -18,12 +18,12 @@ const checkSqlite = async (store: Store): Promise<DoctorCheck> => {
     async (tx) => [await setting(tx, 'pragma journal_mode'), await setting(tx, 'pragma synchronous')] as const,
   )
   if (journal === 'wal' && (store.flushesItself === true || synchronous === '2' || synchronous === '3'))
-    return ok(`${store.description} answers, and every commit is flushed to the disk`)
+    return ok(`${store.description} is reachable, and every commit is flushed to disk`)
   return {
     name,
     level: 'error',
-    message: `${store.description} runs with journal_mode ${journal} and synchronous ${synchronous}: a power cut can lose what was confirmed`,
-    remedy: 'put the data folder on a local file system, and restart',
+    message: `${store.description} runs with journal_mode ${journal} and synchronous ${synchronous}: a power failure can lose committed data`,
+    remedy: 'move the data directory to a local file system, then restart',
   }
 }
 
@@ -39,11 +39,11 @@ const checkPostgres = async (store: Store): Promise<DoctorCheck> => {
     found.pages === 'off' ? 'full_page_writes' : '',
     found.commit === 'off' ? 'synchronous_commit' : '',
   ].filter((one) => one !== '')
-  if (lossy.length === 0) return ok(`${store.description} (${found.version}) answers, and every commit is flushed to the disk`)
+  if (lossy.length === 0) return ok(`${store.description} (${found.version}) is reachable, and every commit is flushed to disk`)
   return {
     name,
     level: 'error',
-    message: `${store.description} (${found.version}) has ${lossy.join(' and ')} off: a crash can lose what was confirmed`,
+    message: `${store.description} (${found.version}) has ${lossy.join(' and ')} off: a crash can lose committed data`,
     remedy: `set ${lossy.join(', ')} to on`,
   }
 }
@@ -53,7 +53,7 @@ export const checkDatabase = async (store: Store): Promise<{ check: DoctorCheck;
   try {
     return { check: await (store.dialect === 'sqlite' ? checkSqlite(store) : checkPostgres(store)), answers: true }
   } catch (error) {
-    const message = `${store.description} does not answer: ${errorText(error)}`
-    return { check: { name, level: 'error', message, remedy: 'start it, or correct LEASEHOLD_DATABASE_URL' }, answers: false }
+    const message = `${store.description} is unreachable: ${errorText(error)}`
+    return { check: { name, level: 'error', message, remedy: 'start the database, or correct LEASEHOLD_DATABASE_URL' }, answers: false }
   }
 }

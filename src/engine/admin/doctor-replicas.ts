@@ -15,8 +15,8 @@ export const checkReplicas = async (session: Session, now: number): Promise<Doct
   if (replicas.length < 2) return []
   const name = 'replicas'
   const different = disagreements(replicas)
-  if (different.length === 0)
-    return [{ name, level: 'ok', message: `${replicas.length} replicas decide by the same settings`, remedy: null }]
-  const remedy = 'give all replicas the same settings and restart them: whichever gets a request or a sweep goes by its own'
+  if (different.length === 0) return [{ name, level: 'ok', message: `${replicas.length} replicas have the same settings`, remedy: null }]
+  const remedy =
+    'give all replicas the same settings and restart them: each replica applies its own settings to the requests and sweeps it handles'
   return [{ name, level: 'warning', message: different.join('; '), remedy }]
 }

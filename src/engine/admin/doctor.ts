@@ -32,13 +32,13 @@ const checkFolder = async (folder: string): Promise<DoctorCheck> => {
   try {
     const { mode } = await stat(folder)
     if ((mode & 0o077) === 0) return ok(name, `${folder} is readable by its owner only`)
-    return { name, level: 'warning', message: `others on this machine may look into ${folder}`, remedy: `chmod 700 ${folder}` }
+    return { name, level: 'warning', message: `${folder} is readable by other users on this machine`, remedy: `chmod 700 ${folder}` }
   } catch (error) {
     return {
       name,
       level: 'error',
-      message: `${folder} can't be looked at: ${errorText(error)}`,
-      remedy: 'give it to the user that runs the coordinator, or set LEASEHOLD_DATA',
+      message: `cannot access ${folder}: ${errorText(error)}`,
+      remedy: 'make the user that runs the coordinator its owner, or set LEASEHOLD_DATA',
     }
   }
 }
@@ -50,8 +50,8 @@ const cannotProve = (provider: Provider): DoctorCheck[] =>
         {
           name: `${provider.name}: sweeps`,
           level: 'warning',
-          message: `provider "${provider.name}" can create and not list: no absence is ever proved there, and what is lost is never found`,
-          remedy: 'look into the account yourself from time to time',
+          message: `provider "${provider.name}" cannot list resources, so absence cannot be verified and leaked resources are not detected`,
+          remedy: 'check the account manually from time to time',
         },
       ]
     : []
@@ -66,10 +66,11 @@ export const checkProvider = async (context: EngineContext, backends: readonly B
     { name: `${first.provider}: backend`, level: 'error', message: `backend ${names}: ${message}`, remedy },
   ]
   const provider = context.providers.get(first.provider)
-  if (!provider) return failed(`this coordinator has no provider "${first.provider}"`, 'run a version that has it')
+  if (!provider)
+    return failed(`this coordinator has no provider "${first.provider}"`, 'run a Leasehold version that includes this provider')
   try {
     const config = JSON.parse(first.config) as Record<string, unknown>
-    const checks = await withDeadline(`the doctor of ${first.provider}`, deadlineMs, new AbortController().signal, (signal) =>
+    const checks = await withDeadline(`the ${first.provider} provider check`, deadlineMs, new AbortController().signal, (signal) =>
       provider.doctor(config, { signal }),
     )
     return [...checks, ...cannotProve(provider)].map((check) => ({ ...check, message: `backend ${names}: ${check.message}` }))
@@ -108,8 +109,8 @@ const checkClocks = async (session: Session, now: number, self: string): Promise
   return {
     name,
     level,
-    message: `the wall clock of ${worst.who} is ${ms} ms ${worst.ms > 0 ? 'ahead of' : 'behind'} the one that deadlines go by`,
-    remedy: 'run a time service on every machine',
+    message: `the wall clock of ${worst.who} is ${ms} ms ${worst.ms > 0 ? 'ahead of' : 'behind'} the clock used for deadlines`,
+    remedy: 'run time synchronization (NTP) on every machine',
   }
 }
 
@@ -117,16 +118,16 @@ export const checkRemovals = async (session: Session, project: string | null): P
   const { failing, stuck, gaveUp } = await countTroubles(session, project)
   const rows = await troubles(session, project)
   const said = (row: TroubleView | undefined): string =>
-    row ? `${row.removalID} of ${row.name}: ${row.error ?? 'no reason recorded'}` : 'none of the newest'
+    row ? `${row.removalID} of ${row.name}: ${row.error ?? 'no reason recorded'}` : 'not among the latest failures'
   const failed = rows.find((row) => row.state !== 'gave-up')
   const tried: DoctorCheck =
     failing === 0
-      ? ok('removals', 'none fails')
+      ? ok('removals', 'no failing removals')
       : {
           name: 'removals',
           level: stuck > 0 ? 'error' : 'warning',
-          message: `${counted(failing, 'removal fails', 'removals fail')} and ${failing === 1 ? 'is' : 'are'} tried on, ${stuck} of them failed ${stuckAfter} times or more in a row, or for an hour, or are of an account that is not reached; the last: ${said(failed)}`,
-          remedy: 'mend the cause; see "leasehold admin lease-audit" and "leasehold explain" of the removal',
+          message: `${counted(failing, 'removal is', 'removals are')} failing and being retried; ${stuck} stuck (${stuckAfter} or more consecutive failures, failing for an hour, or account unreachable); latest: ${said(failed)}`,
+          remedy: 'fix the cause; see "leasehold admin lease-audit", and run "leasehold explain" on the removal',
         }
   if (gaveUp === 0) return [tried]
   return [
@@ -134,9 +135,9 @@ export const checkRemovals = async (session: Session, project: string | null): P
     {
       name: 'given-up removals',
       level: 'error',
-      message: `${counted(gaveUp, 'removal was', 'removals were')} given up, and what ${gaveUp === 1 ? 'it was' : 'they were'} to take back is not proved gone; the last: ${said(rows.find((row) => row.state === 'gave-up'))}`,
+      message: `${counted(gaveUp, 'removal', 'removals')} ran out of retries without verifying deletion; latest: ${said(rows.find((row) => row.state === 'gave-up'))}`,
       remedy:
-        'end it by hand, which is noticed; or mend the cause and "leasehold stop" its lease; see "leasehold instances --state terminating"',
+        'delete the resource manually (Leasehold detects this), or fix the cause and run "leasehold stop" on its lease; see "leasehold admin instances --state terminating"',
     },
   ]
 }
@@ -144,7 +145,7 @@ export const checkRemovals = async (session: Session, project: string | null): P
 const checkFindings = async (session: Session, project: string | null): Promise<DoctorCheck> => {
   const byCode = await openFindingsByCode(session, project)
   const open = Object.values(byCode).reduce((sum, n) => sum + n, 0)
-  if (open === 0) return ok('findings', 'none is open')
+  if (open === 0) return ok('findings', 'no open findings')
   const mine = forPerson(byCode)
   const rest = open - mine.reduce((sum, [, n]) => sum + n, 0)
   const listed = mine.map(([code, n]) => `${n} ${code}`).join(', ')
@@ -153,9 +154,9 @@ const checkFindings = async (session: Session, project: string | null): Promise<
     level: 'warning',
     message:
       mine.length === 0
-        ? `${open} open, none of which needs a person`
-        : `a person is needed for ${listed}${rest === 0 ? '' : `; ${rest} more open`}`,
-    remedy: 'see "leasehold findings --state open", and "leasehold explain" of each',
+        ? `${open} open; no manual review needed`
+        : `manual review needed for ${listed}${rest === 0 ? '' : `; ${rest} more open`}`,
+    remedy: 'run "leasehold findings --state open", then "leasehold explain" on each finding',
   }
 }
 
@@ -166,9 +167,9 @@ const checkSweeps = async (session: Session, context: EngineContext, actor: Acto
     .map((one) => {
       const every = briefDuration(one.intervalSeconds * 1000)
       const says = {
-        report: 'what is found is reported, and not taken back',
-        delete: `what has stood for ${briefDuration(one.graceSeconds * 1000)} is taken back`,
-        off: 'nothing is looked for',
+        report: 'orphans are reported but not deleted',
+        delete: `orphans are deleted after a grace period of ${briefDuration(one.graceSeconds * 1000)}`,
+        off: 'sweeps are disabled',
       }[one.mode]
       return ok(`${one.provider}: sweep mode`, `${one.mode} (${one.origin})${one.mode === 'off' ? '' : `, every ${every}`}: ${says}`)
     })
@@ -178,19 +179,21 @@ const checkCircuits = async (session: Session, actor: Actor, now: number): Promi
     name: `${one.provider}: listings`,
     level: one.openUntil === null ? 'warning' : 'error',
     message: `${one.scope}: ${circuitText(one)}`,
-    remedy: 'mend the account\'s credentials or network; "leasehold sweep" tries at once',
+    remedy: 'fix the account\'s credentials or network, then run "leasehold sweep" to retry now',
   }))
 
 export const checkFreezes = async (session: Session, actor: Actor, runs: boolean): Promise<DoctorCheck> => {
   const frozen = await visibleFreezes(session, actor)
   // What a copy stops is told by its own check, and is no freeze of a person: that removals run would be untrue.
   if (frozen.length === 0)
-    return ok(
-      'freezes',
-      runs ? 'removals run in every scope' : 'nobody froze anything; removals are stopped all the same, see installation',
-    )
+    return ok('freezes', runs ? 'no scope is frozen' : 'no scope is frozen, but removals are stopped: see the installation check')
   const list = frozen.map((one) => `${one.scope === '*' ? 'every scope' : one.scope} (${one.reason})`).join(', ')
-  return { name: 'freezes', level: 'warning', message: `removals are stopped in ${list}`, remedy: '"leasehold unfreeze" lets them go on' }
+  return {
+    name: 'freezes',
+    level: 'warning',
+    message: `removals are frozen in ${list}`,
+    remedy: 'run "leasehold freeze --lift" to resume removals',
+  }
 }
 
 export const checkInstallation = async (session: Session, actor: Actor): Promise<DoctorCheck> => {
@@ -201,24 +204,26 @@ export const checkInstallation = async (session: Session, actor: Actor): Promise
       name,
       level: 'error',
       message: stops.map((one) => `removals are stopped in ${one.scope === '*' ? 'every scope' : one.scope}: ${one.why}`).join('; '),
-      remedy: 'see "leasehold installation", and say which database is the true one: "leasehold installation adopt" or "fork"',
+      remedy:
+        'see "leasehold admin installation", then confirm which database is authoritative with "leasehold admin installation adopt" or "fork"',
     }
   const row = await readInstallation(session)
-  if (!row || row.place === null) return ok(name, 'no start has looked yet where this database lives')
+  if (!row || row.place === null) return ok(name, 'the database location has not been recorded yet')
   const verdict = comparePlaces(JSON.parse(row.place) as Place, await readPlace(session))
-  if (verdict.kind === 'same') return ok(name, `this database lives where it lived, as ${row.installation_id} in epoch ${row.epoch}`)
+  if (verdict.kind === 'same')
+    return ok(name, `the database location is unchanged (installation ${row.installation_id}, epoch ${row.epoch})`)
   if (verdict.kind === 'elsewhere')
     return {
       name,
       level: 'error',
       message: verdict.why,
-      remedy: 'within 10 s its coordinator stops all removals: see "leasehold installation"',
+      remedy: 'its coordinator will stop all removals within 10 s: see "leasehold admin installation"',
     }
   return {
     name,
     level: 'warning',
-    message: `a copy of this database could not be told from it: ${verdict.why}`,
-    remedy: 'grant it: "grant execute on function pg_control_system() to" the user of the coordinator',
+    message: `a copy of this database would not be detected: ${verdict.why}`,
+    remedy: 'run "grant execute on function pg_control_system() to USER" for the coordinator\'s database user',
   }
 }
 

@@ -80,10 +80,10 @@ const requireRoom = async (tx: Tx, project: string, name: string): Promise<Fleet
   if (before && before.deleted_at === null)
     throw new LeaseholdError(
       'already_exists',
-      `project "${project}" has a fleet "${name}"; "leasehold fleet scale ${name}" changes its size`,
+      `project "${project}" already has a fleet "${name}"; use "leasehold fleet scale ${name}" to change its size`,
     )
   if (before && (await livingMembers(tx, before)).length > 0)
-    throw new LeaseholdError('already_exists', `a deleted fleet "${name}" of project "${project}" still drains; take another name`)
+    throw new LeaseholdError('already_exists', `the deleted fleet "${name}" of project "${project}" is still draining; choose another name`)
   return before
 }
 
@@ -142,7 +142,7 @@ export const createFleet = async (context: EngineContext, actor: Actor, input: F
 
 const checkSize = (size: number): void => {
   if (!Number.isSafeInteger(size) || size < 0 || size > largestFleet)
-    throw new LeaseholdError('bad_request', `size: must be a whole number from 0 to ${largestFleet}, not ${size}`)
+    throw new LeaseholdError('bad_request', `size: must be an integer from 0 to ${largestFleet}, not ${size}`)
 }
 
 export const listFleets = async (context: EngineContext, actor: Actor, project?: string): Promise<FleetView[]> => {
@@ -202,12 +202,10 @@ export const scaleFleet = async (
   input: FleetChange,
   project?: string,
 ): Promise<FleetView> => {
-  if (input.size === undefined && input.paused === undefined)
-    throw new LeaseholdError('bad_request', 'say what changes: size, paused, or both')
+  if (input.size === undefined && input.paused === undefined) throw new LeaseholdError('bad_request', 'specify size, paused, or both')
   if (input.size !== undefined) checkSize(input.size)
   return change(context, actor, name, project, async (tx, row) => {
-    if (row.deleted_at !== null)
-      throw new LeaseholdError('not_found', `project "${row.project}" has no fleet "${name}" any more: it is deleted`)
+    if (row.deleted_at !== null) throw new LeaseholdError('not_found', `fleet "${name}" of project "${row.project}" was deleted`)
     const paused = input.paused ?? row.paused_at !== null
     await write(tx, row, {
       size: input.size ?? row.size,

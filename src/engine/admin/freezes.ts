@@ -27,7 +27,7 @@ const requireFreezable = async (session: Session, actor: Actor, scope: string): 
   if (actor.project !== null)
     throw new LeaseholdError(
       'forbidden',
-      'stopping every scope, or letting it go on, needs an operator of every project; name a scope of your own',
+      "freezing or unfreezing all scopes needs an operator token for all projects; specify one of your project's scopes",
     )
 }
 
@@ -38,7 +38,7 @@ const requireFreezable = async (session: Session, actor: Actor, scope: string): 
 export const addFreeze = async (context: EngineContext, actor: Actor, input: { scope?: string; reason: string }): Promise<FreezeView> => {
   requireOperator(actor)
   const reason = input.reason.trim()
-  if (reason === '') throw new LeaseholdError('bad_request', 'reason: say why, for those who find removals stopped')
+  if (reason === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is shown wherever the freeze blocks a removal')
   const scope = input.scope ?? everyScope
   const row = await context.store.write(async (tx) => {
     await requireFreezable(tx, actor, scope)
@@ -78,9 +78,7 @@ export const removeFreeze = async (context: EngineContext, actor: Actor, scope: 
     if (!frozen)
       throw new LeaseholdError(
         'not_found',
-        scope === everyScope
-          ? 'there is no freeze of every scope'
-          : `scope "${scope}" is not frozen; "leasehold freeze --list" shows what is`,
+        scope === everyScope ? 'there is no global freeze' : `scope "${scope}" is not frozen; see "leasehold freeze --list"`,
       )
     await unfreeze(tx, scope)
     await appendEvents(tx, [

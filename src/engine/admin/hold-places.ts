@@ -21,7 +21,7 @@ export interface ResourceName {
 export const parseResourceName = (text: string): ResourceName => {
   const [, provider, location, nativeId] = /^([^/\s]+)\/([^/\s]+)\/(\S+)$/.exec(text) ?? []
   if (provider === undefined || location === undefined || nativeId === undefined)
-    throw new LeaseholdError('bad_request', `targetID: "${text}" names no resource; write provider/location/native-id`)
+    throw new LeaseholdError('bad_request', `targetID: "${text}" is not a valid resource id; use provider/location/native-id`)
   return { provider, location, nativeId }
 }
 
@@ -34,7 +34,7 @@ const listed = (names: Iterable<string>): string => [...new Set(names)].toSorted
 export const requirePlace = async (context: EngineContext, { provider: name, location }: ResourceName): Promise<void> => {
   if (name === swarmProvider) {
     if (await context.store.read((session) => findScope(session, swarmScope(location)))) return
-    throw new LeaseholdError('bad_request', `targetID: no Swarm has the id "${location}" here; "leasehold prune status" shows the ids`)
+    throw new LeaseholdError('bad_request', `targetID: unknown Swarm id "${location}"; see "leasehold prune status" for the ids`)
   }
   const all = await context.store.read((session) => listBackends(session, null))
   const backends = all.filter((row) => row.provider === name)
@@ -42,7 +42,7 @@ export const requirePlace = async (context: EngineContext, { provider: name, loc
   if (provider === undefined && backends.length === 0)
     throw new LeaseholdError(
       'bad_request',
-      `targetID: no provider "${name}" is known here; there is ${listed([...context.providers.keys(), ...all.map((row) => row.provider)])}`,
+      `targetID: unknown provider "${name}"; available: ${listed([...context.providers.keys(), ...all.map((row) => row.provider)])}`,
     )
   const configured = backends.flatMap((row) => provider?.locationsOf?.(JSON.parse(row.config) as Record<string, unknown>) ?? [])
   const known = new Set([...(provider?.locations ?? []), ...configured])
@@ -51,7 +51,7 @@ export const requirePlace = async (context: EngineContext, { provider: name, loc
     for (const used of await usedLocations(context.store, row.project, row.name)) known.add(used)
   }
   if (!known.has(location))
-    throw new LeaseholdError('bad_request', `targetID: provider "${name}" has no location "${location}" here; there is ${listed(known)}`)
+    throw new LeaseholdError('bad_request', `targetID: provider "${name}" has no location "${location}"; available: ${listed(known)}`)
 }
 
 /** Did anybody here ever meet it: an attempt that recorded it, a finding about it? */

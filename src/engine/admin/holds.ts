@@ -48,7 +48,7 @@ interface Found {
 const notFound = (input: HoldInput): LeaseholdError =>
   new LeaseholdError(
     'not_found',
-    `no ${input.targetType} "${input.targetID}" is visible to this token; "leasehold explain ${input.targetID}" says what the name means here`,
+    `${input.targetType} "${input.targetID}" was not found, or this token cannot read it; run "leasehold explain ${input.targetID}" to see what the name refers to`,
   )
 
 /** An operator of one project holds only what that project made, and what was made with it: a hold works whoever asks for the removal. */
@@ -89,7 +89,7 @@ const targetsOf = (row: HoldRow, name: string): Target[] => [
 ]
 
 const notSeenYet = (target: string): string =>
-  `nothing here has ever seen ${target}: the hold stands for when it comes, and is for nothing if the name is wrong`
+  `${target} has never been seen: the hold will apply if it appears, but protects nothing if the name is wrong`
 
 /**
  * What was never seen can be held by name, where it may still come; the answer then says so.
@@ -98,7 +98,7 @@ const notSeenYet = (target: string): string =>
 export const addHold = async (context: EngineContext, actor: Actor, input: HoldInput): Promise<HoldView> => {
   requireOperator(actor)
   const reason = input.reason.trim()
-  if (reason === '') throw new LeaseholdError('bad_request', 'reason: say why, for those who find it held')
+  if (reason === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is shown wherever the hold blocks a removal')
   const name = input.targetType === 'resource' ? parseResourceName(input.targetID) : null
   // Those of one project hold only what it made: they are not told of places of others.
   if (name !== null && actor.project === null) await requirePlace(context, name)
@@ -152,7 +152,7 @@ export const removeHold = async (context: EngineContext, actor: Actor, id: strin
     const hold = await holdById(tx, id)
     const visible = hold !== undefined && (actor.project === null || hold.project === actor.project)
     if (!visible)
-      throw new LeaseholdError('not_found', `no hold "${id}" is visible to this token; "leasehold hold list" shows those that are`)
+      throw new LeaseholdError('not_found', `hold "${id}" was not found, or this token cannot read it; see "leasehold hold list"`)
     if (hold.removed_at !== null) return hold
     await remove(tx, id, actor.name)
     await appendEvents(tx, [

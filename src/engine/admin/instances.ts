@@ -60,7 +60,10 @@ export const getInstance = async (context: EngineContext, actor: Actor, key: str
   return context.store.read(async (session) => {
     const row = await findInstance(session, key)
     if (!row || !seesProject(actor, row.project))
-      throw new LeaseholdError('not_found', `no instance "${key}" is visible to this token; "leasehold instances" lists those that are`)
+      throw new LeaseholdError(
+        'not_found',
+        `instance "${key}" was not found, or this token cannot read it; see "leasehold admin instances"`,
+      )
     return (await instanceViews(session, [row]))[0] as InstanceView
   })
 }

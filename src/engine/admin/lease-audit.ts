@@ -122,8 +122,8 @@ const debtOf = ({ lease, removal, closed }: Case, now: number): string[] => {
 }
 
 const standsOf = (removal: RemovalRow | undefined): string | null => {
-  if (removal?.state === 'gave-up') return 'given up: nothing tries to take it back any more'
-  if (removal !== undefined && isUnreached(removal)) return `stuck: ${removal.error ?? 'its account is not reached'}`
+  if (removal?.state === 'gave-up') return 'retries exhausted: deletion is no longer attempted'
+  if (removal !== undefined && isUnreached(removal)) return `stuck: ${removal.error ?? 'its account is unreachable'}`
   return removal !== undefined && failsOn(failingOf(removal)) ? `stuck after ${counted(removal.failures, 'failure')} in a row` : null
 }
 
@@ -139,7 +139,7 @@ const lookAtAll = async (context: EngineContext, { subject, closed }: Case, end:
   const { closed_by: by, closed_reason: reason } = closed.removal
   const own = first.cloudStatus === 'found' && subject.identity !== null ? [leftText(subject.identity)] : []
   const names = [...new Set([...group.there.map(leftText), ...own])].join(', ')
-  const what = isThere ? `still there, end it by hand: ${names}` : `whether it is still there is not known: ${names}`
+  const what = isThere ? `still exists, delete it manually: ${names}` : `may still exist: ${names}`
   const unknown = group.unknown ?? (isThere ? null : first.message)
   return {
     cloudStatus: isThere ? 'found' : 'error',
@@ -182,7 +182,7 @@ const auditRow = (subject: Case, look: Look, now: number): AuditRow => {
 export const auditLeases = async (context: EngineContext, actor: Actor, input: AuditInput): Promise<AuditRow[]> => {
   requireAdmin(actor)
   const unknown = input.state?.find((state) => !leaseStates.includes(state as LeaseState))
-  if (unknown !== undefined) throw new LeaseholdError('bad_request', `state: "${unknown}" is none of ${leaseStates.join(', ')}`)
+  if (unknown !== undefined) throw new LeaseholdError('bad_request', `state: must be one of ${leaseStates.join(', ')}, not "${unknown}"`)
   const states = input.state && input.state.length > 0 ? (input.state as LeaseState[]) : null
   const filter = {
     states,

@@ -66,7 +66,7 @@ const findByRef = async (until: number | null, provider: Provider, subject: Subj
   const answer = await provider.find(ref, subject.config, { signal })
   if (answer.kind === 'incomplete') return failed(errorText(answer.why))
   const looks = answer.found.map(byExistence)
-  return looks.find((look) => look.cloudStatus === 'found') ?? looks[0] ?? notFound(until, `nothing carries the ref ${ref}`)
+  return looks.find((look) => look.cloudStatus === 'found') ?? looks[0] ?? notFound(until, `no resource has the ref ${ref}`)
 }
 
 /** What another account does not have is not missing (leases R50, orphans R100, case leases 19). Null: it is the right one. */
@@ -78,10 +78,10 @@ const wrongAccount = async (
 ): Promise<Look | null> => {
   if (scope === null) return null
   const account = await provider.scope(config, { signal })
-  if (account.kind === 'unknown') return failed(`the account can't be read: ${errorText(account.error)}`)
+  if (account.kind === 'unknown') return failed(`cannot read the account: ${errorText(account.error)}`)
   if (account.scope === scope) return null
   await tellAccount(context, of, account.scope, scope)
-  return failed(`this coordinator reaches ${account.scope}, not ${scope}`)
+  return failed(`this coordinator's credentials are for ${account.scope}, not ${scope}`)
 }
 
 const look = async (context: EngineContext, provider: Provider, subject: Subject, signal: AbortSignal): Promise<Look> => {
@@ -94,14 +94,14 @@ const look = async (context: EngineContext, provider: Provider, subject: Subject
     const known = await readIdentity(until, provider, subject, identity, signal)
     if (known.cloudStatus !== 'missing' || !subject.mayExist) return known
   }
-  return ref === null ? missing(null, 'nothing was ever asked for') : findByRef(until, provider, subject, ref, signal)
+  return ref === null ? missing(null, 'no resource was ever requested') : findByRef(until, provider, subject, ref, signal)
 }
 
 /** @param signal ends the look; what it then does not know is `error` */
 export const lookAt = async (context: EngineContext, subject: Subject, signal: AbortSignal): Promise<Look> => {
   const provider = context.providers.get(subject.provider)
   if (!provider) return failed(`this coordinator has no provider "${subject.provider}"`)
-  if (signal.aborted) return failed('not looked at: the time for this audit was over')
+  if (signal.aborted) return failed('not checked: the audit timed out')
   try {
     return await withDeadline(
       `reading from ${subject.provider}`,
@@ -110,8 +110,6 @@ export const lookAt = async (context: EngineContext, subject: Subject, signal: A
       (inner) => look(context, provider, subject, inner),
     )
   } catch (error) {
-    return failed(
-      signal.aborted && !(error instanceof DeadlineError) ? 'not looked at to the end: the time for this audit was over' : errorText(error),
-    )
+    return failed(signal.aborted && !(error instanceof DeadlineError) ? 'not fully checked: the audit timed out' : errorText(error))
   }
 }

@@ -17,7 +17,10 @@ import { defaultProject } from './bootstrap.ts'
 export const namePattern = /^[a-z][a-z0-9-]{0,38}$/
 export const checkName = (what: string, name: string): void => {
   if (!namePattern.test(name))
-    throw new LeaseholdError('bad_request', `name: "${name}" can't name a ${what}; take a-z, 0-9 and -, at most 39, a letter first`)
+    throw new LeaseholdError(
+      'bad_request',
+      `name: "${name}" is not a valid ${what} name; use at most 39 characters of a-z, 0-9 and -, starting with a letter`,
+    )
 }
 
 const target = (name: string) => ({ type: 'project', id: name, name })
@@ -40,7 +43,10 @@ export const createProject = async (context: EngineContext, actor: Actor, name: 
   checkName('project', name)
   return context.store.write(async (tx) => {
     if (!(await insertProject(tx, name)))
-      throw new LeaseholdError('already_exists', `project "${name}" exists, or existed and its name is still needed; take another`)
+      throw new LeaseholdError(
+        'already_exists',
+        `project "${name}" already exists, or was deleted and its name is still reserved; choose another name`,
+      )
     await appendEvents(tx, [event(tx, 'project.created', {}, { project: name, actor: actor.name, targets: [target(name)] })])
     return viewOf(tx, name)
   })
@@ -64,10 +70,10 @@ export const deleteProject = async (context: EngineContext, actor: Actor, name: 
   requireGlobalAdmin(actor)
   return context.store.write(async (tx) => {
     const known = await forUpdate(tx, tx.db.selectFrom('projects').selectAll().where('name', '=', name)).executeTakeFirst()
-    if (!known) throw new LeaseholdError('not_found', `project "${name}" does not exist; "leasehold project list" lists those that do`)
+    if (!known) throw new LeaseholdError('not_found', `project "${name}" does not exist; see "leasehold admin project list"`)
     if (known.deleted_at !== null) return viewOf(tx, name)
     if (name === defaultProject)
-      throw new LeaseholdError('in_use', `project "${name}" can't be deleted: requests that name no project go there`)
+      throw new LeaseholdError('in_use', `project "${name}" cannot be deleted: it is the default for requests without a project`)
     const live = await tx.db
       .selectFrom('leases')
       .select('id')
@@ -84,7 +90,7 @@ export const deleteProject = async (context: EngineContext, actor: Actor, name: 
     if (fleets.length > 0)
       throw new LeaseholdError(
         'in_use',
-        `project "${name}" keeps boxes ready (fleet ${fleets.map((row) => row.name).join(', ')}); "leasehold fleet delete" first`,
+        `project "${name}" still has fleet ${fleets.map((row) => row.name).join(', ')}; run "leasehold fleet delete" first`,
       )
     await markProjectDeleted(tx, name)
     await appendEvents(tx, [event(tx, 'project.deleted', {}, { project: name, actor: actor.name, targets: [target(name)] })])

@@ -31,10 +31,11 @@ export const scopesOfProject = async (session: Session, project: string): Promis
 export const requireScope = async (session: Session, actor: Actor, scope: string): Promise<void> => {
   const users = await projectsOfScope(session, scope)
   const known = actor.project === null ? users.length > 0 || (await findScope(session, scope)) !== undefined : users.includes(actor.project)
-  if (!known) throw new LeaseholdError('not_found', `no scope "${scope}" is known to this token; "leasehold backend list" shows them`)
+  if (!known)
+    throw new LeaseholdError('not_found', `scope "${scope}" was not found, or this token cannot read it; see "leasehold backend list"`)
   if (actor.project !== null && users.length > 1)
     throw new LeaseholdError(
       'forbidden',
-      `scope "${scope}" is used by other projects too: only an operator of every project may stop it or let it go on`,
+      `scope "${scope}" is shared with other projects: freezing or unfreezing it needs an operator token for all projects`,
     )
 }

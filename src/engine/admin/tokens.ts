@@ -45,13 +45,13 @@ const checkInput = (input: TokenInput): void => {
   if (!namePattern.test(input.name) || input.name === 'system')
     throw new LeaseholdError(
       'bad_request',
-      `name: "${input.name}" can't be one; take letters, digits and . _ @ + -, at most 63, a letter or digit first, and not "system"`,
+      `name: "${input.name}" is not a valid token name; use at most 63 letters, digits and . _ @ + -, starting with a letter or digit; "system" is reserved`,
     )
   const seconds = input.expiresInSeconds ?? 1
   if (!Number.isInteger(seconds) || seconds < 1 || seconds > longestSeconds)
     throw new LeaseholdError(
       'bad_request',
-      `expiresInSeconds: ${seconds} is no whole number from 1 to ${longestSeconds}; leave it out for a token without an end`,
+      `expiresInSeconds: must be an integer from 1 to ${longestSeconds}, not ${seconds}; omit it for a token that never expires`,
     )
 }
 
@@ -88,7 +88,7 @@ const sameName = async (tx: Tx, { id, name, project }: TokenRow): Promise<string
   const [other] = others
   if (other === undefined) return []
   return [
-    `token ${other.id} has the name "${name}" too: both are one owner, and each may end the leases of the other; give it another name where that is not meant`,
+    `token ${other.id} is also named "${name}": both act as the same owner and can release each other's leases; use another name if that is not intended`,
   ]
 }
 
@@ -126,8 +126,7 @@ const refuseTheLast = async (tx: Tx, row: TokenRow): Promise<void> => {
     tx.db.selectFrom('tokens').selectAll().where('role', '=', 'admin').where('project', 'is', null).where('revoked_at', 'is', null),
   ).execute()
   const left = rows.filter((one) => one.id !== row.id && (one.expires_at === null || one.expires_at > tx.now))
-  if (left.length === 0)
-    throw new LeaseholdError('in_use', `${row.id} is the last token with the role admin over every project; make another one first`)
+  if (left.length === 0) throw new LeaseholdError('in_use', `${row.id} is the last admin token for all projects; create another one first`)
 }
 
 /**
@@ -140,7 +139,7 @@ export const revokeToken = async (context: EngineContext, actor: Actor, id: stri
     const known = await tokenById(tx, id)
     const visible = known !== undefined && (actor.project === null || (known.project !== null && seesProject(actor, known.project)))
     if (!visible)
-      throw new LeaseholdError('not_found', `no token "${id}" is visible to this token; "leasehold token list" lists those that are`)
+      throw new LeaseholdError('not_found', `token "${id}" was not found, or this token cannot read it; see "leasehold admin token list"`)
     if (known.revoked_at !== null) return known
     await refuseTheLast(tx, known)
     const targets = [{ type: 'token', id: known.id, name: known.name }]

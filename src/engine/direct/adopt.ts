@@ -34,7 +34,7 @@ const refusal = (leaseID: string, why: string): LeaseholdError => new LeaseholdE
 
 const fromRecord = async (door: Door, record: LeaseRecord): Promise<Found> => {
   const { leaseID, slug, provider, cloudID, cloudImmutableID } = recordedOf(record)
-  if (isGone(record)) throw refusal(leaseID, 'its box is proved gone. If a claim file is left, delete it')
+  if (isGone(record)) throw refusal(leaseID, 'deletion of its box was verified. Delete any remaining claim file')
   const sight = await lookAtBox(door, record)
   if ('why' in sight) throw refusal(leaseID, sight.why)
   const { backend, scope, location } = record.attempt
@@ -48,7 +48,7 @@ const fromRecord = async (door: Door, record: LeaseRecord): Promise<Found> => {
 const fromProvider = async (door: Door, leaseID: string, only: string | undefined): Promise<Found> => {
   const listings = await listDirect(door, only)
   const [gap] = listings.flatMap((listing) => listing.gap ?? [])
-  if (gap !== undefined) throw refusal(leaseID, `${gap}. --provider looks at one provider only`)
+  if (gap !== undefined) throw refusal(leaseID, `${gap}. Use --provider to check only one provider`)
   const [first, ...others] = listings.flatMap((listing) =>
     listing.boxes.filter(({ head }) => head.labels?.['lease'] === leaseID).map(({ head }) => ({ listing, resource: head.resource })),
   )
@@ -56,18 +56,18 @@ const fromProvider = async (door: Door, leaseID: string, only: string | undefine
     const where = listings.map(({ backend }) => backend).join(', ')
     throw new LeaseholdError(
       'not_found',
-      `no direct box of lease ${leaseID} is on backend ${where}. Name its provider with --provider; if you know that it is gone, delete its claim file`,
+      `no direct box of lease ${leaseID} was found on backend ${where}. Specify its provider with --provider, or delete its claim file if you know that the box no longer exists`,
     )
   }
-  if (others.length > 0) throw refusal(leaseID, `${others.length + 1} boxes carry its id; remove the wrong ones by hand`)
+  if (others.length > 0) throw refusal(leaseID, `${others.length + 1} boxes have this lease id; delete the wrong ones manually`)
   const {
     listing: { provider, config, backend },
     resource,
   } = first
   const { scope, location, kind, nativeId: cloudID, immutableId: cloudImmutableID } = resource
-  if (kind !== provider.ownerKind) throw refusal(leaseID, `its ${provider.ownerKind} is gone; remove ${kind} ${cloudID} by hand`)
+  if (kind !== provider.ownerKind) throw refusal(leaseID, `its ${provider.ownerKind} no longer exists; delete ${kind} ${cloudID} manually`)
   const read = await ask(provider, `reading ${cloudID}`, (call) => provider.read(resource, config, call))
-  if (read.kind !== 'present' || !read.found.labels) throw refusal(leaseID, `${cloudID} was listed, but can't be read now`)
+  if (read.kind !== 'present' || !read.found.labels) throw refusal(leaseID, `${cloudID} was listed but cannot be read now`)
   const { labels } = read.found
   const lease = { leaseID, provider: provider.name }
   const judged = judgeAdoption(read.found, labels, lease)
@@ -78,12 +78,12 @@ const fromProvider = async (door: Door, leaseID: string, only: string | undefine
 
 const gather = async (door: Door, leaseID: string, provider: string | undefined) => {
   const read = door.claims.read(leaseID)
-  if (read.kind === 'bad') throw refusal(leaseID, `${door.claims.folder}/${leaseID}.json ${read.problem}; move it away first`)
+  if (read.kind === 'bad') throw refusal(leaseID, `${door.claims.folder}/${leaseID}.json ${read.problem}; move the file elsewhere first`)
   const old = read.kind === 'claim' ? read.claim : null
   if (old && !isDirectClaim(old)) throw refusal(leaseID, `it belongs to the coordinator at ${old.coordinator}`)
   const record = await findRecord(door, leaseID)
   if (old && authorityOf(leaseID, read, record && recordedOf(record)).kind === 'claimed')
-    throw refusal(leaseID, `it is claimed already, from ${old.repoRoot}; "leasehold run --id ${leaseID} --reclaim" moves a claim`)
+    throw refusal(leaseID, `it is already claimed from ${old.repoRoot}; use "leasehold run --id ${leaseID} --reclaim" to move the claim`)
   const { evidence, stranger } = await (record ? fromRecord(door, record) : fromProvider(door, leaseID, provider ?? old?.provider))
   return { old, stranger, evidence: { ...evidence, replaces: old?.revision ?? null } }
 }
@@ -104,7 +104,8 @@ const insertAdopted = async (
   stranger: Stranger,
 ): Promise<void> => {
   const { ref, slug, clocks, resource } = stranger
-  if (await slugIsLive(tx, defaultProject, slug)) throw refusal(leaseID, `another lease here has its slug "${slug}"; stop that one first`)
+  if (await slugIsLive(tx, defaultProject, slug))
+    throw refusal(leaseID, `another local lease has the slug "${slug}"; stop that lease first`)
   if (await tx.db.selectFrom('ledger').select('ref').where('ref', '=', ref).executeTakeFirst())
     throw refusal(leaseID, `its ref ${ref} belongs to another lease of this database`)
   const keep = decideDirect(labels, tx.now).reason === 'keep'
@@ -130,7 +131,7 @@ export const adoptDirect = (door: Door, shown: AdoptionEvidence): Promise<Claim>
     const { context, actor } = door
     const { old, stranger, evidence } = await gather(door, shown.leaseID, shown.provider)
     if (!isDeepStrictEqual(evidence, shown))
-      throw refusal(shown.leaseID, 'it changed after it was shown, so somebody may be using it; look again')
+      throw refusal(shown.leaseID, 'it changed after it was shown and may be in use; review it again')
     if (stranger) await ensureBackend(door, shown.provider)
     const place = stranger && (await choosePlace(context, actor, defaultProject, shown))
     await context.store.write(async (tx) => {

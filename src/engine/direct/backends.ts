@@ -82,7 +82,7 @@ const listOnce = async (backend: string, provider: Provider, config: Listing['co
     provider,
     config,
     boxes,
-    gap: why === null ? null : `the listing of backend ${backend} is not complete: ${redact(why)}`,
+    gap: why === null ? null : `the listing of backend ${backend} is incomplete: ${redact(why)}`,
   }
 }
 

@@ -15,7 +15,7 @@ const checkBackend = async ({ context }: Door, place: DirectPlace): Promise<Doct
   const account = await scopeOf(providerNamed(context, place.provider), JSON.parse(place.config) as Record<string, unknown>)
   const credentials: DoctorCheck =
     account.kind === 'known'
-      ? { name, level: 'ok', message: `${backend}: they lead to ${account.scope}`, remedy: null }
+      ? { name, level: 'ok', message: `${backend}: authenticated to ${account.scope}`, remedy: null }
       : {
           name,
           level: 'error',

@@ -18,13 +18,10 @@ export interface DirectTouch extends Touch {
 
 const requireUsable = ({ lease, instance }: LeaseRecord, expectedProvider = lease.provider): void => {
   if (expectedProvider !== lease.provider)
-    throw new LeaseholdError(
-      'provider_mismatch',
-      `${lease.id} is of provider ${lease.provider}, not ${expectedProvider}: it was not touched`,
-    )
+    throw new LeaseholdError('provider_mismatch', `${lease.id} was not renewed: its provider is ${lease.provider}, not ${expectedProvider}`)
   if (!isLive(lease.state)) throw new LeaseholdError('lease_ended', `${lease.id} is ${lease.state}; create a new lease`)
   if (instance.state === 'terminating')
-    throw new LeaseholdError('cleanup_in_progress', `the box of ${lease.id} is being taken back; create a new lease`)
+    throw new LeaseholdError('cleanup_in_progress', `the box of ${lease.id} is being deleted; create a new lease`)
 }
 
 /**
@@ -37,25 +34,27 @@ export const touchDirect = (door: Door, leaseID: string, input: DirectTouch): Pr
     requireUsable(record, input.expectedProvider)
     const claim = requireClaim(file, record)
     if (!isReady(claim))
-      throw new LeaseholdError('lease_not_ready', `the create of ${leaseID} was interrupted; "leasehold stop ${leaseID}" takes it back`)
+      throw new LeaseholdError(
+        'lease_not_ready',
+        `the creation of ${leaseID} was interrupted; run "leasehold stop ${leaseID}" to delete it`,
+      )
     const use = input.intent === undefined ? null : claimUse(claim, door.repoRoot, input.intent)
     if (use?.kind === 'refused') throw new LeaseholdError('claim_refused', claimRefusal(leaseID, use.owner))
     const sight = await lookAtBox(door, record)
-    if (sight.kind === 'absent') throw boxEnded(leaseID, 'its box is gone')
-    if (sight.kind !== 'present' || sight.labels === null) throw notMoved(leaseID, 'why' in sight ? sight.why : "they can't be read")
+    if (sight.kind === 'absent') throw boxEnded(leaseID, 'its box no longer exists')
+    if (sight.kind !== 'present' || sight.labels === null) throw notMoved(leaseID, 'why' in sight ? sight.why : 'the labels cannot be read')
     const time = await timeOf(door)
     const now = time.recorded
     // One run's end does not make the box idle while another goes on.
     const touch: Touch = input.state === 'ready' && (await file.hasLiveRun()) ? { ...input, state: 'running' } : input
     const decision = decideTouch(leaseFacts(record.lease), sight.labels, touch, time)
-    const why = decision.kind === 'too-late' ? decision.why : 'its maximum lifetime is over'
+    const why = decision.kind === 'too-late' ? decision.why : 'its TTL has expired'
     if (decision.kind === 'expire' && (await heldBack(door, record)) === null) {
       await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'expired', keep: false, lastTouchedAt: now })
       await orderExpiry(door, record, { why, claimRevision: claim.revision, at: now })
       await finish(door, file, claim, 0)
     }
-    if (decision.kind !== 'move')
-      throw new LeaseholdError('lease_expired', `${leaseID}: ${why}, and nothing revives it; create a new lease`)
+    if (decision.kind !== 'move') throw new LeaseholdError('lease_expired', `cannot renew ${leaseID}: ${why}; create a new lease`)
     await moveLabels(door, record, decision.to, decision.to.lastTouchedAt)
     const place = use?.kind === 'move' ? { repoRoot: door.repoRoot, claimedAt: claimTime(now) } : {}
     file.write(claim, { ...claim, ...place, lastUsedAt: claimTime(now), idleTimeoutSeconds: decision.to.idleSeconds })

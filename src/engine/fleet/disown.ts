@@ -28,7 +28,7 @@ export const disown = (context: EngineContext, held: Held, work: ProvisionWork, 
       project: instance.project,
       scope: identity.scope,
       target: { type: 'resource', id: key, name: key },
-      message: `a box of fleet ${fleet?.name ?? instance.fleet} is set aside, and nothing of it is touched: ${why}`,
+      message: `a box of fleet ${fleet?.name ?? instance.fleet} was excluded from the pool and will not be modified: ${why}`,
       evidence: { ref: instance.ref, instance: instance.id, fleet: instance.fleet, why },
     })
   })

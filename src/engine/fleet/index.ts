@@ -77,7 +77,7 @@ const hold = async (tx: Tx, fleet: FleetRow, why: string): Promise<void> => {
     project: fleet.project,
     scope: attempt?.scope ?? null,
     target: fleetTarget(fleet),
-    message: `fleet ${fleet.name}: ${why}${attempt?.error ? ` (the last one: ${attempt.error})` : ''}; "leasehold fleet scale ${fleet.name} --resume" lets it go on`,
+    message: `fleet ${fleet.name}: ${why}${attempt?.error ? ` (last error: ${attempt.error})` : ''}; run "leasehold fleet scale ${fleet.name} --resume" to resume it`,
     evidence: { fleet: fleet.id, since: new Date(tx.now).toISOString() },
   })
 }
@@ -129,7 +129,7 @@ export const fleetPipeline = (context: EngineContext): PipelineSpec => ({
         ? null
         : await choosePlace(context, { project: null }, fleet.project, { backend: fleet.backend }).catch((error: unknown) => {
             if (!(error instanceof LeaseholdError)) throw error
-            context.log.warn({ fleet: held.id, error: errorText(error) }, 'no box of a fleet can be made')
+            context.log.warn({ fleet: held.id, error: errorText(error) }, 'cannot create fleet boxes')
             return null
           })
     const decision = await context.store.write((tx) => apply(tx, held, place))

@@ -29,16 +29,16 @@ export const lookAt = async (
   await budgets.admit({ provider: provider.name, scope: resource.scope }, 'read')
   const until = await youngUntil(store, absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, provider.visibilitySeconds))
   try {
-    const seen = await withDeadline('reading a box of a fleet', provider.callDeadlineSeconds * 1000, signal, (inner) =>
+    const seen = await withDeadline('reading a fleet box', provider.callDeadlineSeconds * 1000, signal, (inner) =>
       provider.read(resource, config, { signal: inner }),
     )
     switch (seen.kind) {
       case 'absent':
-        return until === null ? { kind: 'ended', why: 'it is not there any more' } : { kind: 'unknown', error: tooYoung(until) }
+        return until === null ? { kind: 'ended', why: 'it no longer exists' } : { kind: 'unknown', error: tooYoung(until) }
       case 'unknown':
         return seen
       case 'replaced':
-        return { kind: 'contradiction', why: `what stands under its name is not what was made: ${seen.why}` }
+        return { kind: 'contradiction', why: `the resource with its name is not the one that was created: ${seen.why}` }
       case 'present': {
         const { found } = seen
         const bound = { resource, ref: attempt.ref, installation: installation.installation_id, attemptToken: attempt.token }

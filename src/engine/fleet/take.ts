@@ -14,9 +14,8 @@ import { isClear, readObstaclesOfBoxes, setAside } from './aside.ts'
 export const requireFleet = async (context: EngineContext, project: string, name: string): Promise<FleetRow> => {
   const fleet = await context.store.read((session) => fleetById(session, fleetId(project, name)))
   if (fleet?.deleted_at != null)
-    throw new LeaseholdError('not_found', `project "${project}" has no fleet "${name}" any more: it is deleted, and drains`)
-  if (!fleet)
-    throw new LeaseholdError('not_found', `project "${project}" has no fleet "${name}"; "leasehold fleet list" shows those that there are`)
+    throw new LeaseholdError('not_found', `fleet "${name}" of project "${project}" was deleted and is draining`)
+  if (!fleet) throw new LeaseholdError('not_found', `project "${project}" has no fleet "${name}"; see "leasehold fleet list"`)
   return fleet
 }
 
@@ -29,7 +28,7 @@ export interface Taken {
 const asideText = (name: string, aside: ReadonlyMap<string, string>): string | null => {
   const [why] = aside.values()
   if (why === undefined) return null
-  return `fleet "${name}" has ${counted(aside.size, 'box', 'boxes')} that ${aside.size === 1 ? 'is' : 'are'} not given out (${why}), so one is made for this lease`
+  return `fleet "${name}" has ${counted(aside.size, 'box', 'boxes')} that ${aside.size === 1 ? 'is' : 'are'} excluded from leasing (${why}), so a new box is created for this lease`
 }
 
 /**

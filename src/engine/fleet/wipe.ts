@@ -95,7 +95,7 @@ const clear = (
 
 const prove = async (provider: Provider, wipe: Wipe, work: ProvisionWork, identity: ResourceIdentity, held: Held): Promise<Verdict> => {
   const seen = await withDeadline(
-    `listing what is left in ${identity.nativeId}`,
+    `listing the remaining contents of ${identity.nativeId}`,
     provider.callDeadlineSeconds * 1000,
     held.signal,
     (signal) => wipe.leftovers(identity, work.config, { signal }),
@@ -103,10 +103,10 @@ const prove = async (provider: Provider, wipe: Wipe, work: ProvisionWork, identi
     passWaits(error)
     return { kind: 'incomplete', why: errorText(error) }
   })
-  if (seen.kind === 'incomplete') return { kind: 'failed', why: `what is left in it could not be listed: ${seen.why}` }
+  if (seen.kind === 'incomplete') return { kind: 'failed', why: `its remaining contents could not be listed: ${seen.why}` }
   if (seen.left.length > 0)
-    return { kind: 'failed', why: `still there: ${seen.left.slice(0, 5).join(', ')}${seen.left.length > 5 ? ', …' : ''}` }
-  return { kind: 'clean', proof: `nothing is left in it: ${seen.looked}` }
+    return { kind: 'failed', why: `left after the wipe: ${seen.left.slice(0, 5).join(', ')}${seen.left.length > 5 ? ', …' : ''}` }
+  return { kind: 'clean', proof: `wipe verified: ${seen.looked}` }
 }
 
 /**
@@ -173,7 +173,7 @@ export const wipeBox = async (
 ): Promise<void> => {
   const { wipe } = provider
   if (!wipe) {
-    await apply(context, held, work, identity, { kind: 'failed', why: `provider ${provider.name} can't wipe` })
+    await apply(context, held, work, identity, { kind: 'failed', why: `provider ${provider.name} does not support wiping` })
     return context.signals.wake('remove')
   }
   const look = await lookAt(context, work, attempt, provider, identity, held.signal)

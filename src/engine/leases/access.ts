@@ -26,7 +26,7 @@ const ask = async (context: EngineContext, lease: LeaseRow, identity: ResourceId
   if (!refresh || !backend) return undefined
   try {
     const answer = await withDeadline(
-      `refreshing the access to ${identity.nativeId}`,
+      `refreshing access to ${identity.nativeId}`,
       provider.callDeadlineSeconds * 1000,
       new AbortController().signal,
       (signal) => refresh(identity, JSON.parse(backend.config) as Record<string, unknown>, { signal }),
@@ -34,7 +34,7 @@ const ask = async (context: EngineContext, lease: LeaseRow, identity: ResourceId
     return answer.warning
   } catch (error) {
     if (error instanceof WaitsForBudget) return undefined
-    return `its access could not be refreshed: ${errorText(error)}`
+    return `failed to refresh access to the box: ${errorText(error)}`
   }
 }
 
@@ -67,7 +67,7 @@ export const createAccessRefresh = (context: EngineContext): ((lease: LeaseRow, 
       .then(async (warning) => {
         if (warning !== undefined && warning !== lease.access_warning) await merge(context, lease, warning)
       })
-      .catch((error: unknown) => context.log.debug({ lease: lease.id, error: errorText(error) }, 'an access warning could not be noted'))
+      .catch((error: unknown) => context.log.debug({ lease: lease.id, error: errorText(error) }, 'failed to record an access warning'))
       .finally(() => {
         working--
       })

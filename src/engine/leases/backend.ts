@@ -20,7 +20,7 @@ const pick = (rows: readonly BackendRow[], project: string, wanted: { backend?: 
   if (wanted.backend !== undefined) {
     const named = usable.find((row) => row.name === wanted.backend) ?? refuseBackend(project, wanted.backend, usable)
     if (wanted.provider !== undefined && named.provider !== wanted.provider)
-      unavailable(`backend "${named.name}" is of provider ${named.provider}, not ${wanted.provider}`)
+      unavailable(`backend "${named.name}" uses provider ${named.provider}, not ${wanted.provider}`)
     return named
   }
   if (wanted.provider !== undefined) {
@@ -28,16 +28,16 @@ const pick = (rows: readonly BackendRow[], project: string, wanted: { backend?: 
     const chosen = fitting.length === 1 ? fitting[0] : fitting.find((row) => row.is_default === 1)
     if (chosen) return chosen
     if (fitting.length === 0)
-      unavailable(`project "${project}" has no backend of provider "${wanted.provider}"; "leasehold backend add" makes one`)
+      unavailable(`project "${project}" has no backend for provider "${wanted.provider}"; add one with "leasehold backend add"`)
     const names = fitting.map((row) => row.name).join(', ')
     throw new LeaseholdError(
       'bad_request',
-      `project "${project}" has several backends of provider "${wanted.provider}" (${names}); name one with --backend`,
+      `project "${project}" has several backends for provider "${wanted.provider}" (${names}); choose one with --backend`,
     )
   }
   return (
     usable.find((row) => row.is_default === 1) ??
-    unavailable(`project "${project}" has no default backend; name one with "backend", or set one`)
+    unavailable(`project "${project}" has no default backend; specify "backend", or set a default`)
   )
 }
 
@@ -51,7 +51,7 @@ export const ensureScope = async (context: EngineContext, backend: BackendRow): 
     new AbortController().signal,
     (signal) => provider.scope(JSON.parse(backend.config) as Record<string, unknown>, { signal }),
   ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }) as const)
-  if (answer.kind === 'unknown') return unavailable(`the account behind backend "${backend.name}" can't be read: ${answer.error}`)
+  if (answer.kind === 'unknown') return unavailable(`cannot read the account of backend "${backend.name}": ${answer.error}`)
   await context.store.write(async (tx) => {
     await rememberScope(tx, { name: answer.scope, provider: backend.provider, description: answer.description })
     await setBackendScope(tx, backend.project, backend.name, answer.scope)

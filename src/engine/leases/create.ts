@@ -66,7 +66,7 @@ const bad = (message: string): never => {
 export const normalise = (project: string, input: CreateInput): Normalised => {
   const ttl = normaliseSeconds('ttlSeconds', input.ttlSeconds, defaultTtlSeconds)
   const idle = normaliseSeconds('idleTimeoutSeconds', input.idleTimeoutSeconds, defaultIdleSeconds)
-  const slug = input.slug === undefined ? null : (slugify(input.slug) ?? bad(`slug: "${input.slug}" has no letter or digit in it`))
+  const slug = input.slug === undefined ? null : (slugify(input.slug) ?? bad(`slug: "${input.slug}" must contain a letter or digit`))
   const labels = checkUserLabels(input.labels ?? {})
   const keep = input.keep ?? false
   const sorted = Object.entries(labels).toSorted(([a], [b]) => (a < b ? -1 : 1))
@@ -178,22 +178,23 @@ const replayOf = async (
   if (requestKey !== null) {
     const known = await createRequest(tx, requestKey)
     if (known?.state === 'canceled')
-      throw new LeaseholdError('create_canceled', `the create ${requestKey} was cancelled; send a new createAttemptID`)
+      throw new LeaseholdError('create_canceled', `create request ${requestKey} was cancelled; send a new createAttemptID`)
     if (known) {
       if (known.project !== request.project || (leaseId !== null && known.lease_id !== leaseId))
-        conflict(`createAttemptID ${requestKey} stands for another lease; each new one needs a createAttemptID of its own`)
-      if (known.request_hash !== request.hash) conflict(`createAttemptID ${requestKey} came before with another request; send a new one`)
+        conflict(`createAttemptID ${requestKey} belongs to another lease; use a new createAttemptID for each lease`)
+      if (known.request_hash !== request.hash)
+        conflict(`createAttemptID ${requestKey} was already used with a different request; send a new one`)
       return (await leaseById(tx, known.lease_id)) ?? null
     }
   }
   if (leaseId === null) return null
   const taken = await leaseById(tx, leaseId)
   const before = taken ? undefined : await compactedByLease(tx, leaseId)
-  if (before) conflict(`${leaseId} has ended (${before.lease_state ?? 'long since'}), and an id is never used again`)
+  if (before) conflict(`${leaseId} has ended (${before.lease_state ?? 'no longer on record'}), and lease ids cannot be reused`)
   if (!taken) return null
-  if (taken.project !== request.project || !fixed || taken.fixed_id !== 1) conflict(`${leaseId} is taken; choose another id`)
-  if (!isLive(taken.state)) conflict(`${leaseId} has ended (${taken.state}), and an id is never used again`)
-  if (taken.request_hash !== request.hash) conflict(`${leaseId} was made by a different request`)
+  if (taken.project !== request.project || !fixed || taken.fixed_id !== 1) conflict(`${leaseId} is already in use; choose another id`)
+  if (!isLive(taken.state)) conflict(`${leaseId} has ended (${taken.state}), and lease ids cannot be reused`)
+  if (taken.request_hash !== request.hash) conflict(`${leaseId} was created by a different request`)
   return taken
 }
 
@@ -249,9 +250,10 @@ const placeFor = async (context: EngineContext, actor: Actor, request: Normalise
 
 const create = async (context: EngineContext, actor: Actor, input: CreateInput, fixed: boolean): Promise<Created> => {
   if (context.work === 'applications')
-    throw new LeaseholdError('backend_unavailable', 'this process looks after applications alone: ask a coordinator for leases')
+    throw new LeaseholdError('backend_unavailable', 'this process runs only the GitOps controller: request leases from a coordinator')
   requireFull(actor)
-  if (input.leaseID !== undefined && !isLeaseId(input.leaseID)) bad(`leaseID: "${input.leaseID}" is none: lh_ and 12 lower-case hex digits`)
+  if (input.leaseID !== undefined && !isLeaseId(input.leaseID))
+    bad(`leaseID: must be lh_ and 12 lower-case hex digits, not "${input.leaseID}"`)
   if (input.createAttemptID !== undefined && !isRequestKey(input.createAttemptID))
     bad('createAttemptID: must be cat_ and 32 lower-case hex digits')
   const request = normalise(projectFor(actor, input.project), input)
@@ -283,7 +285,7 @@ export const createLease = (context: EngineContext, actor: Actor, input: CreateI
 
 /** The same under an id that the client chose: idempotent by the id itself (leases R11). */
 export const putLease = (context: EngineContext, actor: Actor, id: string, input: CreateInput): Promise<Created> => {
-  if (input.createAttemptID !== undefined) bad('createAttemptID: not taken by PUT, where the id itself makes the request repeatable')
+  if (input.createAttemptID !== undefined) bad('createAttemptID: not accepted by PUT, where the lease id is the idempotency key')
   if (input.leaseID !== undefined && input.leaseID !== id) bad('leaseID: differs from the id in the path')
   return create(context, actor, { ...input, leaseID: id }, true)
 }

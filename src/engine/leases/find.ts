@@ -19,7 +19,7 @@ import { leaseViews } from '../views.ts'
 export const leaseNotFound = (key: string): LeaseholdError =>
   new LeaseholdError(
     'not_found',
-    `no lease "${key}" is visible to this token; "leasehold list" shows those that are, and an ended one is named by its id`,
+    `lease "${key}" was not found, or this token cannot read it; see "leasehold list", and use the id for a lease that has ended`,
   )
 
 /**
@@ -36,7 +36,7 @@ export const resolveLease = async (session: Session, actor: Actor, key: string, 
   if (rows.length > 1)
     throw new LeaseholdError(
       'bad_request',
-      `the slug "${key}" is used in ${rows.map((row) => row.project).join(' and ')}: name the lease by its id`,
+      `the slug "${key}" is used in ${rows.map((row) => row.project).join(' and ')}: specify the lease by id`,
     )
   return (
     rows[0] ??
@@ -49,7 +49,7 @@ export const resolveLease = async (session: Session, actor: Actor, key: string, 
 /** @throws LeaseholdError forbidden */
 export const requireManage = (actor: Actor, lease: LeaseRow): void => {
   if (!mayManageLease(actor, lease))
-    throw new LeaseholdError('forbidden', `${lease.id} belongs to ${lease.owner}: only its owner, an operator or an admin manages it`)
+    throw new LeaseholdError('forbidden', `${lease.id} belongs to ${lease.owner}: only its owner, an operator or an admin can manage it`)
 }
 
 const mostLooks = 3
@@ -79,7 +79,7 @@ export interface ListInput extends ReportFilter {
 export const listLeases = async (context: EngineContext, actor: Actor, input: ListInput): Promise<LeaseView[]> => {
   requireFull(actor)
   const unknown = input.state?.find((state) => !leaseStates.includes(state as LeaseState))
-  if (unknown !== undefined) throw new LeaseholdError('bad_request', `state: "${unknown}" is none of ${leaseStates.join(', ')}`)
+  if (unknown !== undefined) throw new LeaseholdError('bad_request', `state: must be one of ${leaseStates.join(', ')}, not "${unknown}"`)
   const now = await context.store.now()
   const filter = {
     states: input.state && input.state.length > 0 ? (input.state as LeaseState[]) : null,
@@ -153,7 +153,7 @@ export const accessTo = async (context: EngineContext, actor: Actor, key: string
   if (!identity || !(isLive(lease.state) || retained))
     throw new LeaseholdError(
       'lease_not_ready',
-      `${lease.id} is ${lease.state} and has no box to reach: ${lease.state === 'provisioning' ? 'wait until it is active' : 'create a new lease'}`,
+      `${lease.id} is ${lease.state} and has no box to connect to: ${lease.state === 'provisioning' ? 'wait until it is active' : 'create a new lease'}`,
     )
   const access = providerOf(context, lease.provider).access(identity, config)
   if (!ofFleet) return { access }

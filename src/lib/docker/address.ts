@@ -23,7 +23,9 @@ const asUrl = (host: string): URL => {
   try {
     return new URL(host)
   } catch {
-    throw new AddressError(`'${withoutPassword(host)}' is no address of an Engine: give unix:///PATH, tcp://HOST:PORT or ssh://USER@HOST`)
+    throw new AddressError(
+      `'${withoutPassword(host)}' is not a valid Docker Engine address: use unix:///PATH, tcp://HOST:PORT or ssh://USER@HOST`,
+    )
   }
 }
 
@@ -33,10 +35,10 @@ const withoutPassword = (host: string): string => host.replace(/:[^:@/]*@/, ':**
 const plain = /^[A-Za-z0-9_][A-Za-z0-9._-]*$/
 
 const sshAddress = (url: URL): EngineAddress => {
-  if (url.password !== '') throw new AddressError('an ssh:// address holds no password: use a key, or an agent')
+  if (url.password !== '') throw new AddressError('an ssh:// address must not contain a password: use a key or an SSH agent')
   const host = url.hostname.replace(/^\[|\]$/g, '')
-  if (!plain.test(host) && !/^[0-9a-f:]+$/i.test(host)) throw new AddressError(`'${host}' is no name of a host`)
-  if (url.username !== '' && !plain.test(url.username)) throw new AddressError(`'${url.username}' is no name of a user`)
+  if (!plain.test(host) && !/^[0-9a-f:]+$/i.test(host)) throw new AddressError(`'${host}' is not a valid host name`)
+  if (url.username !== '' && !plain.test(url.username)) throw new AddressError(`'${url.username}' is not a valid user name`)
   const path = decodeURIComponent(url.pathname)
   return {
     kind: 'ssh',
@@ -54,13 +56,16 @@ const sshAddress = (url: URL): EngineAddress => {
 export const parseAddress = (host: string, tls: TlsFiles | null): EngineAddress => {
   const unix = /^unix:\/\/(\/.+)$/.exec(host)?.[1]
   const url = unix === undefined ? asUrl(host) : null
-  if (url?.protocol !== 'tcp:' && tls !== null) throw new AddressError('TLS files are for an address with tcp:// only')
+  if (url?.protocol !== 'tcp:' && tls !== null) throw new AddressError('TLS files apply only to a tcp:// address')
   if (unix !== undefined) return { kind: 'unix', path: unix }
   if (url?.protocol === 'ssh:' && url.hostname !== '') return sshAddress(url)
   if (url?.protocol !== 'tcp:' || url.hostname === '' || url.username !== '' || !['', '/'].includes(url.pathname))
-    throw new AddressError(`'${withoutPassword(host)}' is no address of an Engine: give unix:///PATH, tcp://HOST:PORT or ssh://USER@HOST`)
+    throw new AddressError(
+      `'${withoutPassword(host)}' is not a valid Docker Engine address: use unix:///PATH, tcp://HOST:PORT or ssh://USER@HOST`,
+    )
   // Whoever reaches an Engine is root on its machine.
-  if (tls === null) throw new AddressError('an Engine over tcp:// without TLS obeys everybody: give the files of CA, certificate and key')
+  if (tls === null)
+    throw new AddressError('a Docker Engine over tcp:// without TLS is unauthenticated: provide the CA, certificate and key files')
   return { kind: 'tcp', host: url.hostname.replace(/^\[|\]$/g, ''), port: url.port === '' ? 2376 : Number(url.port), tls }
 }
 

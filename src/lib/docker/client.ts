@@ -73,7 +73,7 @@ const textOf = async (answer: IncomingMessage): Promise<string> => {
   let size = 0
   for await (const chunk of answer as AsyncIterable<Buffer>) {
     size += chunk.length
-    if (size > largestAnswer) throw new Error(`its answer is longer than ${largestAnswer / 2 ** 20} MB`)
+    if (size > largestAnswer) throw new Error(`the response is larger than ${largestAnswer / 2 ** 20} MB`)
     chunks.push(chunk)
   }
   return Buffer.concat(chunks).toString()
@@ -147,7 +147,7 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
     } catch (error) {
       if (error instanceof EngineError || error instanceof EngineUnreachable) throw error
       if (call.signal.aborted) throw call.signal.reason
-      if (limit.aborted) throw new EngineUnreachable(where, `none came to ${call.method} ${call.path} within ${limitMs / 1000} s`)
+      if (limit.aborted) throw new EngineUnreachable(where, `${call.method} ${call.path} timed out after ${limitMs / 1000} s`)
       const { message, code } = error as NodeJS.ErrnoException
       throw new EngineUnreachable(where, message || code || 'unknown', code)
     }
@@ -169,9 +169,9 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
       const { 'api-version': version } = answer.headers
       return typeof version === 'string' ? version : null
     })
-    if (theirs === null) throw new EngineError('GET /_ping', 0, `what answers at ${where} is no Docker Engine`)
+    if (theirs === null) throw new EngineError('GET /_ping', 0, `the server at ${where} is not a Docker Engine`)
     if (number(theirs) < number(oldestApi))
-      throw new EngineError('GET /_ping', 0, `the Engine at ${where} speaks API ${theirs}, and at least ${oldestApi} is needed`)
+      throw new EngineError('GET /_ping', 0, `the Docker Engine at ${where} supports API ${theirs}, but ${oldestApi} or newer is required`)
     return number(theirs) < number(newestApi) ? theirs : newestApi
   }
 

@@ -21,7 +21,7 @@ export class EngineUnreachable extends Error {
   readonly reason: string | undefined
 
   constructor(where: string, why: string, reason?: string) {
-    super(`the Engine at ${where} gives no answer: ${redact(why)}`)
+    super(`no usable response from the Docker Engine at ${where}: ${redact(why)}`)
     this.reason = reason
   }
 }

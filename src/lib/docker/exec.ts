@@ -76,7 +76,7 @@ export const exitStatus = async (client: EngineClient, exec: string, signal: Abo
   for (const end = performance.now() + settleMs; ; await pause(pollMs, undefined, { signal })) {
     const { Running: running, ExitCode: code } = await stateOf(client, exec, signal)
     if (!running && code !== null) return code
-    if (performance.now() > end) throw new EngineUnreachable('its address', 'the connection to the command was lost while it runs')
+    if (performance.now() > end) throw new EngineUnreachable('its address', 'the connection was lost while the command was running')
   }
 }
 

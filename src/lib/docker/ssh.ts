@@ -37,10 +37,10 @@ class SshStream extends Duplex {
     child.stderr?.on('data', (chunk: Buffer) => (this.#said = (this.#said + chunk.toString()).slice(-longestWord)))
     // It has ended, or is about to: why, its end says.
     child.stdin?.on('error', () => {})
-    child.on('error', (error) => this.destroy(new Error(`ssh can't be run: ${error.message}`)))
+    child.on('error', (error) => this.destroy(new Error(`cannot run ssh: ${error.message}`)))
     child.on('close', (code, signal) => {
       if (code === 0) this.push(null)
-      else this.destroy(new Error(`ssh ended with ${signal ?? code}${this.#said === '' ? '' : `: ${this.#said.trim()}`}`))
+      else this.destroy(new Error(`ssh exited with ${signal ?? code}${this.#said === '' ? '' : `: ${this.#said.trim()}`}`))
     })
   }
 

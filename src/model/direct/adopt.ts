@@ -27,16 +27,16 @@ export const judgeAdoption = (
   if (wrong !== null) return { kind: 'refused', why: wrong }
   const { ref, installation, attempt } = tags
   if (ref === null || !isRef(ref) || installation === null || !isInstallationId(installation))
-    return { kind: 'refused', why: "its ownership tags are missing or can't be read" }
+    return { kind: 'refused', why: 'its ownership tags are missing or unreadable' }
   if (attempt === null || attempt !== fixedAttemptToken)
-    return { kind: 'refused', why: 'nothing that was fixed at its creation confirms its tags, so they may have been copied' }
+    return { kind: 'refused', why: 'no immutable attribute confirms its tags, so they may have been copied' }
   const clocks = {
     createdAt: whole(labels['created_at']) * 1000,
     lastTouchedAt: whole(labels['last_touched_at']) * 1000,
     ttlSeconds: Math.min(capSeconds, whole(labels['ttl_secs'])),
     idleSeconds: Math.min(capSeconds, whole(labels['idle_timeout_secs'])),
   }
-  if (Object.values(clocks).some(Number.isNaN)) return { kind: 'refused', why: 'the times in its labels are not numbers' }
+  if (Object.values(clocks).some(Number.isNaN)) return { kind: 'refused', why: 'the timestamps in its labels are not numbers' }
   return { kind: 'adoptable', ref, installation, attemptToken: attempt, slug, clocks }
 }
 

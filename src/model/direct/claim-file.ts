@@ -70,11 +70,11 @@ export const checkClaim = (value: unknown, leaseID: string): ClaimCheck => {
   const record = value as Record<string, unknown>
   for (const [name, accepts] of Object.entries(fields)) {
     if (!Object.hasOwn(record, name)) return { ok: false, problem: `lacks the field ${name}` }
-    if (!accepts(record[name])) return { ok: false, problem: `has an unusable value in ${name}` }
+    if (!accepts(record[name])) return { ok: false, problem: `has an invalid value in ${name}` }
   }
   const unknown = Object.keys(record).find((name) => !Object.hasOwn(fields, name))
   if (unknown !== undefined) return { ok: false, problem: `has an unknown field ${JSON.stringify(unknown.slice(0, 60))}` }
-  if (record['leaseID'] !== leaseID) return { ok: false, problem: `says that it is of lease ${record['leaseID'] as string}` }
+  if (record['leaseID'] !== leaseID) return { ok: false, problem: `refers to lease ${record['leaseID'] as string}` }
   return { ok: true, claim: record as unknown as Claim }
 }
 
@@ -102,4 +102,4 @@ export const claimRefusal = (leaseID: string, owner: string): string =>
 
 /** leases R116: a slug that several claims have names none of them. */
 export const sharedSlug = (slug: string, claims: readonly Claim[]): string =>
-  `the slug "${slug}" is claimed by ${claims.map((claim) => `${claim.leaseID} on ${claim.provider}`).join(' and ')}: name the lease by its id`
+  `the slug "${slug}" is claimed by ${claims.map((claim) => `${claim.leaseID} on ${claim.provider}`).join(' and ')}: specify the lease by id`

@@ -12,11 +12,11 @@ export type Authority =
   | { kind: 'claimed'; claim: Claim }
   | { kind: 'refused'; reason: 'unclaimed' | 'claim_unusable' | 'claim_disagrees'; why: string }
 
-export const adoptAdvice = (leaseID: string): string => `"leasehold claims adopt ${leaseID}" shows the evidence and takes it over`
+export const adoptAdvice = (leaseID: string): string => `run "leasehold admin claims adopt ${leaseID}" to review the evidence and adopt it`
 
 const disagreement = (claim: Claim, recorded: Recorded | null): string | null => {
   if (!isDirectClaim(claim)) return `its claim belongs to the coordinator at ${claim.coordinator}`
-  if (recorded === null) return 'it has a claim, but the local database does not know it'
+  if (recorded === null) return 'it has a claim but is not in the local database'
   if (!isReady(claim) && claim.labels['state'] !== 'provisioning') return 'its claim is neither ready nor provisioning'
   // A create may have died after the database learned the identity and before the claim did.
   const known = identityFields.filter((field) => isReady(claim) || claim[field] !== null)
@@ -29,7 +29,7 @@ export const authorityOf = (leaseID: string, read: ClaimRead, recorded: Recorded
   const advice = adoptAdvice(leaseID)
   if (read.kind === 'none') return { kind: 'refused', reason: 'unclaimed', why: `it has no claim on this machine; ${advice}` }
   if (read.kind === 'bad')
-    return { kind: 'refused', reason: 'claim_unusable', why: `its claim file ${read.problem}; move the file away, then ${advice}` }
+    return { kind: 'refused', reason: 'claim_unusable', why: `its claim file ${read.problem}; move the file elsewhere, then ${advice}` }
   const why = disagreement(read.claim, recorded)
   return why === null ? { kind: 'claimed', claim: read.claim } : { kind: 'refused', reason: 'claim_disagrees', why: `${why}; ${advice}` }
 }
@@ -39,8 +39,8 @@ export const whyNotLabelled = (
   labels: Readonly<Record<string, string>>,
   lease: Pick<Claim, 'leaseID' | 'slug' | 'provider'>,
 ): string | null => {
-  if (!isDirect(labels)) return 'its labels are not those of a direct box'
+  if (!isDirect(labels)) return 'its labels do not identify a direct box'
   const wanted = { leasehold: 'true', created_by: 'leasehold', provider: lease.provider, lease: lease.leaseID, slug: lease.slug }
   const wrong = Object.entries(wanted).filter(([key, value]) => labels[key] !== value)
-  return wrong.length === 0 ? null : `its labels do not say ${wrong.map((pair) => pair.join('=')).join(', ')}`
+  return wrong.length === 0 ? null : `its labels lack ${wrong.map((pair) => pair.join('=')).join(', ')}`
 }

@@ -9,22 +9,25 @@ export type CleanupAction = 'delete' | 'forget' | 'skip' | 'report'
 
 export const cleanupReasons = {
   ...directReasons,
-  create_interrupted: { action: 'delete', text: 'the command that was creating it ended before it was ready' },
-  removal_unfinished: { action: 'delete', text: 'its removal was ordered before and is not finished' },
-  gone: { action: 'forget', text: 'its box is gone' },
-  never_made: { action: 'forget', text: 'its create ended before anything was asked of the provider' },
-  busy: { action: 'skip', text: 'another command is working on it' },
-  claim_changed: { action: 'skip', text: 'its claim changed while cleanup was looking' },
-  held: { action: 'skip', text: 'it is held back' },
-  absence_unproved: { action: 'skip', text: 'it was not found, but that is no proof yet' },
+  create_interrupted: { action: 'delete', text: 'the command creating it exited before it was ready' },
+  removal_unfinished: { action: 'delete', text: 'an earlier removal has not finished' },
+  gone: { action: 'forget', text: 'its box no longer exists' },
+  never_made: { action: 'forget', text: 'its creation ended before any provider call' },
+  busy: { action: 'skip', text: 'another command is operating on it' },
+  claim_changed: { action: 'skip', text: 'its claim changed during cleanup' },
+  held: { action: 'skip', text: 'its deletion is blocked' },
+  absence_unproved: { action: 'skip', text: 'it was not found, but its deletion is not verified yet' },
   unclaimed: { action: 'report', text: 'it has no claim on this machine' },
-  claim_unusable: { action: 'report', text: "its claim file can't be used" },
+  claim_unusable: { action: 'report', text: 'its claim file is invalid' },
   claim_disagrees: { action: 'report', text: 'its claim and the local database differ' },
-  other_account: { action: 'report', text: 'the credentials lead to another account' },
-  unreadable: { action: 'report', text: "it can't be read" },
-  not_ours: { action: 'report', text: 'what is there is not provably what was claimed' },
-  kept_unready: { action: 'report', text: 'its create was interrupted and it is marked keep, so only "leasehold stop" ends it' },
-  removal_closed: { action: 'report', text: 'its removal was closed without proof; remove what is left and its claim file by hand' },
+  other_account: { action: 'report', text: 'the credentials are for another account' },
+  unreadable: { action: 'report', text: 'it cannot be read' },
+  not_ours: { action: 'report', text: 'the existing resource cannot be verified as the claimed one' },
+  kept_unready: { action: 'report', text: 'its creation was interrupted and it is marked keep, so only "leasehold stop" deletes it' },
+  removal_closed: {
+    action: 'report',
+    text: 'its removal was closed without verification; delete the remaining resources and its claim file manually',
+  },
 } as const satisfies Record<string, { action: CleanupAction; text: string }>
 export type CleanupReason = keyof typeof cleanupReasons
 
@@ -72,7 +75,7 @@ const byLabels = (labels: Record<string, string> | null, { claim, liveRun, nowMs
   if (labels === null || decision.action === 'skip') return decision
   const wrong = whyNotLabelled(labels, claim)
   if (wrong !== null) return verdictOf('not_ours', wrong)
-  if (liveRun) return verdictOf('busy', 'a run on this machine still has a command in it')
+  if (liveRun) return verdictOf('busy', 'a "leasehold run" on this machine is still running a command in it')
   return verdictOf(decision.reason, `state=${labels['state'] ?? ''}, expires_at=${labels['expires_at'] ?? ''}`)
 }
 

@@ -22,35 +22,36 @@ const topics: readonly Topic[] = [
     level: 'warning',
     trouble: byReason('gone', 'never_made', 'absence_unproved'),
     fine: 'none found',
-    remedy: '"leasehold cleanup" removes a claim once its box is proved gone',
+    remedy: 'run "leasehold cleanup", which removes a claim once the deletion of its box is verified',
   },
   {
     name: 'boxes without a claim',
     level: 'warning',
     trouble: byReason('unclaimed'),
     fine: 'none found',
-    remedy: "adopt what is yours; in a shared account it may be a colleague's",
+    remedy: 'adopt the boxes that are yours; in a shared account, some may belong to other users',
   },
   {
     name: 'unverified boxes',
     level: 'error',
     trouble: (row) => (row.reason === 'labels_unreadable' || (row.action === 'report' && row.reason !== 'unclaimed') ? row.why : null),
     fine: 'none found',
-    remedy: 'cleanup leaves these alone: check the credentials and "leasehold claims show", or end the lease with "leasehold stop"',
+    remedy: 'cleanup skips these: check the credentials and "leasehold admin claims show", or release the lease with "leasehold stop"',
   },
   {
     name: 'overdue boxes',
     level: 'warning',
     trouble: (row) => (row.action === 'delete' || row.reason === 'held' ? row.why : null),
     fine: 'none found',
-    remedy: '"leasehold cleanup" removes those that no hold or freeze protects',
+    remedy: 'run "leasehold cleanup" to delete those not protected by a hold or freeze',
   },
   {
     name: 'guards',
     level: 'warning',
     trouble: ({ guard }) => (guard?.kind === 'unarmed' ? `not armed: ${guard.why}` : null),
     fine: 'no unarmed guard found',
-    remedy: 'such a box will not stop by itself: resume it if it is paused, try "leasehold heartbeat", or end it with "leasehold stop"',
+    remedy:
+      'these boxes will not stop automatically: unpause any that are paused, try "leasehold heartbeat", or delete them with "leasehold stop"',
   },
 ]
 
@@ -60,7 +61,7 @@ export const directChecks = ({ decisions, problems }: CleanupReport): DoctorChec
     name: 'inventory',
     level: 'error',
     message,
-    remedy: 'fix the access or the file that it names; until then boxes may be missing from these checks',
+    remedy: 'fix the reported access problem or file; until then, these checks may miss boxes',
   }))
   const unseen = problems.length > 0 || decisions.some(({ reason }) => reason === 'unreadable' || reason === 'other_account')
   const checks = topics.flatMap((topic): DoctorCheck[] => {

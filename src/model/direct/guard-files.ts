@@ -30,7 +30,7 @@ const filedKeys: readonly string[] = ['leasehold', 'provider', ...movingKeys]
 export const labelLines = (labels: Labels): string => {
   const filed = Object.entries(labels).filter(([key]) => filedKeys.includes(key))
   const bad = filed.find(([, value]) => value.includes('\n') || value.includes('\0'))
-  if (bad) throw new Error(`the label ${bad[0]} can't be written: its value holds a line break or a zero byte`)
+  if (bad) throw new Error(`cannot write the label ${bad[0]}: its value contains a line break or a NUL byte`)
   return `${filed.map(([key, value]) => `${key}=${value}\n`).join('')}end\n`
 }
 
@@ -64,11 +64,11 @@ export interface GuardSight {
 export const guardState = ({ process, status, labels }: GuardSight): GuardState => {
   // Printable ASCII only: what runs in the box may have written it, and it reaches a terminal.
   const [, word, why = ''] = /^(armed|unarmed|ended)(?: ([ -~]{1,200}))?\n$/.exec(status ?? '') ?? []
-  if (process === 'paused') return { kind: 'unarmed', why: 'the box is paused, and its guard with it' }
-  if (process === 'lost') return { kind: 'unarmed', why: 'its guard is gone, and commands still run in it' }
-  if (word === 'ended') return { kind: 'ended', why: `its guard ended it: ${why}` }
-  if (process === 'stopped') return { kind: 'ended', why: 'the box does not run' }
-  if (labels === null) return { kind: 'unarmed', why: "its labels can't be read" }
+  if (process === 'paused') return { kind: 'unarmed', why: 'the box and its guard are paused' }
+  if (process === 'lost') return { kind: 'unarmed', why: 'its guard has exited, but commands are still running in the box' }
+  if (word === 'ended') return { kind: 'ended', why: `its guard stopped it: ${why}` }
+  if (process === 'stopped') return { kind: 'ended', why: 'the box is not running' }
+  if (labels === null) return { kind: 'unarmed', why: 'its labels cannot be read' }
   if (word === 'armed') return { kind: 'armed' }
-  return { kind: 'unarmed', why: word === undefined ? 'its guard has not reported' : why }
+  return { kind: 'unarmed', why: word === undefined ? 'its guard has not reported a status' : why }
 }

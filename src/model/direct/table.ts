@@ -7,10 +7,10 @@ import { denyingWords } from '../keep.ts'
 
 /** Every answer of the table, with what it means. */
 export const directReasons = {
-  labels_unreadable: { action: 'skip', text: "its labels can't be read" },
+  labels_unreadable: { action: 'skip', text: 'its labels cannot be read' },
   labels_missing: { action: 'skip', text: 'missing labels' },
   keep: { action: 'skip', text: 'its keep label protects it' },
-  expiry_missing: { action: 'skip', text: 'expires_at is missing or is not a time in unix seconds' },
+  expiry_missing: { action: 'skip', text: 'expires_at is missing or is not a Unix timestamp in seconds' },
   not_expired: { action: 'skip', text: 'it has not expired' },
   in_use: { action: 'skip', text: 'it may be in use, and is not more than 12 hours past its expiry' },
   expired: { action: 'delete', text: 'it has expired' },

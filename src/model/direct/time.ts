@@ -20,7 +20,7 @@ export const surelyReached = (time: DirectTime): number => (disagree(time) ? tim
 export const clockProblems = (time: DirectTime): string[] =>
   disagree(time)
     ? [
-        `this machine's clock is behind ${new Date(time.recorded).toISOString()}, a time that an earlier command saw. ` +
-          'Until then boxes may be cleaned up late: check the clock, and end those you no longer need with "leasehold stop"',
+        `this machine's clock is earlier than ${new Date(time.recorded).toISOString()}, a time recorded by a previous command. ` +
+          'Until the clock catches up, boxes may be cleaned up late: check the clock, and delete unneeded boxes with "leasehold stop"',
       ]
     : []

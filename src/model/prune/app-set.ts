@@ -60,14 +60,15 @@ export const readAppSet = (document: Document): AppSetResult => {
   const applications: Application[] = []
   if (mapping(reader, [], ['apiVersion', 'applications'])) {
     const version = text(reader, ['apiVersion'])
-    if (version !== undefined && version !== 'v1') blame(reader, ['apiVersion'], `apiVersion is "${version}"`, 'Write v1, or leave it out')
-    const list = listAt(reader, ['applications'], 'Write "applications: []" if there shall be none')
+    if (version !== undefined && version !== 'v1')
+      blame(reader, ['apiVersion'], `unsupported apiVersion "${version}"`, 'Use v1, or omit the key')
+    const list = listAt(reader, ['applications'], 'Write "applications: []" for an empty app set')
     const seen = new Map<string, number>()
     for (const index of (list ?? []).keys()) {
       const application = readApplication(reader, index)
       if (!application) continue
       if (seen.has(application.name)) {
-        blame(reader, ['applications', index, 'name'], `there is an application "${application.name}" already`, 'Names must differ')
+        blame(reader, ['applications', index, 'name'], `duplicate application name "${application.name}"`, 'Use unique names')
       }
       seen.set(application.name, index)
       applications.push(application)
@@ -83,8 +84,8 @@ const readApplication = (reader: Reader, index: number): Application | null => {
   if (!found) return null
   const name = text(reader, [...path, 'name'], 'Give the application a name')
   if (name !== undefined && (!applicationName.test(name) || name.length > longestName)) {
-    const fix = `Use lower-case letters, digits, ".", "_" and "-", beginning with a letter or digit, at most ${longestName}`
-    blame(reader, [...path, 'name'], `"${name}" is no name for an application`, fix)
+    const fix = `Use at most ${longestName} lower-case letters, digits, ".", "_" and "-", starting with a letter or digit`
+    blame(reader, [...path, 'name'], `"${name}" is not a valid application name`, fix)
   }
   const source = readSource(reader, [...path, 'source'])
   const swarm = readDestination(reader, index)
@@ -105,7 +106,7 @@ const readDestination = (reader: Reader, index: number): string => {
   const path = ['applications', index, 'destination']
   const swarm = (optional(reader, path, ['swarm']) ? text(reader, [...path, 'swarm']) : undefined) ?? ''
   if (swarm !== '' && !swarmName.test(swarm))
-    blame(reader, [...path, 'swarm'], `"${swarm}" is no name of a Swarm`, 'Write a name that the settings give to one, or leave it out')
+    blame(reader, [...path, 'swarm'], `"${swarm}" is not a valid Swarm name`, 'Use a Swarm name from the settings, or omit the key')
   return swarm
 }
 
@@ -116,7 +117,7 @@ const readAllow = (reader: Reader, index: number): Allow => {
   const hostPaths = list('hostPaths')
   for (const [at, one] of hostPaths.entries()) {
     if (one.startsWith('/') && joinPath('', one.slice(1)) !== null && !one.split('/').includes('..')) continue
-    blame(reader, [...path, 'hostPaths', at], `"${one}" is no absolute path`, 'Write a path that begins with / and has no ".." in it')
+    blame(reader, [...path, 'hostPaths', at], `"${one}" is not an absolute path`, 'Use a path that starts with / and does not contain ".."')
   }
   return { hostPaths, secrets: list('secrets'), configs: list('configs'), volumes: list('volumes'), networks: list('networks') }
 }
@@ -137,9 +138,10 @@ const readPolicy = (reader: Reader, index: number): SyncPolicy => {
     pruneResources: flag(reader, at('pruneResources'), false),
     pruneFirst: flag(reader, at('pruneFirst'), false),
   }
-  if (policy.pruneVolumes && !policy.prune) blame(reader, at('pruneVolumes'), 'pruneVolumes needs prune', 'Add prune: true, or take it out')
+  if (policy.pruneVolumes && !policy.prune)
+    blame(reader, at('pruneVolumes'), 'pruneVolumes requires prune', 'Add prune: true, or remove pruneVolumes')
   if (policy.pruneFirst && !policy.prune && !policy.pruneResources) {
-    blame(reader, at('pruneFirst'), 'pruneFirst needs prune or pruneResources', 'Add one of them, or take it out')
+    blame(reader, at('pruneFirst'), 'pruneFirst requires prune or pruneResources', 'Add one of them, or remove pruneFirst')
   }
   return policy
 }

@@ -80,7 +80,7 @@ export const judgeRegistration = (seen: SeenRegistration, mine: { publicKey: str
 }
 
 export const rivalText = ({ controllerId, instance, appSet, lastBeatAt }: RivalView): string =>
-  `the controller id "${controllerId}" is held by the instance ${instance}, which runs ${appSet} and was last heard of at ${lastBeatAt}`
+  `the controller id "${controllerId}" is owned by instance ${instance}, which runs ${appSet} and last sent a heartbeat at ${lastBeatAt}`
 
 /** What a controller may do now, and what scripts are told: 0 it may write, 3 it only reports. */
 export type Standing =

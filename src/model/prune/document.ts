@@ -35,8 +35,8 @@ export const pathText = (path: Path): string =>
 
 /** What a value is, for people. */
 export const kindOf = (value: Json | undefined): string => {
-  if (value === null || value === undefined) return 'nothing'
+  if (value === null || value === undefined) return 'null'
   if (Array.isArray(value)) return 'a list'
   if (typeof value === 'object') return 'a mapping'
-  return typeof value === 'string' ? 'a text' : typeof value === 'number' ? 'a number' : 'a truth value'
+  return typeof value === 'string' ? 'a string' : typeof value === 'number' ? 'a number' : 'a boolean'
 }

@@ -74,8 +74,7 @@ export const driftOf = (input: DriftInput): Drift => {
     unknown.push(`the ${lists[kind]} could not be listed`)
     return []
   })
-  if (input.manifest === null)
-    unknown.push('what the current revision says of its services is written in a form that this version does not read')
+  if (input.manifest === null) unknown.push('the current revision records its services in a format that this version cannot read')
   return { state: unknown.length > 0 ? 'unknown' : entries.length > 0 ? 'detected' : 'none', entries, unknown }
 }
 
@@ -84,9 +83,9 @@ const driftOfKind = (kind: ListedKind, there: readonly There[], input: DriftInpu
   const entry = (name: string, drift: DriftKind, why: string, changes: Change[] = []): DriftEntry => ({ kind, name, drift, changes, why })
   const found = declared.flatMap((claim): DriftEntry[] => {
     const one = there.find((each) => each.name === claim.name)
-    if (one === undefined) return [entry(claim.name, 'missing', 'it was made and is not there any more')]
+    if (one === undefined) return [entry(claim.name, 'missing', 'was created but no longer exists')]
     if ((claim.object !== null && one.id !== claim.object) || one.labels[uidLabel] !== input.uid)
-      return [entry(claim.name, 'modified', 'another object than the one that was made has its name')]
+      return [entry(claim.name, 'modified', 'was replaced by a different object with the same name')]
     if (kind !== 'service') return []
     return driftOfService(one.object, claim.name, input, entry)
   })
@@ -98,8 +97,8 @@ const driftOfKind = (kind: ListedKind, there: readonly There[], input: DriftInpu
         one.name,
         'unexpected',
         one.labels[uidLabel] === input.uid
-          ? 'the release made it, and its current revision does not declare it'
-          : 'it carries the name of this release, and nothing shows that it was made by it',
+          ? 'created by the release, but not declared in its current revision'
+          : "labelled with this release's name, but no record shows that the release created it",
       ),
     )
   return [...found, ...unexpected]
@@ -120,5 +119,5 @@ const driftOfService = (
   const turned = changes.map(({ field, from, to }) => ({ field, from: to, to: from }))
   return wasRolledBack(one)
     ? [entry(name, 'rolled-back', rolledBackText(one), turned)]
-    : [entry(name, 'modified', 'somebody else changed it', turned)]
+    : [entry(name, 'modified', 'modified outside Leasehold', turned)]
 }

@@ -20,5 +20,5 @@ export const standingOfSwarm = (one: OwnedSwarm, configured: ReadonlyMap<string,
 }
 
 export const strandedText = ({ name, clusterId, releases }: OwnedSwarm): string =>
-  `the settings no longer lead to the Swarm ${name === '' ? clusterId : `${name} (${clusterId})`}, where this controller still has ${releases.join(', ')}: ` +
-  `keep it in "swarms" until that is pruned, or start with --abandon ${clusterId} to leave it there`
+  `the settings no longer point to Swarm ${name === '' ? clusterId : `${name} (${clusterId})`}, where this controller still has ${releases.join(', ')}: ` +
+  `keep the Swarm in "swarms" until those releases are pruned, or start with --abandon ${clusterId} to leave them there`

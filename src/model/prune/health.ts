@@ -23,7 +23,7 @@ export const healthOf = (names: readonly string[], services: Seen<SeenObject>, t
   const of = names.map((service): ServiceHealth => {
     if (!services.ok) return { service, health: 'unknown', why: `the services could not be listed: ${services.why}` }
     const seen = services.list.find(({ Spec }) => nameIn(Spec) === service)
-    if (seen === undefined) return { service, health: 'missing', why: 'it is not there' }
+    if (seen === undefined) return { service, health: 'missing', why: 'not found' }
     if (!tasks.ok) return { service, health: 'unknown', why: `the tasks could not be listed: ${tasks.why}` }
     const own = tasks.list.filter((one) => one.serviceId === seen.ID)
     return { service, ...healthOfService(seen, own) }
@@ -48,7 +48,7 @@ const healthOfService = (service: SeenObject, tasks: readonly SeenTask[]): Judge
   if (state === 'paused' || state === 'rollback_paused')
     return {
       health: 'degraded',
-      why: `its ${state === 'paused' ? 'update' : 'rollback'} stands still: ${service.UpdateStatus?.Message ?? ''}`,
+      why: `${state === 'paused' ? 'update' : 'rollback'} paused: ${service.UpdateStatus?.Message ?? ''}`,
     }
   // An old task may run on for as long as its update takes: it says nothing of what is wanted now.
   const current = tasks.filter((one) => sameTask(one.spec, template))
@@ -61,15 +61,15 @@ const healthOfService = (service: SeenObject, tasks: readonly SeenTask[]): Judge
   const places = placesOf(mode, tasks)
   const well = new Set([...up, ...done].map(placeOf))
   if (well.size >= places) {
-    if (state === 'updating' || state === 'rollback_started') return { health: 'progressing', why: 'its update is not finished' }
+    if (state === 'updating' || state === 'rollback_started') return { health: 'progressing', why: 'update in progress' }
     return healthy
   }
-  const missing = `${well.size} of ${places} run`
+  const missing = `${well.size} of ${places} running`
   const trouble = current.filter((one) => failed.has(one.state) && !well.has(placeOf(one)))
   const [last] = trouble.toReversed()
   if (last) return { health: 'degraded', why: `${missing}; ${trouble.length} failed: ${last.message}` }
   const waiting = current.find((one) => one.state === 'pending' && one.message !== '')
-  return { health: 'progressing', why: waiting ? `${missing}; one waits: ${waiting.message}` : missing }
+  return { health: 'progressing', why: waiting ? `${missing}; one is waiting: ${waiting.message}` : missing }
 }
 
 /** A replica, or for a service that has none of them a node. */
@@ -92,8 +92,8 @@ const healthOfJob = (mode: JsonMap, tasks: readonly SeenTask[]): Judged => {
   const done = isMap(mode['GlobalJob']) ? new Set(complete.map(placeOf)).size : complete.length
   if (done >= wanted) return healthy
   const [last] = now.filter((one) => failed.has(one.state)).toReversed()
-  const said = `${done} of ${wanted} have run`
-  return last ? { health: 'degraded', why: `${said}; the last that failed: ${last.message}` } : { health: 'progressing', why: said }
+  const said = `${done} of ${wanted} completed`
+  return last ? { health: 'degraded', why: `${said}; last failure: ${last.message}` } : { health: 'progressing', why: said }
 }
 
 /** Whether a task was made of this template. An Engine shows both in the same form, but for a `Runtime` that it writes into a service's alone. */

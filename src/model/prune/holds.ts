@@ -45,12 +45,12 @@ export interface Judged {
 }
 
 const whys: Readonly<Record<HoldReason, string>> = {
-  leaving: 'it left the app set, and its work has not ended yet',
-  'never-planned': 'no plan of it was ever made whole',
-  changed: 'the app set says something else of it than when it was planned last',
-  moved: 'its Swarm is another one than when it was planned last',
-  unresolved: 'which commit its revision is now is not known',
-  'new-commit': 'its revision is another commit now than when it was planned last',
+  leaving: 'it left the app set and still has operations in progress',
+  'never-planned': 'it has never been planned successfully',
+  changed: 'its app set entry changed since its last plan',
+  moved: 'its destination Swarm changed since its last plan',
+  unresolved: 'its revision could not be resolved to a commit',
+  'new-commit': 'its revision points to a different commit than at its last plan',
 }
 
 /** What is not as it was when a list was planned; null: it counts as a plan still (prune R30). @param now `commit` null: not found out */

@@ -2,7 +2,7 @@
  * Compose's `${VAR}` (decisions: values and nothing else; no environment): `$V`, `${V}`, `${V:-d}`, `${V-d}`, `${V:?e}`, `${V?e}`, `$$`. Where
  * Compose guesses, this refuses: a variable that nobody set is no empty text, and `$V-x` is no default.
  */
-import { isMap, type Json, type Path } from './document.ts'
+import { isMap, pathText, type Json, type Path } from './document.ts'
 
 export type Values = ReadonlyMap<string, string>
 
@@ -26,7 +26,7 @@ export const substitute = (template: string, values: Values): Substituted => {
       if (/^:?[-?]/.test(template.slice(last))) {
         return {
           ok: false,
-          message: `"$${named}" is followed by what some versions of Compose take for a default`,
+          message: `"$${named}" is followed by text that some Compose versions interpret as a default`,
           fix: `Write \${${named}} instead`,
         }
       }
@@ -43,7 +43,7 @@ export const substitute = (template: string, values: Values): Substituted => {
       last = end + 1
       opening.lastIndex = last
     } else {
-      return { ok: false, message: 'a "$" stands alone', fix: 'Write $$ for a dollar sign' }
+      return { ok: false, message: 'unescaped "$"', fix: 'Write $$ for a dollar sign' }
     }
   }
   return { ok: true, text: result + template.slice(last) }
@@ -62,8 +62,8 @@ const expression = (source: string, values: Values): Substituted | null => {
   if (rest.includes('${')) {
     return {
       ok: false,
-      message: `the default of ${name} has a variable in it, which docker stack deploy does not read`,
-      fix: 'Put the default into a values file',
+      message: `the default of ${name} contains a variable, which docker stack deploy does not expand`,
+      fix: 'Put the default in a values file',
     }
   }
   const value = values.get(name)
@@ -101,11 +101,18 @@ export const interpolate = (value: Json, values: Values): { value: Json; problem
     if (!cast) return done.text
     const result = cast(done.text)
     if (result !== null) return result
-    problems.push({ path, message: 'what the variable gives is no value for this key', fix: 'Set it to a number, or to true or false' })
+    const expected = cast === toWhole ? 'an integer' : cast === toNumber ? 'a number' : 'true or false'
+    const message = `${pathText(path)} must be ${expected} after substituting ${variablesIn(one).join(', ')}`
+    problems.push({ path, message, fix: 'Correct the value in the values file, or the default' })
     return done.text
   }
   return { value: go(value, []), problems }
 }
+
+/** Names only: a value or a default may be a secret. */
+const variablesIn = (text: string): string[] => [
+  ...new Set([...text.matchAll(/\$\$|\$\{?(\w+)/g)].flatMap(([, name]) => (name === undefined ? [] : [name]))),
+]
 
 type Cast = (text: string) => Json
 const toWhole: Cast = (text) => (/^[-+]?\d+$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : null)

@@ -21,10 +21,10 @@ const limits: Readonly<Record<SwarmKind, { most: number; pattern: RegExp; of: st
 /** Why a Swarm would refuse the name; null: it would take it. The patterns cannot run away: each run ends in a letter or digit. */
 export const nameProblem = (kind: SwarmKind, name: string): string | null => {
   const { most, pattern, of } = limits[kind]
-  if (name.length > most) return `the ${kind} would be called "${name}", which has ${name.length} characters; a Swarm takes ${most}`
+  if (name.length > most) return `the ${kind} name "${name}" has ${name.length} characters; Swarm allows at most ${most}`
   return pattern.test(name)
     ? null
-    : `the ${kind} would be called "${name}", and a Swarm takes only ${of} with a letter or digit at both ends`
+    : `the ${kind} name "${name}" is invalid: Swarm allows only ${of}, starting and ending with a letter or digit`
 }
 
 /** Names that a Swarm takes for one, because it compares without case (prune R80): each with the earlier one. */

@@ -16,9 +16,9 @@ export const controllerIdOf = (given: string): string => (given === '' ? default
 
 /** Why it is no controller id (prune R3); null: it is one. */
 export const controllerIdProblem = (text: string): string | null => {
-  if (text === '') return 'a controller id is not empty'
-  if (/[/:]/.test(text)) return `the controller id "${text}" has a / or a : in it`
-  if (/[\p{White_Space}\uFEFF]/u.test(text)) return `the controller id "${text}" has white space in it`
+  if (text === '') return 'the controller id must not be empty'
+  if (/[/:]/.test(text)) return `the controller id "${text}" contains "/" or ":"`
+  if (/[\p{White_Space}\uFEFF]/u.test(text)) return `the controller id "${text}" contains whitespace`
   return text.length > longestControllerId ? `the controller id "${text}" is longer than ${longestControllerId} characters` : null
 }
 
@@ -29,7 +29,7 @@ export const controllerIdProblem = (text: string): string | null => {
 export const controllerNameProblem = (text: string): string | null =>
   /^[A-Za-z0-9._-]*[A-Za-z0-9]$/.test(text)
     ? null
-    : `the controller id "${text}" can't be registered on a Swarm: use letters, digits, ".", "_" and "-", with a letter or digit at its end`
+    : `the controller id "${text}" cannot be registered on a Swarm: use letters, digits, ".", "_" and "-", ending with a letter or digit`
 
 /**
  * `cd/<controller>/<application>` (prune R1).
@@ -39,7 +39,7 @@ export const ownerId = (controller: string, application: string): string => {
   const id = controllerIdOf(controller)
   const problem = controllerIdProblem(id)
   if (problem !== null) throw new Error(problem)
-  if (!applicationName.test(application)) throw new Error(`"${application}" is no name of an application`)
+  if (!applicationName.test(application)) throw new Error(`"${application}" is not a valid application name`)
   return `${ownerPrefix}${id}/${application}`
 }
 
@@ -59,7 +59,7 @@ export const controllerOf = (owner: string): string | null => {
 
 /** Why the engine writes no such owner id (prune R3); null: it does. */
 export const ownerProblem = (owner: string): string | null =>
-  owner.includes(':') ? `the owner id "${owner}" has a : in it, which begins the name of what is owned` : null
+  owner.includes(':') ? `the owner id "${owner}" contains ":", which is reserved as the separator before the resource name` : null
 
 /**
  * The full stamp `<owner id>:release/<name>` (prune R2).

@@ -17,7 +17,7 @@ export const blame = (reader: Reader, path: Path, message: string, fix: string |
 
 const at = (reader: Reader, path: Path): Json | undefined => valueAt(reader.document.value, path)
 const wrong = (reader: Reader, path: Path, expected: string): void =>
-  blame(reader, path, `${pathText(path)} must be ${expected}, and is ${kindOf(at(reader, path))}`)
+  blame(reader, path, `${pathText(path)} must be ${expected}, not ${kindOf(at(reader, path))}`)
 
 /** The key or, where it is not there, what should hold it. */
 const missing = (reader: Reader, path: Path, fix: string): void =>
@@ -39,8 +39,8 @@ export const mapping = (
     if (known.includes(key)) continue
     const reason = Object.hasOwn(refused, key) ? refused[key] : undefined
     const near = nearest(key, known)
-    const fix = near === null ? `Known here: ${known.join(', ')}` : `Did you mean ${near}?`
-    if (reason !== undefined) blame(reader, [...path, key], `${key}: ${reason}`, 'Take it out', 'key')
+    const fix = near === null ? `Valid keys: ${known.join(', ')}` : `Did you mean ${near}?`
+    if (reason !== undefined) blame(reader, [...path, key], `${key}: ${reason}`, 'Remove the key', 'key')
     else blame(reader, [...path, key], `unknown key "${key}"`, fix, 'key')
   }
   return value
@@ -54,8 +54,8 @@ export const text = (reader: Reader, path: Path, need: string | null = null): st
     return undefined
   }
   if (typeof value === 'string') return value
-  wrong(reader, path, 'a text')
-  if (typeof value === 'number') reader.faults[reader.faults.length - 1] = { ...(reader.faults.at(-1) as Fault), fix: 'Put it in quotes' }
+  wrong(reader, path, 'a string')
+  if (typeof value === 'number') reader.faults[reader.faults.length - 1] = { ...(reader.faults.at(-1) as Fault), fix: 'Quote the value' }
   return undefined
 }
 
@@ -71,7 +71,7 @@ export const whole = (reader: Reader, path: Path, range: { least: number; most: 
   const value = at(reader, path)
   if (value === undefined || value === null) return range.otherwise
   if (typeof value === 'number' && Number.isInteger(value) && value >= range.least && value <= range.most) return value
-  blame(reader, path, `${pathText(path)} must be a whole number from ${range.least} to ${range.most}`)
+  blame(reader, path, `${pathText(path)} must be an integer from ${range.least} to ${range.most}`)
   return range.otherwise
 }
 
@@ -80,7 +80,7 @@ export const duration = (reader: Reader, path: Path, range: { leastMs: number; m
   const value = at(reader, path)
   if (value === undefined || value === null) return range.otherwiseMs
   const parsed = typeof value === 'string' ? parseDuration(value) : { ok: false as const, problem: 'is not a duration' }
-  if (!parsed.ok) blame(reader, path, `${pathText(path)} is no duration`, 'Write a number and a unit, such as 30s, 3m or 1h')
+  if (!parsed.ok) blame(reader, path, `${pathText(path)} is not a valid duration`, 'Use a number and a unit, such as 30s, 3m or 1h')
   else if (parsed.milliseconds >= range.leastMs && parsed.milliseconds <= range.mostMs) return parsed.milliseconds
   else blame(reader, path, `${pathText(path)} must be from ${range.leastMs / 1000} s to ${range.mostMs / 1000} s`)
   return range.otherwiseMs
@@ -100,10 +100,10 @@ export const texts = (reader: Reader, path: Path): string[] => {
   const value = at(reader, path)
   if (value === undefined || value === null) return []
   if (!Array.isArray(value)) {
-    wrong(reader, path, 'a list of texts')
+    wrong(reader, path, 'a list of strings')
     return []
   }
-  return value.flatMap((_, index) => text(reader, [...path, index], 'Write a text, or take the entry out') ?? [])
+  return value.flatMap((_, index) => text(reader, [...path, index], 'Use a string, or remove the entry') ?? [])
 }
 
 /** The entries of a list, by index; null: it is missing, null or no list, and a fault says so. */
@@ -111,6 +111,6 @@ export const listAt = (reader: Reader, path: Path, need: string): Json[] | null 
   const value = at(reader, path)
   if (Array.isArray(value)) return value
   if (value === undefined) missing(reader, path, need)
-  else blame(reader, path, `${pathText(path)} must be a list, and is ${kindOf(value)}`, need)
+  else blame(reader, path, `${pathText(path)} must be a list, not ${kindOf(value)}`, need)
   return null
 }

@@ -2,8 +2,9 @@
 import type { PlanEntry, ReleasePlan } from './diff/plan.ts'
 
 const entryText = ({ kind, name, action, why }: PlanEntry): string | null => {
-  if (action === 'taken') return `the ${kind} ${name}: ${why ?? 'it is taken'}. It is not adopted: take it away, or give yours another name`
-  return action === 'blocked' ? `the ${kind} ${name}: ${why ?? 'it can not be changed'}` : null
+  if (action === 'taken')
+    return `${kind} ${name}: ${why ?? 'the name is in use'}. Existing objects are not adopted: delete it, or use another name`
+  return action === 'blocked' ? `${kind} ${name}: ${why ?? 'cannot be changed'}` : null
 }
 
 /**
@@ -12,10 +13,9 @@ const entryText = ({ kind, name, action, why }: PlanEntry): string | null => {
  */
 export const refusalsOf = (plan: ReleasePlan, onRecord: boolean): string[] => {
   const missing = plan.missing.map(
-    ({ kind, name }) =>
-      `the ${kind} ${name} is external, and the Swarm does not have it: make it there first, or declare it in the release`,
+    ({ kind, name }) => `external ${kind} ${name} was not found on the Swarm: create it first, or declare it in the release`,
   )
-  const unknown = plan.unknown.map(({ kind, why }) => `what ${kind}s there are could not be read, so nothing is written: ${why}`)
+  const unknown = plan.unknown.map(({ kind, why }) => `the ${kind}s could not be listed, so nothing is applied: ${why}`)
   // Of a stack that somebody else deployed under this name: both would write the same services in turn.
   const strangers = onRecord
     ? []
@@ -23,8 +23,6 @@ export const refusalsOf = (plan: ReleasePlan, onRecord: boolean): string[] => {
   const stack =
     strangers.length === 0
       ? []
-      : [
-          `services of a stack ${plan.release} are there and not on record (${strangers.join(', ')}): remove that stack first, or give the release another name`,
-        ]
+      : [`stack ${plan.release} already has unmanaged services (${strangers.join(', ')}): remove that stack first, or rename the release`]
   return [...missing, ...unknown, ...stack, ...plan.entries.map(entryText).filter((one) => one !== null)]
 }

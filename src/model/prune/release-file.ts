@@ -26,11 +26,15 @@ export const readReleaseFile = (document: Document, file: string): ReleaseFileRe
   const reader = readerOf(document)
   const releases: ReleaseEntry[] = []
   if (
-    mapping(reader, [], ['apiVersion', 'releases'], { repositories: notYet, owner: 'the owner is the application that names this file' })
+    mapping(reader, [], ['apiVersion', 'releases'], {
+      repositories: notYet,
+      owner: 'the owner is always the application that references this file',
+    })
   ) {
     const version = text(reader, ['apiVersion'])
-    if (version !== undefined && version !== 'v1') blame(reader, ['apiVersion'], `apiVersion is "${version}"`, 'Write v1, or leave it out')
-    const list = listAt(reader, ['releases'], 'Write "releases: []" if there shall be none')
+    if (version !== undefined && version !== 'v1')
+      blame(reader, ['apiVersion'], `unsupported apiVersion "${version}"`, 'Use v1, or omit the key')
+    const list = listAt(reader, ['releases'], 'Write "releases: []" for no releases')
     for (const index of (list ?? []).keys()) {
       const release = readRelease(reader, index, folderOf(file))
       if (release) releases.push(release)
@@ -39,21 +43,20 @@ export const readReleaseFile = (document: Document, file: string): ReleaseFileRe
   for (const { name, twin } of caseTwins(releases.map((one) => one.name))) {
     const index = releases.findLast((one) => one.name === name)?.index ?? 0
     const said =
-      name === twin
-        ? `there is a release "${name}" already`
-        : `"${name}" and "${twin}" are one name to a Swarm, which compares without case`
-    blame(reader, ['releases', index, 'name'], said, 'Names must differ')
+      name === twin ? `duplicate release name "${name}"` : `"${name}" and "${twin}" conflict, because Swarm names are case-insensitive`
+    blame(reader, ['releases', index, 'name'], said, 'Use unique names')
   }
   return reader.faults.length > 0 ? { ok: false, faults: reader.faults } : { ok: true, releases }
 }
 
 const readRelease = (reader: Reader, index: number, folder: string): ReleaseEntry | null => {
   const path = ['releases', index]
-  if (!mapping(reader, path, ['name', 'compose', 'values', 'wave'], { chart: notYet, version: 'there are no charts yet' })) return null
+  if (!mapping(reader, path, ['name', 'compose', 'values', 'wave'], { chart: notYet, version: 'charts are not supported yet' })) return null
   const name = text(reader, [...path, 'name'], 'Give the release a name')
   if (name !== undefined) {
-    const problem = releaseName.test(name) ? nameProblem('config', `${name}_x`) : `"${name}" is no name for a release`
-    if (problem) blame(reader, [...path, 'name'], problem, 'Use letters, digits, "-", "_" and ".", with a letter or digit at both ends')
+    const problem = releaseName.test(name) ? nameProblem('config', `${name}_x`) : `"${name}" is not a valid release name`
+    if (problem)
+      blame(reader, [...path, 'name'], problem, 'Use letters, digits, "-", "_" and ".", starting and ending with a letter or digit')
   }
   const files = (key: 'compose' | 'values'): string[] =>
     texts(reader, [...path, key]).flatMap((named, at) => {
@@ -62,13 +65,13 @@ const readRelease = (reader: Reader, index: number, folder: string): ReleaseEntr
       blame(
         reader,
         [...path, key, at],
-        `"${named}" is no path in the repository`,
-        'Write it from the folder of this file, and not out of the repository',
+        `"${named}" is not a path inside the repository`,
+        "Use a path relative to this file's directory that stays inside the repository",
       )
       return []
     })
-  const given = listAt(reader, [...path, 'compose'], 'Name its Compose files: compose: [docker-compose.yml]')
-  if (given?.length === 0) blame(reader, [...path, 'compose'], 'the release has no Compose file', 'Name at least one')
+  const given = listAt(reader, [...path, 'compose'], 'List its Compose files: compose: [docker-compose.yml]')
+  if (given?.length === 0) blame(reader, [...path, 'compose'], 'the release has no Compose file', 'List at least one')
   const compose = given === null ? [] : files('compose')
   const values = files('values')
   const wave = whole(reader, [...path, 'wave'], { least: -1000, most: 1000, otherwise: 0 })

@@ -15,9 +15,9 @@ export interface Source {
 /** Null: something is wrong with it, and faults say what. */
 export const readSource = (reader: Reader, path: Path): Source | null => {
   if (!mapping(reader, path, ['repoURL', 'revision', 'releaseFile'], { chart: 'not supported yet' })) return null
-  const repoURL = text(reader, [...path, 'repoURL'], 'Name the repository: https://…, or an absolute path')
-  const revision = text(reader, [...path, 'revision'], 'Name a branch, a tag or a commit')
-  const named = text(reader, [...path, 'releaseFile'], 'Name the release file in the repository')
+  const repoURL = text(reader, [...path, 'repoURL'], 'Set the repository to https://… or an absolute path')
+  const revision = text(reader, [...path, 'revision'], 'Set a branch, a tag or a commit')
+  const named = text(reader, [...path, 'releaseFile'], 'Set the path of the release file in the repository')
   const repositoryWrong = repoURL === undefined ? null : repositoryProblem(repoURL)
   if (repositoryWrong) blame(reader, [...path, 'repoURL'], repositoryWrong.message, repositoryWrong.fix)
   const revisionWrong = revision === undefined ? null : revisionProblem(revision)
@@ -27,8 +27,8 @@ export const readSource = (reader: Reader, path: Path): Source | null => {
     blame(
       reader,
       [...path, 'releaseFile'],
-      `"${named}" is no path in the repository`,
-      'Write it from the top of the repository, without "..": deploy/releases.yaml',
+      `"${named}" is not a path inside the repository`,
+      'Use a path relative to the repository root, without "..", such as deploy/releases.yaml',
     )
   }
   if (repoURL === undefined || revision === undefined || !releaseFile || repositoryWrong || revisionWrong) return null
@@ -42,19 +42,19 @@ interface Problem {
 
 /** Null: it can be fetched from. The address itself is not repeated where it may hold a credential. */
 export const repositoryProblem = (repoURL: string): Problem | null => {
-  if (/[\s\p{Cc}]/u.test(repoURL)) return { message: 'repoURL has blanks in it', fix: 'Take them out' }
+  if (/[\s\p{Cc}]/u.test(repoURL)) return { message: 'repoURL contains whitespace', fix: 'Remove the whitespace' }
   if (repoURL.startsWith('/')) {
-    return repoURL.split('/').includes('..') ? { message: 'repoURL has ".." in it', fix: 'Write the path that it leads to' } : null
+    return repoURL.split('/').includes('..') ? { message: 'repoURL contains ".."', fix: 'Use the resolved path' } : null
   }
   if (!repoURL.startsWith('https://')) {
-    return { message: 'repoURL is neither https://… nor an absolute path', fix: 'Other ways to a repository are not supported yet' }
+    return { message: 'repoURL is neither https://… nor an absolute path', fix: 'Other repository protocols are not supported yet' }
   }
   const rest = repoURL.slice('https://'.length)
   if (rest.split('/')[0]?.includes('@')) {
-    return { message: 'repoURL has a credential in it', fix: 'Take it out, and put it into the file of credentials' }
+    return { message: 'repoURL contains a credential', fix: 'Move the credential to the credentials file' }
   }
   if (!/^[A-Za-z0-9.-]+(?::\d{1,5})?\/[^?#]+$/.test(rest))
-    return { message: 'repoURL is no address of a repository', fix: 'Write https://host/path' }
+    return { message: 'repoURL is not a valid repository URL', fix: 'Use https://host/path' }
   return null
 }
 
@@ -62,5 +62,5 @@ export const repositoryProblem = (repoURL: string): Problem | null => {
 export const revisionProblem = (revision: string): Problem | null => {
   const plain = /^[^\s\p{Cc}~^:?*[\\]+$/u.test(revision) && !revision.includes('..') && !revision.includes('@{') && !revision.includes('//')
   if (plain && !/^[-/.]|[/.]$|\.lock$/.test(revision) && revision.length <= 250) return null
-  return { message: `"${revision.slice(0, 100)}" is no revision`, fix: 'Name a branch, a tag, or a whole commit id' }
+  return { message: `"${revision.slice(0, 100)}" is not a valid revision`, fix: 'Use a branch, a tag, or a full commit id' }
 }

@@ -23,7 +23,7 @@ const wrong = (problem: string): never => {
 /** The Engines of single nodes are written the same way. */
 type What = 'Swarm' | 'node'
 
-const calledIn = (what: What, name: string): string => (name === '' ? `the ${what} without a name` : `the ${what} "${name}"`)
+const calledIn = (what: What, name: string): string => (name === '' ? `the unnamed ${what}` : `the ${what} "${name}"`)
 
 const listed = (text: string): Given[] =>
   text
@@ -41,22 +41,22 @@ const known = ['host', ...tlsKeys] as const
 const ofMapping = (what: What, name: string, value: unknown): Given => {
   if (typeof value === 'string') return { name, host: value, tls: null }
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    return wrong(`has nothing for ${calledIn(what, name)} that is an address, or a mapping of ${known.join(', ')}`)
+    return wrong(`must give ${calledIn(what, name)} an address, or a mapping of ${known.join(', ')}`)
   const fields = value as Record<string, unknown>
   const stranger = Object.keys(fields).find((key) => !known.some((one) => one === key))
-  if (stranger !== undefined) return wrong(`has the unknown key "${stranger}" for ${calledIn(what, name)}; known are ${known.join(', ')}`)
+  if (stranger !== undefined) return wrong(`has the unknown key "${stranger}" for ${calledIn(what, name)}; valid keys: ${known.join(', ')}`)
   const text = (key: string): string | null => {
     const field = fields[key] ?? null
     if (field === null) return null
-    return typeof field === 'string' && field !== '' ? field : wrong(`has a ${key} for ${calledIn(what, name)} that is no text`)
+    return typeof field === 'string' && field !== '' ? field : wrong(`has a ${key} for ${calledIn(what, name)} that is not a string`)
   }
   const host = text('host') ?? wrong(`has no host for ${calledIn(what, name)}`)
   const [ca = null, cert = null, key = null] = tlsKeys.map(text)
   if (ca === null && cert === null && key === null) return { name, host, tls: null }
   if (ca === null || cert === null || key === null)
-    return wrong(`has only some of tlsCa, tlsCert and tlsKey for ${calledIn(what, name)}: give all three`)
+    return wrong(`has only some of tlsCa, tlsCert and tlsKey for ${calledIn(what, name)}: set all three`)
   const relative = [ca, cert, key].find((path) => !path.startsWith('/'))
-  if (relative !== undefined) return wrong(`has "${relative}" for ${calledIn(what, name)}: write the whole path, from /`)
+  if (relative !== undefined) return wrong(`has the relative path "${relative}" for ${calledIn(what, name)}: use an absolute path`)
   return { name, host, tls: { ca, cert, key } }
 }
 
@@ -65,7 +65,7 @@ const mapped = (what: What, text: string): Given[] => {
   try {
     parsed = JSON.parse(text)
   } catch {
-    return wrong('begins like JSON and is none')
+    return wrong('looks like JSON but is not valid JSON')
   }
   return Object.entries(parsed as Record<string, unknown>).map(([name, value]) => ofMapping(what, name, value))
 }
@@ -76,7 +76,7 @@ const addressOf = (what: What, { name, host, tls }: Given): NamedSwarm => {
   } catch (error) {
     if (!(error instanceof AddressError)) throw error
     const hint = tls === null && host.startsWith('tcp:') ? ' (host, tlsCa, tlsCert and tlsKey of a mapping in leasehold.yml)' : ''
-    return wrong(`has a wrong address for ${calledIn(what, name)}: ${error.message}${hint}`)
+    return wrong(`has an invalid address for ${calledIn(what, name)}: ${error.message}${hint}`)
   }
 }
 
@@ -84,10 +84,10 @@ const addressOf = (what: What, { name, host, tls }: Given): NamedSwarm => {
 export const parseSwarms = (text: string, what: What = 'Swarm'): SwarmsResult => {
   try {
     const given = text.trim().startsWith('{') ? mapped(what, text) : listed(text)
-    if (given.length === 0) return { ok: false, problem: `names no ${what}: write an address, or name=address with commas between` }
+    if (given.length === 0) return { ok: false, problem: `lists no ${what}: use an address, or comma-separated name=address pairs` }
     for (const [index, { name }] of given.entries()) {
       if (name !== '' && !swarmName.test(name))
-        wrong(`has "${name}" for a name: write letters, digits, ".", "_" and "-", beginning with a letter or digit`)
+        wrong(`has the invalid name "${name}": use letters, digits, ".", "_" and "-", starting with a letter or digit`)
       if (given.findIndex((one) => one.name === name) !== index) wrong(`has ${calledIn(what, name)} twice`)
     }
     return { ok: true, swarms: given.map((one) => addressOf(what, one)) }

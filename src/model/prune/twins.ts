@@ -25,9 +25,9 @@ const sameButCase = (a: string, b: string): boolean => a !== b && a.toLowerCase(
 export const nameProblems = ({ release, planned, releases, present }: NameCheck): string[] => {
   const problems: string[] = []
   if (!releaseName.test(release) || release.length > longestRelease)
-    problems.push(`"${release}" is no name for a release: use letters, digits, ".", "_" and "-", at most ${longestRelease} in all`)
+    problems.push(`"${release}" is not a valid release name: use at most ${longestRelease} letters, digits, ".", "_" and "-"`)
   for (const other of new Set(releases)) {
-    if (sameButCase(other, release)) problems.push(`the release "${other}" is there already and differs from "${release}" in case only`)
+    if (sameButCase(other, release)) problems.push(`release "${other}" already exists and differs from "${release}" only in case`)
   }
   // A volume belongs to a node, and a node compares with case.
   const compared = [...planned, ...present].filter((one) => one.kind !== 'volume')
@@ -41,7 +41,7 @@ export const nameProblems = ({ release, planned, releases, present }: NameCheck)
     if (problem !== null) problems.push(problem)
     if (kind === 'volume') continue
     for (const twin of names.get(`${kind}/${name.toLowerCase()}`) ?? []) {
-      if (twin !== name) problems.push(`the ${kind} "${name}" and "${twin}" are one to a Swarm, which compares without case`)
+      if (twin !== name) problems.push(`the ${kind} names "${name}" and "${twin}" conflict, because Swarm names are case-insensitive`)
     }
   }
   return [...new Set(problems)]

@@ -35,13 +35,13 @@ export interface ClaimFacts {
 export const whyNoClaim = (facts: ClaimFacts): { kind: 'unfit' | 'changed'; why: string } | null => {
   const { application, release, declared, found, controllerId } = facts
   const unfit = (why: string) => ({ kind: 'unfit', why }) as const
-  if (declared?.includes(release) !== true) return unfit(`${application} does not declare the release ${release} by its last plan`)
-  if (found === null) return unfit(`there is not exactly one release ${release} on record`)
+  if (declared?.includes(release) !== true) return unfit(`the last plan of ${application} does not declare release ${release}`)
+  if (found === null) return unfit(`expected exactly one recorded release named ${release}`)
   if (found.headController !== controllerId)
-    return unfit(`the release ${release} is the controller ${found.headController ?? 'of nobody'}'s: adopt it first`)
+    return unfit(`release ${release} belongs to controller ${found.headController ?? '(unknown)'}: run "leasehold prune adopt" first`)
   if (found.otherDoubts.length > 0) return unfit(found.otherDoubts.join('; '))
-  if (found.unstamped === 0) return unfit(`every revision of ${release} carries its stamp: there is nothing to claim`)
+  if (found.unstamped === 0) return unfit(`all revisions of ${release} have ownership labels, so there is nothing to claim`)
   return found.fingerprint === facts.fingerprint
     ? null
-    : { kind: 'changed', why: `the records of ${release} are not any more what that fingerprint stands for: look at the status again` }
+    : { kind: 'changed', why: `the records of ${release} no longer match that fingerprint: check "leasehold prune status" again` }
 }

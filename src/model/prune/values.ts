@@ -13,17 +13,17 @@ export const mergeValues = (documents: readonly Document[]): ValuesResult => {
     if (document.value === null) continue
     if (!isMap(document.value)) {
       faults.push(
-        faultAt(document.spotOf([]), `a values file must be a mapping, and is ${kindOf(document.value)}`, 'Write NAME: value, one a line'),
+        faultAt(document.spotOf([]), `a values file must be a mapping, not ${kindOf(document.value)}`, 'Write one NAME: value per line'),
       )
       continue
     }
     for (const [name, value] of Object.entries(document.value)) {
       const key = document.spotOf([name], 'key')
       if (!/^[A-Za-z_]\w*$/.test(name)) {
-        faults.push(faultAt(key, `"${name}" is no name of a variable`, 'Use letters, digits and "_", not beginning with a digit'))
+        faults.push(faultAt(key, `"${name}" is not a valid variable name`, 'Use letters, digits and "_", not starting with a digit'))
       } else if (value === null || typeof value === 'object') {
         const fix =
-          value === null ? 'Write "" for an empty text, or take the line out' : 'Values are flat: write a text, a number or a truth value'
+          value === null ? 'Use "" for an empty string, or remove the line' : 'Values cannot be nested: use a string, a number or a boolean'
         faults.push(faultAt(key, `the value of ${name} is ${kindOf(value)}`, fix))
       } else values.set(name, String(value))
     }

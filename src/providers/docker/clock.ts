@@ -10,11 +10,11 @@ const tooLate = 9
 
 /** The box may live so many seconds from now on. @throws where it does not run, or its clock can't be moved */
 export const moveClock = async (api: Api, box: Box, lifetimeSeconds: number, { signal, stands, order }: RearmContext): Promise<void> => {
-  if (box.container?.State !== 'running') throw new Error(`the clock of ${box.nativeId} can't be moved: the box does not run`)
+  if (box.container?.State !== 'running') throw new Error(`cannot extend the expiry of ${box.nativeId}: the box is not running`)
   const command = ['/bin/sh', '-c', rearmScript, 'leasehold', String(Math.max(1, Math.ceil(lifetimeSeconds))), String(order)]
-  if (!stands()) throw new Error(`the clock of ${box.nativeId} was not moved: whoever asked may have lost it meanwhile`)
+  if (!stands()) throw new Error(`the expiry of ${box.nativeId} was not extended: the caller may no longer own the box`)
   const ran = await runExec(api.client, box.container.Id, { command, user: '0:0', folder: '/' }, signal)
-  if (ran.status === tooLate) throw new Error(`the clock of ${box.nativeId} was not moved: it was set for a later holder`)
+  if (ran.status === tooLate) throw new Error(`the expiry of ${box.nativeId} was not extended: it was already set for a later lease`)
   if (ran.status !== 0)
-    throw new Error(`the clock of ${box.nativeId} was not moved (status ${ran.status}): ${ran.stderr.trim().slice(0, 300)}`)
+    throw new Error(`failed to extend the expiry of ${box.nativeId} (status ${ran.status}): ${ran.stderr.trim().slice(0, 300)}`)
 }

@@ -47,7 +47,7 @@ type Given = Partial<Record<keyof DockerConfig, unknown>>
 const textOr = <T extends string | null>(given: Given, key: keyof DockerConfig, byDefault: T): string | T => {
   const value = given[key] ?? byDefault
   if (value !== null && (typeof value !== 'string' || value === '' || value.includes('\0')))
-    throw new ConfigError(`${key} must be a text that is not empty`)
+    throw new ConfigError(`${key} must be a non-empty string`)
   return value as string | T
 }
 
@@ -68,14 +68,14 @@ const folderOf = (given: Given): string => {
   const folder = textOr(given, 'folder', defaults.folder)
   const taken = /^\/(\.leasehold(-guard)?|proc|sys|dev|etc)?(\/|$)/.test(folder)
   if (!isAbsolute(folder) || normalize(folder) !== folder || folder.endsWith('/') || folder.includes(':') || taken)
-    throw new ConfigError("folder must be the whole path of a folder in a box, such as /work, and none of the system's own")
+    throw new ConfigError('folder must be an absolute path in the box, such as /work, and not a system directory')
   return folder
 }
 
 /** @throws ConfigError */
 export const addressOf = ({ host, tlsCa, tlsCert, tlsKey }: Pick<DockerConfig, 'host' | 'tlsCa' | 'tlsCert' | 'tlsKey'>): EngineAddress => {
   const given = [tlsCa, tlsCert, tlsKey].filter((path) => path !== null).length
-  if (given !== 0 && given !== 3) throw new ConfigError('tlsCa, tlsCert and tlsKey belong together: give all three')
+  if (given !== 0 && given !== 3) throw new ConfigError('tlsCa, tlsCert and tlsKey must be set together')
   try {
     return parseAddress(host, tlsCa !== null && tlsCert !== null && tlsKey !== null ? { ca: tlsCa, cert: tlsCert, key: tlsKey } : null)
   } catch (error) {
@@ -90,7 +90,7 @@ export const parseDockerConfig = (config: unknown): DockerConfig => {
     throw new ConfigError('the configuration of a docker backend must be a mapping')
   const given = (config ?? {}) as Given
   const surplus = Object.keys(given).find((key) => !keys.some((known) => known === key))
-  if (surplus !== undefined) throw new ConfigError(`unknown key '${surplus}'; a docker backend knows ${keys.join(', ')}`)
+  if (surplus !== undefined) throw new ConfigError(`unknown key '${surplus}'; valid keys for a docker backend: ${keys.join(', ')}`)
   const parsed: DockerConfig = {
     host: textOr(given, 'host', defaultHost(process.env)),
     tlsCa: textOr(given, 'tlsCa', null),

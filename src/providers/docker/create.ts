@@ -50,7 +50,7 @@ interface Making {
 }
 
 const goOn = ({ signal }: Making): void => {
-  if (signal.aborted) throw new Refusal('aborted', 'the call was ended before the box was made')
+  if (signal.aborted) throw new Refusal('aborted', 'the call was aborted before the box was created')
 }
 
 const labels = ({ request, config, user }: Making, network: string | null): Record<string, string> =>
@@ -78,14 +78,14 @@ const makeNetwork = async (making: Making): Promise<string> => {
     if (errorText(error).includes('address pool'))
       throw new Refusal(
         'no_address_pool',
-        `${errorText(error)}; the Engine has addresses for so many networks only: remove some that nobody uses ("docker network prune"), or give it smaller ones, "default-address-pools" in its daemon.json`,
+        `${errorText(error)}; the Docker Engine has run out of network addresses: remove unused networks ("docker network prune"), or configure smaller subnets with "default-address-pools" in its daemon.json`,
       )
     throw error
   }
 }
 
 const nameTaken = (what: string): never => {
-  throw new Refusal('name_taken', `${what} is there already and belongs to another`)
+  throw new Refusal('name_taken', `${what} already exists and has another owner`)
 }
 
 const ownBox = async ({ api, request }: Pick<Making, 'api' | 'request'>): Promise<Box | undefined> =>
@@ -137,7 +137,7 @@ const makeContainer = async (making: Making, network: string): Promise<string> =
 
 const startContainer = async (making: Making, container: string): Promise<void> => {
   const { api, request, config, user } = making
-  const needs = `an image for boxes needs /bin/sh, sleep, mv${request.direct ? ', rm' : ''} and chmod`
+  const needs = `a box image needs /bin/sh, sleep, mv${request.direct ? ', rm' : ''} and chmod`
   try {
     await api.post(`/containers/${container}/start`, undefined, step())
     await furnish(api, container, { env: exportLines(request.secretEnvironment), folder: config.folder, user }, step())
@@ -148,14 +148,14 @@ const startContainer = async (making: Making, container: string): Promise<void> 
         { command: ['/bin/sh', '-c', reportedScript], user: '0:0', folder: '/' },
         step(),
       )
-      if (status !== 0) throw new Error('its guard did not report')
+      if (status !== 0) throw new Error('its guard did not report a status')
     }
   } catch (error) {
     if (making.made.container === null) throw error
     throw new Refusal('box_start_failed', `the box did not start: ${errorText(error)}; ${needs}`)
   }
   const now = await api.container(container, step())
-  if (now?.State.Running !== true) throw new Refusal('box_start_failed', `the box ended as soon as it was started; ${needs}`)
+  if (now?.State.Running !== true) throw new Refusal('box_start_failed', `the box exited immediately after starting; ${needs}`)
 }
 
 /** Takes back what this call made, and says whether nothing of the attempt is left. */
@@ -173,7 +173,7 @@ const takeBack = async ({ api, request, made }: Making, scope: ScopeId, why: Ref
     box = await ownBox({ api, request }).catch(() => undefined)
     return {
       kind: 'uncertain',
-      message: `${message}; taking back what was made: ${errorText(error)}`,
+      message: `${message}; cleanup of the partly created box also failed: ${errorText(error)}`,
       resource: box ? resourceOf(box, scope) : null,
     }
   }
@@ -185,9 +185,9 @@ const imageFor = async (api: Api, { image: name, host }: DockerConfig, signal: A
   if (image === null)
     throw new Refusal(
       'image_missing',
-      `image ${name} is not on the Engine at ${host}, and nothing is pulled: bring it there ("docker pull ${name}", "docker load", "docker import"), or name another one with the backend's setting image`,
+      `image ${name} is not on the Docker Engine at ${host}, and Leasehold does not pull images: add it ("docker pull ${name}", "docker load", "docker import"), or change the backend's image setting`,
     )
-  if (image.Os !== 'linux') throw new Refusal('image_unsupported', `image ${name} is one for ${image.Os}, and boxes are Linux`)
+  if (image.Os !== 'linux') throw new Refusal('image_unsupported', `image ${name} is for ${image.Os}, but boxes require Linux`)
   return image
 }
 
@@ -204,7 +204,7 @@ export const createBox = async (
     return {
       kind: 'rejected',
       code: 'environment_invalid',
-      message: `'${bad}' can't be set in a box: not a variable's name, or its value holds a zero byte`,
+      message: `cannot set '${bad}' in a box: the variable name is invalid, or its value contains a NUL byte`,
     }
   let image: Image
   let before: Box | undefined
@@ -229,7 +229,7 @@ export const createBox = async (
   if (before?.container && !['created', 'running'].includes(before.container.State))
     return {
       kind: 'uncertain',
-      message: `the box of this attempt was made, and is ${before.container.State}`,
+      message: `the box of this attempt was created and is ${before.container.State}`,
       resource: resourceOf(before, scope),
     }
   try {
@@ -243,7 +243,7 @@ export const createBox = async (
     await startContainer(making, container)
     const box = await ownBox(making)
     if (box?.container?.Id !== container)
-      return { kind: 'uncertain', message: 'the box was made, and is not listed', resource: box ? resourceOf(box, scope) : null }
+      return { kind: 'uncertain', message: 'the box was created but is not listed', resource: box ? resourceOf(box, scope) : null }
     return { kind: 'created', resource: resourceOf(box, scope), ready: true }
   } catch (error) {
     return takeBack(making, scope, error instanceof Error ? error : new Error(errorText(error)))

@@ -61,7 +61,7 @@ export const directSight = async (api: Api, box: Box, signal: AbortSignal): Prom
 /** leases R98. @throws where a call fails */
 export const relabelBox = async (api: Api, box: Box, { labels, nowMs }: RelabelRequest, signal: AbortSignal): Promise<RelabelOutcome> => {
   if (!isGuarded(box)) return { kind: 'replaced', why: `${box.nativeId} is not a direct box` }
-  const ended: RelabelOutcome = { kind: 'ended', why: `${box.nativeId} does not run any more` }
+  const ended: RelabelOutcome = { kind: 'ended', why: `${box.nativeId} is no longer running` }
   if (box.container === null) return ended
   const command = ['/bin/sh', '-c', relabelScript, 'leasehold', labelTime(nowMs), labelLines({ ...labelsIn(box), ...labels })]
   let failure: string
@@ -77,5 +77,5 @@ export const relabelBox = async (api: Api, box: Box, { labels, nowMs }: RelabelR
   // The end of the box takes the script with it, and the Engine may learn of that a moment later.
   const runs = (await api.container(box.container.Id, signal))?.State.Running === true
   if (!runs || (await directSight(api, box, signal)).guard?.kind === 'ended') return ended
-  return { kind: 'unknown', error: `the labels of ${box.nativeId} could not be moved: ${failure}` }
+  return { kind: 'unknown', error: `failed to update the labels of ${box.nativeId}: ${failure}` }
 }

@@ -9,27 +9,32 @@ const ok = (name: string, message: string): DoctorCheck => ({ name, level: 'ok',
 
 const remedyFor = (api: Api, error: unknown): string => {
   const reason = error instanceof EngineUnreachable ? error.reason : undefined
-  if (reason === 'EACCES') return 'let the user that runs Leasehold use the socket: put it into the group docker, and start it again'
-  if (reason === 'ENOENT' || reason === 'ECONNREFUSED')
-    return "start Docker there, or give the backend the right address (its setting 'host')"
+  if (reason === 'EACCES')
+    return 'give the user that runs Leasehold access to the socket: add it to the docker group, then restart Leasehold'
+  if (reason === 'ENOENT' || reason === 'ECONNREFUSED') return "start Docker on that host, or correct the backend's 'host' setting"
   if (api.client.address.kind === 'ssh')
-    return 'see that "ssh HOST docker version" works there without a question, as the user that runs Leasehold'
-  if (api.client.address.kind === 'tcp') return 'check address, certificates (tlsCa, tlsCert, tlsKey) and what is between'
-  return "see whether Docker runs there, and give the backend the right address (its setting 'host')"
+    return 'check that "ssh HOST docker version" works without a prompt for the user that runs Leasehold'
+  if (api.client.address.kind === 'tcp') return 'check the address, the certificates (tlsCa, tlsCert, tlsKey) and the network path'
+  return "check that Docker is running on that host and that the backend's 'host' setting is correct"
 }
 
 const checkImage = async (api: Api, config: DockerConfig, signal: AbortSignal): Promise<DoctorCheck> => {
   const name = 'docker: image'
   const image = await api.image(config.image, signal)
-  if (image !== null && image.Os === 'linux') return ok(name, `boxes are made of ${config.image}`)
+  if (image !== null && image.Os === 'linux') return ok(name, `boxes use image ${config.image}`)
   return image === null
     ? {
         name,
         level: 'error',
-        message: `image ${config.image} is not on the Engine, and nothing is pulled: no box can be made`,
-        remedy: `bring it there: docker pull ${config.image}; or name another one with the backend's setting image`,
+        message: `cannot create boxes: image ${config.image} is not on the Docker Engine, and Leasehold does not pull images`,
+        remedy: `run "docker pull ${config.image}" on that host, or change the backend's image setting`,
       }
-    : { name, level: 'error', message: `image ${config.image} is one for ${image.Os}`, remedy: 'name one for Linux with the setting image' }
+    : {
+        name,
+        level: 'error',
+        message: `image ${config.image} is for ${image.Os}`,
+        remedy: "set the backend's image setting to a Linux image",
+      }
 }
 
 const engineText = ({ Name: name, ServerVersion: version, ID: id }: EngineInfo, api: string): string =>
@@ -42,7 +47,9 @@ export const checkEngine = async (api: Api, config: DockerConfig, signal: AbortS
     const version = await api.client.version(signal)
     const info = await api.info(signal)
     if (info.OSType !== 'linux')
-      return [{ name, level: 'error', message: `the Engine makes containers for ${info.OSType}`, remedy: 'switch it to Linux containers' }]
+      return [
+        { name, level: 'error', message: `the Docker Engine runs ${info.OSType} containers`, remedy: 'switch it to Linux containers' },
+      ]
     return [ok(name, `${engineText(info, version)}, at ${addressText(api.client.address)}`), await checkImage(api, config, signal)]
   } catch (error) {
     return [{ name, level: 'error', message: errorText(error), remedy: remedyFor(api, error) }]

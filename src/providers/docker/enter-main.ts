@@ -116,8 +116,8 @@ const enter = async (access: DockerAccess, command: string[]): Promise<number> =
 }
 
 const why = (error: unknown): string => {
-  if (isStatus(error, 404)) return 'the box is gone'
-  if (isStatus(error, 409)) return 'the box does not run any more'
+  if (isStatus(error, 404)) return 'the box no longer exists'
+  if (isStatus(error, 409)) return 'the box is no longer running'
   if (error instanceof AddressError) return error.message
   return error instanceof Error ? error.message : String(error)
 }
@@ -127,7 +127,7 @@ let status = failedStatus
 try {
   status = await enter(JSON.parse(text) as DockerAccess, words)
 } catch (error) {
-  say(`the box can't be entered: ${why(error)}`)
+  say(`cannot enter the box: ${why(error)}`)
 }
 // What was said is written out first; input that nobody reads any more must not keep this waiting.
 process.stdout.write('', () => process.stderr.write('', () => process.exit(status)))

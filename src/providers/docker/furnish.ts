@@ -14,5 +14,5 @@ export const furnish = async (
   const end = `# end ${randomBytes(8).toString('hex')}`
   const command = ['/bin/sh', '-c', furnishScript, 'leasehold', what.folder, what.user, end]
   const ran = await runExec(api.client, container, { command, user: '0:0', folder: '/', input: `${what.env}${end}\n` }, signal)
-  if (ran.status !== 0) throw new Error(`a box could not be furnished (status ${ran.status}): ${ran.stderr.trim().slice(0, 300)}`)
+  if (ran.status !== 0) throw new Error(`failed to set up the box (status ${ran.status}): ${ran.stderr.trim().slice(0, 300)}`)
 }

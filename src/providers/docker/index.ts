@@ -35,7 +35,7 @@ export interface DockerProviderOptions {
 
 const access = ({ nativeId, facts }: ResourceIdentity, config: DockerConfig): Access => {
   const { container, folder = '/', user = '' } = facts
-  if (container === undefined) return { kind: 'none', why: `${nativeId} has no container: it was never whole` }
+  if (container === undefined) return { kind: 'none', why: `${nativeId} has no container: its creation never completed` }
   const { host, tlsCa: ca, tlsCert: cert, tlsKey: key } = config
   return {
     kind: 'docker',
@@ -89,12 +89,12 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
     parseConfig: (given) => ({ ...parseDockerConfig(given) }),
 
     async create(request, context) {
-      if (context.signal.aborted) return { kind: 'rejected', code: 'aborted', message: 'the call was ended before anything was made' }
+      if (context.signal.aborted) return { kind: 'rejected', code: 'aborted', message: 'the call was aborted before anything was created' }
       if (installation !== undefined && request.installation !== installation)
         return {
           kind: 'rejected',
           code: 'installation_mismatch',
-          message: `this provider makes boxes of installation ${installation} only`,
+          message: `this provider creates boxes only for installation ${installation}`,
         }
       const { api, config } = open(request.config)
       const asked = await scopeNow(api, context.signal).catch((error: unknown) => {
@@ -129,7 +129,7 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
       }
     },
     async remove(resource, given, { signal }) {
-      if (signal.aborted) return { kind: 'retryLater', why: 'the call was ended before anything was done', afterSeconds: null }
+      if (signal.aborted) return { kind: 'retryLater', why: 'the call was aborted before any change', afterSeconds: null }
       try {
         const { api, config } = open(given)
         const located = await locate(api, resource, signal)
@@ -145,7 +145,7 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
     async rearm(resource, lifetimeSeconds, given, rearming) {
       const { api } = open(given)
       const located = await locate(api, resource, rearming.signal)
-      if (located.kind !== 'box') throw new Error(`the clock of ${resource.nativeId} can't be moved: ${notThere(located)}`)
+      if (located.kind !== 'box') throw new Error(`cannot extend the expiry of ${resource.nativeId}: ${notThere(located)}`)
       await moveClock(api, located.box, lifetimeSeconds, rearming)
     },
     async relabel(resource, request, given, { signal }) {
@@ -186,7 +186,7 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
       const located = await locate(open(given).api, resource, signal)
       const runs = located.kind === 'box' && located.box.container?.State === 'running'
       return {
-        warning: runs ? null : `the box ${resource.nativeId} does not run any more: what ran in it has ended, and nothing can enter it`,
+        warning: runs ? null : `cannot enter box ${resource.nativeId}: it is no longer running, and its processes have exited`,
       }
     },
     doctor: (given, { signal }) => {

@@ -25,7 +25,7 @@ const lookWhole = async (api: Api, ref: string | null, signal: AbortSignal): Pro
   const before = await scopeNow(api, signal)
   const look = await lookAt(api, ref, signal)
   const { scope } = await scopeNow(api, signal)
-  if (before.scope !== scope) throw new Error('another Engine has taken the place of the one that was asked')
+  if (before.scope !== scope) throw new Error('a different Docker Engine responded during the listing')
   return { look, scope }
 }
 

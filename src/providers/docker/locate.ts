@@ -46,7 +46,7 @@ const leftOf = async (api: Api, { network, volume, container }: Named, signal: A
 /** @throws where a call fails: nothing is known then */
 export const locate = async (api: Api, resource: ResourceIdentity, signal: AbortSignal): Promise<Located> => {
   const name = named(resource)
-  if (name === null) return { kind: 'replaced', why: `${resource.nativeId} (${resource.immutableId}) is no identity of a box` }
+  if (name === null) return { kind: 'replaced', why: `${resource.nativeId} (${resource.immutableId}) is not a valid box identity` }
   const known = name.container === undefined ? [] : [name.container]
   const { boxes, strays } = await lookAt(api, name.ref, signal, known)
   const box = boxes.find((one) => one.network === name.network)
@@ -55,13 +55,13 @@ export const locate = async (api: Api, resource: ResourceIdentity, signal: Abort
   if (scope !== null) return { kind: 'unknown', error: scope }
   if (box === undefined) {
     const left = await leftOf(api, name, signal)
-    if (left !== null) return { kind: 'replaced', why: `${left} is there, and is not the box ${resource.nativeId}` }
+    if (left !== null) return { kind: 'replaced', why: `${left} exists but does not belong to box ${resource.nativeId}` }
     // Asked last, of what was read before it: an Engine in the place of another proves nothing.
     const still = await sameEngine(api, resource.scope, signal)
     if (still !== null) return { kind: 'unknown', error: still }
     return {
       kind: 'absent',
-      proof: `the Engine answers "not found" for network, volume and container of ${resource.nativeId}`,
+      proof: `the Docker Engine returned "not found" for the network, volume and container of ${resource.nativeId}`,
       contradictions,
     }
   }
@@ -71,13 +71,13 @@ export const locate = async (api: Api, resource: ResourceIdentity, signal: Abort
     (token !== undefined && token !== box.token) ||
     (name.volume ?? box.volumeName) !== box.volumeName
   )
-    return { kind: 'replaced', why: `network ${name.network} is of the box ${box.nativeId}, made by another attempt` }
+    return { kind: 'replaced', why: `network ${name.network} belongs to box ${box.nativeId}, which another attempt created` }
   if (name.container === undefined || box.container === null || box.container.Id === name.container)
     return { kind: 'box', box, contradictions }
   // The recorded container is in no listing of this box: another one stands in its place.
-  const stray = `container ${box.container.Id} carries everything of ${resource.nativeId} and is not the one that was made`
+  const stray = `container ${box.container.Id} has all the labels of ${resource.nativeId} but is not the container that was created`
   if ((await api.container(name.container, signal)) !== null)
-    return { kind: 'replaced', why: `container ${name.container} is not of the box ${resource.nativeId}` }
+    return { kind: 'replaced', why: `container ${name.container} does not belong to box ${resource.nativeId}` }
   return {
     kind: 'box',
     box: { ...box, container: null },
@@ -91,5 +91,5 @@ export const locate = async (api: Api, resource: ResourceIdentity, signal: Abort
 /** Null: it is; else why nothing of the resource can be known here. */
 const sameEngine = async (api: Api, expected: ScopeId, signal: AbortSignal): Promise<string | null> => {
   const { scope } = await scopeNow(api, signal)
-  return scope === expected ? null : `the Engine that answers is ${scope}, and the box is one of ${expected}`
+  return scope === expected ? null : `the responding Docker Engine is ${scope}, but the box belongs to ${expected}`
 }

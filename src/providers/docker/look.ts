@@ -138,7 +138,7 @@ export const labelsIn = (box: Box): Labels =>
 export const stateOf = ({ container }: Box): BoxState => {
   if (container === null) return 'remains'
   if (!isBoxState(container.State))
-    throw new Error(`the Engine calls container ${nameOf(container)} '${container.State}', which is no state that is known`)
+    throw new Error(`the Docker Engine reports the unknown state '${container.State}' for container ${nameOf(container)}`)
   return container.State
 }
 
@@ -194,6 +194,6 @@ export const contradictionOf = ({ nativeId, what, labels }: Stray): Contradictio
     nativeId,
     location: engineLocation,
     ref,
-    why: `${what} carries ${tag.ref}=${ref} and is no part of a box: no attempt made it so`,
+    why: `${what} has the label ${tag.ref}=${ref} but is not part of a box created by any attempt`,
   }
 }

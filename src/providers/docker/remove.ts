@@ -27,7 +27,7 @@ const removeContainer = async (api: Api, box: Box, graceSeconds: number, signal:
   if (now === null) return null
   const made = madeWith({ Labels: now.Config.Labels, HostConfig: now.HostConfig, Mounts: now.Mounts })
   if (now.Id !== id || made?.token !== box.token || now.Config.Labels?.[note.network] !== box.network)
-    return blocked(`container ${now.Name.replace(/^\//, '')}, which is not of ${box.nativeId}`)
+    return blocked(`container ${now.Name.replace(/^\//, '')}, which does not belong to ${box.nativeId}`)
   if (now.State.Running)
     // Its clock passes the TERM on, and ends with whatever is left.
     await orNull(api.post(`/containers/${id}/stop`, undefined, signal, { t: Math.ceil(graceSeconds) + 1 }))
@@ -40,7 +40,7 @@ const removeContainer = async (api: Api, box: Box, graceSeconds: number, signal:
   }
   return (await api.container(id, signal)) === null
     ? null
-    : { kind: 'retryLater', why: `container ${box.nativeId} is still there`, afterSeconds: 1 }
+    : { kind: 'retryLater', why: `container ${box.nativeId} still exists`, afterSeconds: 1 }
 }
 
 const removeNetwork = async (api: Api, box: Box, id: string, signal: AbortSignal): Promise<Ended> => {
@@ -48,13 +48,13 @@ const removeNetwork = async (api: Api, box: Box, id: string, signal: AbortSignal
   if (now === null) return null
   const name = parsePartName(now.Name)
   if (now.Id !== id || name?.token !== box.token || !agree(name, now.Labels))
-    return blocked(`network ${now.Name}, which is not of ${box.nativeId}`)
+    return blocked(`network ${now.Name}, which does not belong to ${box.nativeId}`)
   try {
     await api.delete(`/networks/${id}`, signal)
     return null
   } catch (error) {
     if (error instanceof EngineError && /active endpoints|in use/i.test(error.answer))
-      return blocked(`what is attached to its network: ${error.answer}`)
+      return blocked(`an endpoint attached to its network: ${error.answer}`)
     throw error
   }
 }
@@ -64,12 +64,12 @@ const removeVolume = async (api: Api, box: Box, volume: string, signal: AbortSig
   if (now === null) return null
   const name = parsePartName(firstVolumeOf(now.Name))
   if (name?.token !== box.token || !agree(name, now.Labels) || now.Labels?.[note.network] !== box.network)
-    return blocked(`volume ${now.Name}, which is not of ${box.nativeId}`)
+    return blocked(`volume ${now.Name}, which does not belong to ${box.nativeId}`)
   try {
     await api.delete(`/volumes/${encodeURIComponent(volume)}`, signal)
     return null
   } catch (error) {
-    if (isStatus(error, 409)) return blocked(`what uses its volume: ${error.answer}`)
+    if (isStatus(error, 409)) return blocked(`a container that uses its volume: ${error.answer}`)
     throw error
   }
 }
@@ -87,7 +87,7 @@ export const removeBox = async (api: Api, box: Box, graceSeconds: number, signal
     return failed ?? { kind: 'gone', requestId: null }
   } catch (error) {
     if (signal.aborted)
-      return { kind: 'retryLater', why: `the removal of ${box.nativeId} was interrupted and goes on where it stopped`, afterSeconds: null }
+      return { kind: 'retryLater', why: `the removal of ${box.nativeId} was interrupted and will resume`, afterSeconds: null }
     if (isStatus(error, 401, 403)) return { kind: 'denied', permission: error.message }
     return { kind: 'unknown', error: errorText(error) }
   }

@@ -11,6 +11,6 @@ export const scopeOf = ({ ID: id, DockerRootDir: root }: EngineInfo): ScopeId =>
 /** @throws where the Engine does not say who it is */
 export const scopeNow = async (api: Api, signal: AbortSignal): Promise<{ scope: ScopeId; info: EngineInfo }> => {
   const info = await api.info(signal)
-  if (typeof info.ID !== 'string' || info.ID === '') throw new Error('the Engine does not say its id')
+  if (typeof info.ID !== 'string' || info.ID === '') throw new Error('the Docker Engine did not report its id')
   return { scope: scopeOf(info), info }
 }

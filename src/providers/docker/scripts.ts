@@ -129,10 +129,10 @@ for folder in "$@"; do
       ${privateFolder}/deadline.order)
         read -r order < "$file"
         case $order in
-          '' | *[!0-9]*) echo "$file, which is not as it was made" ;;
+          '' | *[!0-9]*) echo "$file, which was modified" ;;
         esac
         ;;
-      ${privateFolder}/env) [ ! -s "$file" ] && [ ! -h "$file" ] || echo "$file, which is not as it was made" ;;
+      ${privateFolder}/env) [ ! -s "$file" ] && [ ! -h "$file" ] || echo "$file, which was modified" ;;
       *) printf '%s\\n' "$file" ;;
     esac
   done

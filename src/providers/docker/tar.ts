@@ -34,7 +34,7 @@ export async function* tarEntries(chunks: AsyncIterable<Buffer>, mostBytes = 0):
       const header = held.subarray(0, block)
       if (header.every((byte) => byte === 0)) return
       const size = sizeAt(header)
-      if (!Number.isFinite(size)) throw new Error('the listing of a folder is no tar')
+      if (!Number.isFinite(size)) throw new Error('the directory listing is not a tar archive')
       const type = String.fromCharCode(header[156] ?? 0)
       const wanted = type === '0' && size <= mostBytes
       if (wanted && held.length < block + size) break
@@ -42,5 +42,5 @@ export async function* tarEntries(chunks: AsyncIterable<Buffer>, mostBytes = 0):
       if (!'xgLK'.includes(type)) yield { name: textAt(header, 0, 100), text: wanted ? held.toString('utf8', block, block + size) : null }
     }
   }
-  throw new Error('the listing of a folder was cut short')
+  throw new Error('the directory listing was truncated')
 }

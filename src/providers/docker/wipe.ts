@@ -16,12 +16,12 @@ import { tarEntries } from './tar.ts'
 import { errorText, note, privateFolder } from './words.ts'
 
 const mostShown = 20
-const lost = 'whoever wiped it may have lost it meanwhile'
+const lost = 'the caller may no longer own the box'
 
 const runningOf = async (api: Api, box: Box, signal: AbortSignal): Promise<Container | string> => {
-  if (box.container === null) return `the container of ${box.nativeId} is gone`
+  if (box.container === null) return `the container of ${box.nativeId} no longer exists`
   const now = await api.container(box.container.Id, signal)
-  if (now === null) return `the container of ${box.nativeId} is gone`
+  if (now === null) return `the container of ${box.nativeId} no longer exists`
   return now.State.Status === 'running' ? now : `the box is ${now.State.Status}`
 }
 
@@ -29,7 +29,7 @@ const runningOf = async (api: Api, box: Box, signal: AbortSignal): Promise<Conta
 const volumeFolder = (box: Box, { Mounts: mounts }: Container): string => {
   const volumes = (mounts ?? []).filter((mount) => mount.Type !== 'tmpfs')
   const own = volumes.find((mount) => mount.Name === box.volumeName)
-  if (own === undefined || volumes.length > 1) throw new Error('its image asks for volumes of its own, or its own volume is missing')
+  if (own === undefined || volumes.length > 1) throw new Error('its image declares additional volumes, or the box volume is missing')
   return own.Destination
 }
 
@@ -46,7 +46,8 @@ export const clearBox = async (api: Api, box: Box, graceSeconds: number, { signa
   if (typeof before === 'string') return { kind: 'failed', why: before }
   const folder = volumeFolder(box, before)
   const changed = await changesOf(api, before, signal)
-  if (changed.length > 0) return { kind: 'failed', why: `its last holder changed the image's own files: ${changed.slice(0, 3).join(', ')}` }
+  if (changed.length > 0)
+    return { kind: 'failed', why: `the previous lease holder modified image files: ${changed.slice(0, 3).join(', ')}` }
   if (!stands()) return { kind: 'failed', why: lost }
   await api.post(`/containers/${before.Id}/restart`, undefined, signal, { t: Math.ceil(graceSeconds) + 1 })
   if (!stands()) return { kind: 'failed', why: lost }
@@ -79,7 +80,7 @@ const processesOf = async (api: Api, container: Container, signal: AbortSignal):
   })
   const seen = (body.Processes ?? []).map(([pid = '', parent = '', words = '']) => ({ pid, parent, words }))
   const clock = String(container.State.Pid)
-  if (!seen.some(({ pid }) => pid === clock)) throw new Error('its processes are listed without its first one')
+  if (!seen.some(({ pid }) => pid === clock)) throw new Error('the process list does not include the init process')
   const sleeper = seen.find(({ parent, words }) => parent === clock && /^sleep \d+$/.test(words))
   return seen.filter((one) => one.pid !== clock && one !== sleeper).map(({ pid, words }) => `process ${pid} (${words.slice(0, 60)})`)
 }
@@ -118,11 +119,11 @@ export const leftoversOf = async (api: Api, box: Box, signal: AbortSignal): Prom
     )
   const after = await runningOf(api, box, signal)
   if (typeof after === 'string' || after.State.Pid !== now.State.Pid)
-    return { kind: 'incomplete', why: 'the box was restarted while it was looked at' }
+    return { kind: 'incomplete', why: 'the box restarted during the check' }
   return {
     kind: 'complete',
     left: left.slice(0, mostShown),
-    looked: 'no process but its clock, the image as it is, nothing in volumes and memory',
+    looked: 'only the watchdog process is running, the image is unmodified, and volumes and tmpfs mounts are empty',
   }
 }
 

@@ -24,13 +24,13 @@ export const searchPath = (): string => process.env['PATH'] || '/usr/local/sbin:
 const run = (command: string, args: string[]): Promise<string | null> =>
   new Promise((resolve) => {
     execFile(command, args, { timeout: 10_000, cwd: '/', env: { PATH: searchPath(), LC_ALL: 'C' } }, (error, _stdout, stderr) => {
-      resolve(error === null ? null : stderr.trim().split('\n')[0] || error.message.split('\n')[0] || 'it failed')
+      resolve(error === null ? null : stderr.trim().split('\n')[0] || error.message.split('\n')[0] || 'the command failed')
     })
   })
 
 const probe = async (): Promise<Namespaces> => {
   const door = await run('nsenter', ['--version'])
-  if (door !== null) return { kind: 'impossible', why: `nsenter (util-linux) does not run: ${door}` }
+  if (door !== null) return { kind: 'impossible', why: `cannot run nsenter (util-linux): ${door}` }
   const reasons: string[] = []
   for (const userNamespace of process.getuid?.() === 0 ? [false, true] : [true]) {
     const why = await run('unshare', [...unshareOptions(userNamespace), '--', 'true'])
@@ -59,8 +59,8 @@ export const createNamespaceProbe = (): (() => Promise<Namespaces>) => {
 
 /** Why boxes can't be made here at all; null where they can. */
 export const unsupportedHere = (): string | null => {
-  if (!isLinux) return `boxes need Linux's /proc to be told apart and taken back with certainty; this is ${process.platform}`
-  if (bootId() === null || !procIsOwn()) return '/proc is missing, or shows the processes of another PID namespace; mount one here'
+  if (!isLinux) return `process boxes need Linux's /proc to be identified and deleted reliably; this platform is ${process.platform}`
+  if (bootId() === null || !procIsOwn()) return '/proc is missing or belongs to another PID namespace; mount /proc for this namespace'
   if (findMachineId() === null) return 'this machine has no id in /etc/machine-id; run systemd-machine-id-setup'
   return null
 }
@@ -72,5 +72,5 @@ export const chooseMode = async (config: ProcessConfig, namespaces: () => Promis
   if (config.mode === 'session') return session
   const answer = await namespaces()
   if (answer.kind === 'possible') return { kind: 'mode', mode: 'namespace', userNamespace: answer.userNamespace }
-  return config.mode === 'auto' ? session : { kind: 'unsupported', why: `no PID namespace can be made here: ${answer.why}` }
+  return config.mode === 'auto' ? session : { kind: 'unsupported', why: `cannot create a PID namespace: ${answer.why}` }
 }

@@ -27,9 +27,9 @@ const put = (folder: string, name: string, text: string): void => {
  * @throws when it does not, or the clock was set under a greater number
  */
 export const moveClock = (box: Box, lifetimeSeconds: number, { signal, stands, order }: RearmContext): void => {
-  const why = (text: string): Error => new Error(`the clock of ${box.nativeId} was not moved: ${text}`)
-  if (signal.aborted || !stands()) throw why('whoever asked may have lost it meanwhile')
-  if (orderOf(box.folder) > order) throw why('it was set for a later holder')
+  const why = (text: string): Error => new Error(`the expiry of ${box.nativeId} was not extended: ${text}`)
+  if (signal.aborted || !stands()) throw why('the caller may no longer own the box')
+  if (orderOf(box.folder) > order) throw why('it was already set for a later lease')
   put(box.folder, orderFile, String(order))
   put(box.folder, 'deadline', deadlineText(lifetimeSeconds))
 }

@@ -19,7 +19,7 @@ export const parseProcessConfig = (config: unknown): ProcessConfig => {
   }
   const { mode: givenMode, graceSeconds: givenGrace, ...unknown } = (config ?? {}) as Record<string, unknown>
   const [surplus] = Object.keys(unknown)
-  if (surplus !== undefined) throw new ConfigError(`unknown key '${surplus}'; a process backend knows mode and graceSeconds`)
+  if (surplus !== undefined) throw new ConfigError(`unknown key '${surplus}'; valid keys for a process backend: mode, graceSeconds`)
   const mode = modes.find((known) => known === (givenMode ?? process.env['LEASEHOLD_PROCESS_MODE'] ?? 'auto'))
   if (mode === undefined) throw new ConfigError(`mode must be one of ${modes.join(', ')}`)
   const graceSeconds = givenGrace ?? 5

@@ -127,7 +127,7 @@ const made = (box: Box, scope: ScopeId): CreateOutcome => {
   if (state === 'alive') return { kind: 'created', resource, ready: true }
   return {
     kind: 'uncertain',
-    message: `the box of this attempt was made, and its first process is ${state === 'foreign' ? 'not what it recorded' : 'gone'}`,
+    message: `the box of this attempt was created, but its init process ${state === 'foreign' ? 'does not match its record' : 'has exited'}`,
     resource,
   }
 }
@@ -144,7 +144,7 @@ const awaitInit = async (box: Box, done: () => boolean): Promise<Box | null> => 
 
 const startedUnseen = (box: Box, setting: CreateSetting): CreateOutcome => ({
   kind: 'uncertain',
-  message: 'the box was started and has not reported',
+  message: 'the box was started but has not reported a status',
   resource: resourceOf(box, setting.scope),
 })
 
@@ -177,13 +177,13 @@ const start = async (box: Box, request: CreateRequest, setting: CreateSetting, {
   const child = startInit(box, request)
   let failure: string | null = null
   child.on('error', (error) => (failure = errorText(error)))
-  child.on('exit', (code, killedBy) => (failure ??= `it ended with ${killedBy ?? code}`))
+  child.on('exit', (code, killedBy) => (failure ??= `it exited with ${killedBy ?? code}`))
   const reported = await awaitInit(box, () => failure !== null || signal.aborted)
   if (reported !== null) return made(reported, setting.scope)
   const log = (await readFile(join(box.folder, 'init.log'), 'utf8').catch(() => '')).slice(0, 500).trim()
   const why =
     failure === null
-      ? rejected('aborted', 'the call was ended before the box started')
+      ? rejected('aborted', 'the call was aborted before the box started')
       : rejected('box_start_failed', `the box did not start: ${log || failure}`)
   return settle(box, child, setting, why as CreateOutcome & { kind: 'rejected' })
 }
@@ -193,10 +193,10 @@ const start = async (box: Box, request: CreateRequest, setting: CreateSetting, {
  * open, which the engine takes as `uncertain`.
  */
 export const createBox = async (request: CreateRequest, setting: CreateSetting, context: CallContext): Promise<CreateOutcome> => {
-  if (context.signal.aborted) return rejected('aborted', 'the call was ended before anything was made')
+  if (context.signal.aborted) return rejected('aborted', 'the call was aborted before anything was created')
   const bad = unsettable(request.secretEnvironment)
   if (bad !== null)
-    return rejected('environment_invalid', `'${bad}' can't be set in a box: not a variable's name, or its value holds a zero byte`)
+    return rejected('environment_invalid', `cannot set '${bad}' in a box: the variable name is invalid, or its value contains a NUL byte`)
   const nativeId = `${request.ref}-${request.attemptNumber}`
   let stored = await readBox(setting.dataFolder, nativeId)
   if (stored.kind === 'none') {
@@ -204,12 +204,12 @@ export const createBox = async (request: CreateRequest, setting: CreateSetting, 
       await build(request, nativeId, setting)
     } catch (error) {
       // Nothing is started before the folder has its name, and its scratch is deleted.
-      return rejected('folder_failed', `the folder of the box can't be made: ${errorText(error)}`)
+      return rejected('folder_failed', `cannot create the box directory: ${errorText(error)}`)
     }
     stored = await readBox(setting.dataFolder, nativeId)
   }
-  if (stored.kind === 'none') return rejected('aborted', 'the box was taken back while it was being made')
-  if (stored.kind === 'damaged') return rejected('name_taken', `${boxFolder(setting.dataFolder, nativeId)} is in the way: ${stored.why}`)
+  if (stored.kind === 'none') return rejected('aborted', 'the box was deleted while it was being created')
+  if (stored.kind === 'damaged') return rejected('name_taken', `${boxFolder(setting.dataFolder, nativeId)} already exists: ${stored.why}`)
   const { box } = stored
   if (box.record.attemptToken !== request.attemptToken) return rejected('name_taken', `${box.folder} belongs to another attempt`)
   if (box.removing)

@@ -23,7 +23,7 @@ const pollMs = 10
 /** The text of the `labels` file. @throws where this machine does not say how long it has been up */
 export const labelsText = (labels: Record<string, string>, nowMs: number): string => {
   const [boot, uptime] = [bootId(), uptimeSeconds()]
-  if (boot === null || uptime === null) throw new Error("this machine's boot id or uptime can't be read, and a guard needs both")
+  if (boot === null || uptime === null) throw new Error("cannot read this machine's boot id or uptime, and the guard needs both")
   return clockLine(boot, nowMs, uptime) + labelLines(labels)
 }
 
@@ -41,7 +41,7 @@ export const directSight = (box: Box, process: GuardSight['process']): Pick<Foun
  * @throws where the file can't be written, and when the signal ends
  */
 export const relabelBox = async (box: Box, request: RelabelRequest, runs: () => boolean, signal: AbortSignal): Promise<RelabelOutcome> => {
-  const ended: RelabelOutcome = { kind: 'ended', why: `${box.nativeId} does not run any more` }
+  const ended: RelabelOutcome = { kind: 'ended', why: `${box.nativeId} is no longer running` }
   /** Waits while the guard is taking its last look. */
   const stays = async (): Promise<boolean> => {
     while (runs() && existsSync(join(box.folder, guardFiles.ending))) await pause(pollMs, undefined, { signal })
@@ -50,7 +50,7 @@ export const relabelBox = async (box: Box, request: RelabelRequest, runs: () => 
   if (box.init === null || !(await stays())) return ended
   // Under another path the guard would never see what is written.
   if (!existsSync(box.record.guardFolder ?? ''))
-    return { kind: 'unknown', error: `the folder of ${box.nativeId} was moved, and its guard still reads ${box.record.guardFolder}` }
+    return { kind: 'unknown', error: `the directory of ${box.nativeId} was moved, but its guard still reads ${box.record.guardFolder}` }
   const path = join(box.folder, guardFiles.labels)
   const fresh = `${path}.${randomBytes(4).toString('hex')}`
   try {

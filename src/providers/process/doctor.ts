@@ -11,8 +11,8 @@ import { errorText } from './words.ts'
 const ok = (name: string, message: string): DoctorCheck => ({ name, level: 'ok', message, remedy: null })
 
 const namespaceRemedy =
-  'install util-linux (unshare, nsenter); as an ordinary user allow user namespaces (sysctl user.max_user_namespaces, kernel.unprivileged_userns_clone, ' +
-  'kernel.apparmor_restrict_unprivileged_userns=0); in a container give it CAP_SYS_ADMIN'
+  'install util-linux (unshare, nsenter); for a non-root user, enable user namespaces (sysctl user.max_user_namespaces, kernel.unprivileged_userns_clone, ' +
+  'kernel.apparmor_restrict_unprivileged_userns=0); in a container, grant CAP_SYS_ADMIN'
 
 const checkNamespaces = (config: ProcessConfig, namespaces: Namespaces): DoctorCheck => {
   const name = 'process: boxes'
@@ -20,7 +20,7 @@ const checkNamespaces = (config: ProcessConfig, namespaces: Namespaces): DoctorC
     return {
       name,
       level: 'warning',
-      message: 'boxes are sessions, as configured: what leaves its session is only reported',
+      message: 'boxes are sessions, as configured: a process that leaves its session is reported but not killed',
       remedy: 'set mode to auto',
     }
   }
@@ -28,16 +28,16 @@ const checkNamespaces = (config: ProcessConfig, namespaces: Namespaces): DoctorC
     return ok(
       name,
       namespaces.userNamespace
-        ? 'boxes are PID namespaces, made as an ordinary user, in a user namespace: setuid programs (sudo, su) gain no rights inside'
-        : 'boxes are PID namespaces, made as root',
+        ? 'boxes are PID namespaces in an unprivileged user namespace: setuid programs (sudo, su) gain no privileges inside'
+        : 'boxes are PID namespaces, created as root',
     )
-  const why = `no PID namespace can be made here (${namespaces.why})`
+  const why = `cannot create a PID namespace (${namespaces.why})`
   if (config.mode === 'namespace')
-    return { name, level: 'error', message: `${why}, and mode is namespace: no box can be made`, remedy: namespaceRemedy }
+    return { name, level: 'error', message: `${why}, and mode is namespace, so no boxes can be created`, remedy: namespaceRemedy }
   return {
     name,
     level: 'warning',
-    message: `${why}: boxes are sessions, and what leaves its session is only reported`,
+    message: `${why}, so boxes are sessions: a process that leaves its session is reported but not killed`,
     remedy: namespaceRemedy,
   }
 }
@@ -46,8 +46,8 @@ const checkProc = async (signal: AbortSignal): Promise<DoctorCheck> => {
   const { entries, denied, incomplete } = await readTable(signal)
   const name = 'process: /proc'
   if (incomplete !== null)
-    return { name, level: 'error', message: incomplete, remedy: 'mount /proc, and let the user that runs Leasehold list it' }
-  const unseen = denied === 0 ? '' : `; ${denied} of them may not be examined, so a copy of a tag on them is not reported`
+    return { name, level: 'error', message: incomplete, remedy: 'mount /proc, and make it readable by the user that runs Leasehold' }
+  const unseen = denied === 0 ? '' : `; ${denied} of them cannot be inspected, so copied tags on them are not reported`
   return ok(name, `/proc shows ${entries.size} processes${unseen}`)
 }
 
@@ -65,7 +65,7 @@ const checkFolder = async (dataFolder: string): Promise<DoctorCheck> => {
       name,
       level: 'error',
       message: `${folder} is not writable: ${errorText(error)}`,
-      remedy: `give it to the user that runs Leasehold, or set LEASEHOLD_DATA`,
+      remedy: 'make the directory writable by the user that runs Leasehold, or set LEASEHOLD_DATA',
     }
   }
 }

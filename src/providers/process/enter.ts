@@ -51,11 +51,11 @@ const recordedInit = (folder: string): string[] | null => {
 
 const check = (access: Access & { kind: 'namespace' | 'session' }): void => {
   if (findMachineId() !== access.machineID) throw new BoxUnreachableError('the box is on another machine')
-  if (bootId() !== access.bootID) throw new BoxUnreachableError('the machine was restarted since; the box is gone')
-  if (!procIsOwn()) throw new BoxUnreachableError("/proc is not this process's own, so a box can't be entered from here")
+  if (bootId() !== access.bootID) throw new BoxUnreachableError('the box no longer exists because the machine was restarted')
+  if (!procIsOwn()) throw new BoxUnreachableError('cannot enter a box from here: /proc belongs to another PID namespace')
   const [boot, inode, pid] = recordedInit(access.folder) ?? []
   const same = access.kind === 'session' ? inode === 'session' : inode === access.pidNamespaceInode && pid === String(access.pid)
-  if (boot !== access.bootID || !same) throw new BoxUnreachableError('the box is gone')
+  if (boot !== access.bootID || !same) throw new BoxUnreachableError('the box no longer exists')
 }
 
 /** The verified door of a namespace: what is compared is the descriptor itself, so that no pid can change in between. */
@@ -65,15 +65,15 @@ const openDoor = (access: Access & { kind: 'namespace' }): number[] => {
     descriptors.push(openSync(`/proc/${access.pid}/ns/pid`, 'r'))
     if (access.userNamespace) descriptors.push(openSync(`/proc/${access.pid}/ns/user`, 'r'))
     const inode = String(fstatSync(descriptors[0] as number, { bigint: true }).ino)
-    if (inode !== access.pidNamespaceInode || inode === pidNamespaceInode('self')) throw new BoxUnreachableError('the box is gone')
+    if (inode !== access.pidNamespaceInode || inode === pidNamespaceInode('self')) throw new BoxUnreachableError('the box no longer exists')
     // Both were opened by pid; the second is of the same process only if the pid still shows the same namespace.
-    if (pidNamespaceInode(access.pid) !== inode) throw new BoxUnreachableError('the box is gone')
+    if (pidNamespaceInode(access.pid) !== inode) throw new BoxUnreachableError('the box no longer exists')
     return descriptors
   } catch (error) {
     for (const descriptor of descriptors) closeSync(descriptor)
     if (error instanceof BoxUnreachableError) throw error
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') throw new BoxUnreachableError('its first process is gone')
-    throw new BoxUnreachableError(`the box can't be entered: ${(error as Error).message}`)
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') throw new BoxUnreachableError('its init process has exited')
+    throw new BoxUnreachableError(`cannot enter the box: ${(error as Error).message}`)
   }
 }
 

@@ -109,7 +109,7 @@ export const isOwnFolder = async (folder: string): Promise<boolean> => {
   }
 }
 
-const foreign = (folder: string): string => `${folder} is not the folder that was made, but a link or a file in its place`
+const foreign = (folder: string): string => `${folder} was replaced by a symlink or a file`
 const refuseForeign = async (folder: string): Promise<void> => {
   if (!(await isOwnFolder(folder))) throw new Error(foreign(folder))
 }
@@ -120,11 +120,11 @@ const readFolder = async (folder: string, nativeId: string, removing: boolean): 
   if (text === null) {
     // The record goes last but for the folder itself, so an empty one is all that a removal can have left.
     if (removing) await rmdir(folder).catch(() => undefined)
-    return (await exists(folder)) ? { kind: 'damaged', why: `${folder} holds no box.json` } : { kind: 'none' }
+    return (await exists(folder)) ? { kind: 'damaged', why: `${folder} has no box.json` } : { kind: 'none' }
   }
   const record = parseRecord(text)
-  if (record === null) return { kind: 'damaged', why: `${folder}/box.json can't be understood` }
-  if (`${record.ref}-${record.attemptNumber}` !== nativeId) return { kind: 'damaged', why: `${folder}/box.json is of another box` }
+  if (record === null) return { kind: 'damaged', why: `${folder}/box.json is invalid` }
+  if (`${record.ref}-${record.attemptNumber}` !== nativeId) return { kind: 'damaged', why: `${folder}/box.json belongs to another box` }
   return { kind: 'box', box: { nativeId, folder, removing, record, init: await readInit(folder) } }
 }
 

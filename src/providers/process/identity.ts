@@ -56,7 +56,7 @@ export type InitState = 'alive' | 'ending' | 'dead' | 'foreign'
 /** `expected`: the ref, and the attempt's token where it is known, that the process must have been started with. */
 export const initState = (init: InitFacts, expected: { ref: string; token: string | null }): InitState => {
   const boot = bootId()
-  if (boot === null) throw new Error('the boot id of this machine is missing, so no process can be told from one of another boot')
+  if (boot === null) throw new Error('this machine has no boot id, so processes cannot be distinguished from those of an earlier boot')
   if (init.boot !== boot) return 'dead'
   const stat = processStat(init.pid)
   if (stat === null || stat.start !== init.start || (!stat.alive && stat.state === 'Z')) return 'dead'
@@ -94,7 +94,7 @@ export const factsOf = (
 export const seenFromElsewhere = ({ observer, bootID }: { observer?: string | undefined; bootID: string }): string | null =>
   observer === undefined || observer === pidNamespaceInode('self') || bootID !== bootId()
     ? null
-    : 'this coordinator sees other processes than the one that made the box'
+    : 'this coordinator sees a different process table than the one that created the box'
 
 /** Same scope, location and kind: what any identity of ours must say before its ids are looked at. */
 export const isOurKind = (resource: ResourceIdentity, own: Pick<ResourceIdentity, 'scope' | 'location' | 'kind'>): boolean =>

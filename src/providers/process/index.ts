@@ -44,7 +44,7 @@ const configOf = (config: Record<string, unknown>): ProcessConfig => parseProces
 
 const access = (dataFolder: string, resource: ResourceIdentity): Access => {
   const identity = parseImmutableId(resource.immutableId)
-  if (identity?.kind !== 'started') throw new Error(`${resource.nativeId} has not started, so it can't be entered`)
+  if (identity?.kind !== 'started') throw new Error(`cannot enter ${resource.nativeId}: it has not started`)
   const { boot, inode, pid } = identity.init
   const common = { folder: boxFolder(dataFolder, resource.nativeId), machineID: resource.scope.replace(/^machine:/, ''), bootID: boot }
   if (inode === null) return { kind: 'session', ...common }
@@ -54,7 +54,7 @@ const access = (dataFolder: string, resource: ResourceIdentity): Access => {
 /** A pid alone is no identity, so the start time stands beside it. */
 const manualRemoval = (dataFolder: string, resource: ResourceIdentity): string => {
   const identity = parseImmutableId(resource.immutableId)
-  const folder = `delete its folder ${boxFolder(dataFolder, resource.nativeId)}`
+  const folder = `delete its directory ${boxFolder(dataFolder, resource.nativeId)}`
   if (identity?.kind !== 'started') return `on ${resource.scope}, ${folder}`
   const { pid, start } = identity.init
   return `on ${resource.scope}, kill -KILL ${pid} if that process started at tick ${start} of this boot, and ${folder}`
@@ -95,7 +95,7 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
         return {
           kind: 'rejected',
           code: 'installation_mismatch',
-          message: `this provider makes boxes of installation ${installation} only`,
+          message: `this provider creates boxes only for installation ${installation}`,
         }
       }
       return createBox(request, { dataFolder, scope: scopeHere(), choice }, context)
@@ -115,7 +115,7 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
       }
     },
     async remove(resource, config, { signal }) {
-      if (signal.aborted) return { kind: 'retryLater', why: 'the call was ended before anything was done', afterSeconds: null }
+      if (signal.aborted) return { kind: 'retryLater', why: 'the call was aborted before any change', afterSeconds: null }
       try {
         const located = await locate(dataFolder, { scope: scopeHere() }, resource)
         if (located.kind === 'absent') return { kind: 'gone', requestId: null }
@@ -130,7 +130,7 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
     async rearm(resource, lifetimeSeconds, _config, context) {
       const located = await locate(dataFolder, { scope: scopeHere() }, resource)
       if (located.kind !== 'box' || located.box.init === null || initStateOf(located.box) !== 'alive') {
-        throw new Error(`the clock of ${resource.nativeId} can't be moved: the box does not run`)
+        throw new Error(`cannot extend the expiry of ${resource.nativeId}: the box is not running`)
       }
       moveClock(located.box, lifetimeSeconds, context)
       // The clock looks again; without this it would do so within a minute.
@@ -142,7 +142,7 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
         if (located.kind === 'absent') return { kind: 'ended', why: located.proof }
         if (located.kind !== 'box') return located
         const { box } = located
-        if (!located.folder) return { kind: 'unknown', error: `the folder of ${box.nativeId} is gone, and its labels with it` }
+        if (!located.folder) return { kind: 'unknown', error: `the directory of ${box.nativeId} no longer exists, so its labels are lost` }
         if (box.record.guardFolder === undefined) return { kind: 'replaced', why: `${box.nativeId} is not a direct box` }
         return await relabelBox(box, request, () => initStateOf(box) === 'alive', signal)
       } catch (error) {
@@ -153,7 +153,8 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
       async clear(resource, config, wiping) {
         try {
           const located = await locate(dataFolder, { scope: scopeHere() }, resource)
-          if (located.kind !== 'box' || !located.folder) return { kind: 'failed', why: `${resource.nativeId} is not there as it was made` }
+          if (located.kind !== 'box' || !located.folder)
+            return { kind: 'failed', why: `${resource.nativeId} is missing or has changed since it was created` }
           return await clearBox(located.box, configOf(config).graceSeconds, wiping)
         } catch (error) {
           return { kind: 'failed', why: errorText(error) }
@@ -163,7 +164,7 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
         try {
           const located = await locate(dataFolder, { scope: scopeHere() }, resource)
           if (located.kind !== 'box' || !located.folder)
-            return { kind: 'incomplete', why: `${resource.nativeId} is not there as it was made` }
+            return { kind: 'incomplete', why: `${resource.nativeId} is missing or has changed since it was created` }
           return await leftoversOf(located.box, signal)
         } catch (error) {
           return { kind: 'incomplete', why: errorText(error) }
@@ -176,7 +177,7 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
       const located = await locate(dataFolder, { scope: scopeHere() }, resource)
       const runs = located.kind === 'box' && located.box.init !== null && initStateOf(located.box) === 'alive'
       return {
-        warning: runs ? null : `the box ${resource.nativeId} does not run any more: what ran in it has ended, and nothing can enter it`,
+        warning: runs ? null : `cannot enter box ${resource.nativeId}: it is no longer running, and its processes have exited`,
       }
     },
     doctor: (config, { signal }) => checkHost(dataFolder, configOf(config), namespaces, signal),

@@ -161,12 +161,15 @@ export const contradictionsOf = (ref: string, inspections: readonly Inspection[]
   )
   return [
     ...copies.map(({ pid }) =>
-      about(pid, `process ${pid} carries ${tag.ref}=${ref} and is in no box of it; it was not made by an attempt, or has left its box`),
+      about(
+        pid,
+        `process ${pid} has the tag ${tag.ref}=${ref} but is in no box of that ref; it was not created by an attempt, or has left its box`,
+      ),
     ),
     ...[...strays].flatMap(([pid, box]) =>
       copies.some((copy) => copy.pid === pid)
         ? []
-        : [about(pid, `process ${pid} runs in a session that ${box.folder} records, without the tags of that box; it is left alone`)],
+        : [about(pid, `process ${pid} runs in a session recorded in ${box.folder} but lacks the tags of that box, so it is not killed`)],
     ),
   ]
 }
@@ -175,5 +178,5 @@ export const contradictionsOf = (ref: string, inspections: readonly Inspection[]
 export const mistaken = ({ box }: Inspection): Contradiction => ({
   nativeId: box.nativeId,
   location: localLocation,
-  why: `${box.folder}/init names process ${box.init?.pid}, which is not the first process of this box`,
+  why: `${box.folder}/init names process ${box.init?.pid}, which is not the init process of this box`,
 })

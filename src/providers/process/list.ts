@@ -125,7 +125,7 @@ export async function* listBoxResources(
   const starting = inspections.find((one) => one.state === 'starting')
   const why = elsewhere
     ? `${elsewhere.box.nativeId}: ${seenFromElsewhere(elsewhere.box.record)}`
-    : starting && `${starting.box.nativeId} is just starting`
+    : starting && `${starting.box.nativeId} is still starting`
   yield coverage(why ? { kind: 'partial', why } : { kind: 'complete' }, pages)
 }
 

@@ -37,7 +37,7 @@ const withoutRecord = (dataFolder: string, resource: ResourceIdentity, init: Ini
 })
 
 const locateUnstarted = (stored: ReadBox, token: string): Located => {
-  if (stored.kind === 'none') return { kind: 'absent', proof: 'its folder is gone, and no box starts without one' }
+  if (stored.kind === 'none') return { kind: 'absent', proof: 'its directory does not exist, and a box cannot start without one' }
   if (stored.kind === 'damaged') return { kind: 'unknown', error: stored.why }
   // Its first process may have started since; the token is the same, so it is the same box.
   return stored.box.record.attemptToken === token
@@ -50,12 +50,12 @@ const locateUnstarted = (stored: ReadBox, token: string): Located => {
  */
 export const locate = async (dataFolder: string, own: Pick<ResourceIdentity, 'scope'>, resource: ResourceIdentity): Promise<Located> => {
   if (!isOurKind(resource, { ...own, location: localLocation, kind: ownerKind })) {
-    return { kind: 'replaced', why: `${resource.kind} ${resource.nativeId} of ${resource.scope} is not a box of ${own.scope}` }
+    return { kind: 'replaced', why: `${resource.kind} ${resource.nativeId} in ${resource.scope} is not a box of ${own.scope}` }
   }
   const name = parseNativeId(resource.nativeId)
   const identity = parseImmutableId(resource.immutableId)
   if (name === null || identity === null)
-    return { kind: 'replaced', why: `${resource.nativeId} (${resource.immutableId}) is no identity of a box` }
+    return { kind: 'replaced', why: `${resource.nativeId} (${resource.immutableId}) is not a valid box identity` }
   const stored = await readBox(dataFolder, resource.nativeId)
   const observer = resource.facts['observer'] ?? (stored.kind === 'box' ? stored.box.record.observer : undefined)
   const started = identity.kind === 'started' ? identity.init.boot : stored.kind === 'box' ? stored.box.record.bootID : ''
@@ -66,7 +66,7 @@ export const locate = async (dataFolder: string, own: Pick<ResourceIdentity, 'sc
   const recordedToken = stored.kind === 'box' ? stored.box.record.attemptToken : null
   const token = resource.facts['attemptToken'] ?? recordedToken
   const state = initState(identity.init, { ref: name.ref, token })
-  if (state === 'foreign') return { kind: 'replaced', why: `process ${identity.init.pid} is not the first process of ${resource.nativeId}` }
+  if (state === 'foreign') return { kind: 'replaced', why: `process ${identity.init.pid} is not the init process of ${resource.nativeId}` }
   if (stored.kind === 'box') {
     const { init } = stored.box
     const same = init === null ? recordedToken === token : immutableIdOf(init) === resource.immutableId
@@ -82,9 +82,9 @@ export const locate = async (dataFolder: string, own: Pick<ResourceIdentity, 'sc
       return { kind: 'box', box: { ...stored.box, record, init: identity.init }, folder: true }
     }
     if (init === null) return { kind: 'replaced', why: `${resource.nativeId} belongs to another attempt` }
-    return { kind: 'replaced', why: `${resource.nativeId} is now the box ${immutableIdOf(init)}` }
+    return { kind: 'replaced', why: `${resource.nativeId} now refers to box ${immutableIdOf(init)}` }
   }
-  if (stored.kind === 'none' && state === 'dead') return { kind: 'absent', proof: 'its first process and its folder are gone' }
+  if (stored.kind === 'none' && state === 'dead') return { kind: 'absent', proof: 'its init process and its directory no longer exist' }
   const box = withoutRecord(dataFolder, resource, identity.init, name.ref, name.attemptNumber)
   return { kind: 'box', box, folder: stored.kind === 'damaged' }
 }

@@ -36,7 +36,7 @@ const lookAt = async (dataFolder: string, ref: string, known: Box | null, signal
     incomplete:
       table.incomplete ??
       boxes.map(({ record }) => seenFromElsewhere(record)).find((why) => why !== null) ??
-      (starting ? `${starting.box.nativeId} is just starting` : null),
+      (starting ? `${starting.box.nativeId} is still starting` : null),
   }
 }
 
@@ -52,10 +52,10 @@ export const findBoxes = async (dataFolder: string, scope: ScopeId, ref: string,
 const whatStands = (folder: string): string | null => {
   try {
     lstatSync(folder)
-    return 'is still there'
+    return 'still exists'
   } catch (error) {
     const code = errorCode(error)
-    return code === 'ENOENT' || code === 'ENOTDIR' ? null : `can not be looked at (${code}) and may still be there`
+    return code === 'ENOENT' || code === 'ENOTDIR' ? null : `cannot be checked (${code}) and may still exist`
   }
 }
 
@@ -64,11 +64,11 @@ const absent = ({ nativeId, facts }: ResourceIdentity, proof: string, contradict
   const folder = facts['folder']
   const stands = folder === undefined ? null : whatStands(folder)
   if (stands === null) return { kind: 'absent', proof, contradictions }
-  const left = `its folder ${folder} ${stands}, outside of this coordinator's data folder`
-  const why = `${nativeId} has ended, and ${left}: delete it by hand, and give all replicas one data folder`
+  const left = `its directory ${folder} ${stands}, outside this coordinator's data directory`
+  const why = `${nativeId} has stopped, and ${left}: delete it manually, and use the same data directory for all replicas`
   return {
     kind: 'absent',
-    proof: `nothing of it is found here; ${left}`,
+    proof: `the box was not found here; ${left}`,
     contradictions: [...contradictions, { nativeId: `folder:${nativeId}`, location: localLocation, why }],
   }
 }
@@ -88,10 +88,10 @@ export const readBoxOf = async (
   const { inspections, contradictions } = look
   if (located.kind === 'absent') return absent(resource, located.proof, contradictions)
   const inspection = inspections.find((one) => one.box.nativeId === resource.nativeId)
-  if (inspection === undefined) return { kind: 'unknown', error: `${resource.nativeId} was not seen` }
+  if (inspection === undefined) return { kind: 'unknown', error: `${resource.nativeId} was not found` }
   if (inspection.init === 'foreign') return { kind: 'replaced', why: mistaken(inspection).why }
   if (!located.folder && inspection.state !== 'running' && inspection.alive.length === 0) {
-    return absent(resource, 'its folder is gone, and all that is left of its processes waits to be collected', contradictions)
+    return absent(resource, 'its directory no longer exists, and its only remaining processes are zombies', contradictions)
   }
   const found = foundOf(inspection, scope)
   // Under the identity that was asked for: a box whose start was never seen is known by its token.

@@ -114,7 +114,7 @@ const kill = async (box: Box, signal: AbortSignal): Promise<string | null> => {
     const inspection = await inspect(box, table)
     const left = inspection.init === 'dead' ? [...inspection.alive, ...leftovers(box, table)] : inspection.alive
     if (inspection.init !== 'alive' && left.length === 0) return null
-    if (performance.now() > end) return `process ${left[0] ?? box.init?.pid} does not end`
+    if (performance.now() > end) return `process ${left[0] ?? box.init?.pid} did not exit`
     if (box.init?.inode === null) for (const pid of left) signalEntry(table, pid, 'SIGKILL')
     await pause(pollMs, undefined, { signal })
   }
@@ -139,10 +139,10 @@ const close = async (box: Box): Promise<void> => {
 
 const end = async (box: Box, graceSeconds: number, signal: AbortSignal): Promise<RemoveOutcome | null> => {
   if (initStateOf(box) === 'foreign')
-    return { kind: 'blocked', by: `process ${box.init?.pid}, which is not the first process of ${box.nativeId}` }
+    return { kind: 'blocked', by: `process ${box.init?.pid}, which is not the init process of ${box.nativeId}` }
   if (box.init?.inode === null) {
     // Its sessions are told by the folder only.
-    if (!(await isOwnFolder(box.folder))) return { kind: 'unknown', error: `${box.folder} is a link or a file in the place of a folder` }
+    if (!(await isOwnFolder(box.folder))) return { kind: 'unknown', error: `${box.folder} is a symlink or a file instead of a directory` }
     await close(box)
   }
   const table = await readWholeTable(signal)
@@ -161,7 +161,7 @@ export const removeBox = async (dataFolder: string, box: Box, graceSeconds: numb
     let known = box
     if (!box.removing && box.init === null) {
       const settled = await neverStart(box, signal)
-      if (settled === null) return { kind: 'retryLater', why: `${box.nativeId} is just starting`, afterSeconds: 1 }
+      if (settled === null) return { kind: 'retryLater', why: `${box.nativeId} is still starting`, afterSeconds: 1 }
       known = settled
     }
     if (!known.removing && known.init !== null) {
@@ -172,7 +172,7 @@ export const removeBox = async (dataFolder: string, box: Box, graceSeconds: numb
     return { kind: 'gone', requestId: null }
   } catch (error) {
     if (signal.aborted)
-      return { kind: 'retryLater', why: `the removal of ${box.nativeId} was interrupted and goes on where it stopped`, afterSeconds: null }
+      return { kind: 'retryLater', why: `the removal of ${box.nativeId} was interrupted and will resume`, afterSeconds: null }
     if (errorCode(error) === 'EPERM' || errorCode(error) === 'EACCES') return { kind: 'denied', permission: errorText(error) }
     return { kind: 'unknown', error: errorText(error) }
   }

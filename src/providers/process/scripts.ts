@@ -195,7 +195,7 @@ if [ -d "$_lh_folder/sessions" ]; then
   read -r _lh_boot < /proc/sys/kernel/random/boot_id
   printf '%s %s %s\\n' "\${_lh_line%% *}" "$(start_of "$_lh_line")" "$_lh_boot" > "$_lh_folder/sessions/\${_lh_line%% *}" || exit 125
   if [ -e "$_lh_folder/closing" ]; then
-    echo "the box is closing" >&2
+    echo "the box is shutting down" >&2
     exit 125
   fi
   unset _lh_line _lh_boot

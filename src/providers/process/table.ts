@@ -29,7 +29,7 @@ const batch = 64
 const pass = async (): Promise<ProcessTable> => {
   const pids = listPids()
   const entries = new Map<number, TableEntry>()
-  if (pids === null) return { entries, denied: 0, incomplete: "/proc can't be listed" }
+  if (pids === null) return { entries, denied: 0, incomplete: 'cannot list /proc' }
   let denied = 0
   for (const [index, pid] of pids.entries()) {
     if (index % batch === batch - 1) await nextTurn()
@@ -42,7 +42,7 @@ const pass = async (): Promise<ProcessTable> => {
       const values = environment.kind === 'read' ? environment.values : null
       entries.set(pid, { ...stat, namespace, ref: values?.get(tag.ref) ?? null, attempt: values?.get(tag.attempt) ?? null })
     } catch (error) {
-      if (!isDenial(error)) return { entries, denied, incomplete: `process ${pid} can't be read: ${errorText(error)}` }
+      if (!isDenial(error)) return { entries, denied, incomplete: `cannot read process ${pid}: ${errorText(error)}` }
       denied += 1
     }
   }

@@ -29,7 +29,7 @@ const largestFile = 1_000_000
 /** The tags that its first process was started with: the kernel keeps them, and no file that the box can write stands for them. */
 const tagsOf = (box: Box): Record<string, string> => {
   const environment = processEnvironment(box.init?.pid ?? 0)
-  if (environment.kind !== 'read') throw new Error(`the tags of ${box.nativeId} can't be read from its first process`)
+  if (environment.kind !== 'read') throw new Error(`cannot read the tags of ${box.nativeId} from its init process`)
   return Object.fromEntries(
     [tag.ref, tag.installation, tag.attempt, tag.mac].flatMap((name) => {
       const value = environment.values.get(name)
@@ -85,7 +85,7 @@ const tenantsOf = async (box: Box, signal: AbortSignal): Promise<{ state: string
 
 /** Why not, or null: nothing but its clock runs in it. */
 const endTenants = async (box: Box, graceSeconds: number, { signal, stands }: WipeContext): Promise<string | null> => {
-  const lost = 'whoever wiped it may have lost it meanwhile'
+  const lost = 'the caller may no longer own the box'
   if ((await tenantsOf(box, signal)).tenants.length > 0) {
     if (!stands()) return lost
     await signalNamespace(box, 'kill -TERM -1; kill -CONT -1', signal)
@@ -95,7 +95,7 @@ const endTenants = async (box: Box, graceSeconds: number, { signal, stands }: Wi
   for (;;) {
     const { tenants } = await tenantsOf(box, signal)
     if (tenants.length === 0) return null
-    if (performance.now() > end) return `process ${tenants[0]} does not end`
+    if (performance.now() > end) return `process ${tenants[0]} did not exit`
     if (!stands()) return lost
     await signalNamespace(box, 'kill -KILL -1', signal)
     await pause(pollMs, undefined, { signal })
@@ -106,7 +106,7 @@ const emptyFolder = async (box: Box, { signal, stands }: WipeContext): Promise<s
   const own = belongings(box)
   for (const name of await readdir(box.folder)) {
     if (own.has(name)) continue
-    if (!stands()) return 'whoever wiped it may have lost it meanwhile'
+    if (!stands()) return 'the caller may no longer own the box'
     await deleteTree(join(box.folder, name), signal)
   }
   await mkdir(join(box.folder, 'home'), { mode: 0o700 })
@@ -117,7 +117,8 @@ const emptyFolder = async (box: Box, { signal, stands }: WipeContext): Promise<s
 
 /** `box`: as just located by its identity. */
 export const clearBox = async (box: Box, graceSeconds: number, context: WipeContext): Promise<WipeOutcome> => {
-  if (box.init?.inode == null) return { kind: 'failed', why: 'what left the sessions of a box without a namespace could not be seen' }
+  if (box.init?.inode == null)
+    return { kind: 'failed', why: "without a PID namespace, processes that left the box's sessions cannot be detected" }
   const why = (await endTenants(box, graceSeconds, context)) ?? (await emptyFolder(box, context))
   return why === null ? { kind: 'wiped' } : { kind: 'failed', why }
 }
@@ -128,20 +129,20 @@ const isOrder = async (box: Box, name: string): Promise<boolean> =>
 
 /** All that is in the box and not of its create. */
 export const leftoversOf = async (box: Box, signal: AbortSignal): Promise<LeftoverOutcome> => {
-  if (box.init?.inode == null) return { kind: 'incomplete', why: 'a box without a namespace can not be looked at as a whole' }
+  if (box.init?.inode == null) return { kind: 'incomplete', why: 'a box without a PID namespace cannot be inspected completely' }
   const left: string[] = []
   const own = belongings(box)
   for (const name of await readdir(box.folder)) if (!own.has(name) && name !== 'home' && !(await isOrder(box, name))) left.push(name)
   for (const [name, text] of own) {
     const stored = await plainText(join(box.folder, name))
-    if (stored === null || (text !== null && stored !== text)) left.push(`${name}, which is not as it was made`)
+    if (stored === null || (text !== null && stored !== text)) left.push(`${name}, which was modified`)
   }
   const home = join(box.folder, 'home')
   if (await isFolder(home)) for (const name of await readdir(home)) left.push(`home/${name}`)
-  else left.push('home, which is no folder')
+  else left.push('home, which is not a directory')
   // Last: what still runs could have written meanwhile.
   const { state, tenants } = await tenantsOf(box, signal)
   if (state !== 'running') return { kind: 'incomplete', why: `the box is ${state}` }
   for (const pid of tenants) left.push(`process ${pid}`)
-  return { kind: 'complete', left, looked: 'no process but its clock, and a folder as it was made' }
+  return { kind: 'complete', left, looked: 'only the watchdog process is running, and the directory is in its initial state' }
 }

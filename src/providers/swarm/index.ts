@@ -88,7 +88,7 @@ const labelsOf = (value: unknown): Labels => rawOf(value) as Labels
 
 /** What has an id: without one, or a name, the answer is no object at all. */
 const named = <Spec>(object: SwarmObject<Spec>): SwarmObject<Spec> => {
-  if (object.id === '') throw new Error('the Engine showed an object without an id')
+  if (object.id === '') throw new Error('the Docker Engine returned an object without an id')
   return object
 }
 
@@ -96,7 +96,7 @@ const withSpec = <Spec>(value: unknown): SwarmObject<Spec> => {
   const raw = rawOf(value)
   const spec = rawOf(raw['Spec'])
   const version = rawOf(raw['Version'])['Index']
-  if (typeof version !== 'number') throw new Error('the Engine showed an object without a version')
+  if (typeof version !== 'number') throw new Error('the Docker Engine returned an object without a version')
   return named({
     id: text(raw['ID']),
     name: text(spec['Name']),
@@ -178,11 +178,14 @@ export const createSwarm = (engine: EngineCalls): Swarm => {
         const swarm = rawOf(body['Swarm'])
         const clusterId = text(rawOf(swarm['Cluster'])['ID'])
         if (swarm['ControlAvailable'] !== true || clusterId === '')
-          return { kind: 'no-manager', why: `the Engine is no manager of a Swarm (it is ${text(swarm['LocalNodeState']) || 'in none'})` }
+          return {
+            kind: 'no-manager',
+            why: `the Docker Engine is not a Swarm manager (node state: ${text(swarm['LocalNodeState']) || 'not in a Swarm'})`,
+          }
         const { Nodes: nodes, Managers: managers } = swarm
         // A count that can't be read is not "one node" (prune R46).
         if (typeof nodes !== 'number' || typeof managers !== 'number')
-          return { kind: 'unknown', error: 'the Swarm does not say how many nodes it has' }
+          return { kind: 'unknown', error: 'the Swarm did not report its node count' }
         return { kind: 'manager', clusterId, nodeId: text(swarm['NodeID']), nodes, managers }
       } catch (error) {
         return { kind: 'unknown', error: failureOf(error).text }

@@ -71,7 +71,7 @@ export const objectsOf = <Spec, Shown = SwarmObject<Spec>>(
       try {
         const { body } = await engine.call<unknown>({ method: 'GET', path, query: { filters }, signal })
         const raw = options.listed ? options.listed(body) : body
-        if (!Array.isArray(raw)) return { kind: 'incomplete', why: `the Engine answered no list of ${path.slice(1)}` }
+        if (!Array.isArray(raw)) return { kind: 'incomplete', why: `the Docker Engine did not return a list of ${path.slice(1)}` }
         return { kind: 'complete', objects: raw.map((one: unknown) => read(one)) }
       } catch (error) {
         return { kind: 'incomplete', why: failureOf(error).text }
@@ -95,7 +95,7 @@ export const objectsOf = <Spec, Shown = SwarmObject<Spec>>(
           signal,
         })
         const id = body['ID'] ?? body['Id'] ?? body['Name']
-        return typeof id === 'string' ? { kind: 'created', id } : { kind: 'uncertain', error: 'the Engine named no id' }
+        return typeof id === 'string' ? { kind: 'created', id } : { kind: 'uncertain', error: 'the Docker Engine returned no id' }
       } catch (error) {
         const failure = failureOf(error)
         if (saysTaken(failure)) return { kind: 'taken', why: failure.text }

@@ -53,7 +53,7 @@ export const planFor = (observation: Observation, input: PlanInput): PlannedRele
     notes: [
       ...(records?.doubts.map((doubt) => doubt.why) ?? []),
       // What does not differ as far as can be told.
-      ...plan.entries.flatMap((one) => (one.action === 'unchanged' && one.why !== null ? [`the ${one.kind} ${one.name}: ${one.why}`] : [])),
+      ...plan.entries.flatMap((one) => (one.action === 'unchanged' && one.why !== null ? [`${one.kind} ${one.name}: ${one.why}`] : [])),
     ],
   }
 }
@@ -65,7 +65,7 @@ const driftIn = ({ records, current, newest, observed }: Situation, observation:
   if (input.records === null) return { ...noDrift, state: 'unknown', unknown: ['the records could not be read'] }
   if (records === null || newest === null) return noDrift
   if (current === null || newest.number !== current.number)
-    return { ...noDrift, state: 'unknown', unknown: [`a deploy (revision ${newest.number}) was begun and is not finished`] }
+    return { ...noDrift, state: 'unknown', unknown: [`the deployment of revision ${newest.number} started but has not finished`] }
   const ownKey = current.key.publicKey === input.signer.publicKey
   return driftOf({
     release: records.release,

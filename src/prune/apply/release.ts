@@ -40,7 +40,7 @@ export type ReleaseOutcome =
   /** `lost`: the lease or a race; `unknown`: no answer. What was begun, the next run goes on with. */
   | Exclude<WriteFailure, { kind: 'refused' }>
 
-const leaseLost = { kind: 'lost', why: 'the lease of the controller on the Swarm is not held any more' } as const
+const leaseLost = { kind: 'lost', why: 'the controller lease on the Swarm was lost' } as const
 
 /** One at a time per (Swarm, release). Asks `context.stands()` before every write. */
 export const applyRelease = async (context: RecordsContext, input: ApplyInput): Promise<ReleaseOutcome> => {

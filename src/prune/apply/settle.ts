@@ -63,7 +63,7 @@ const stoppedIn = (releases: readonly Settling[], services: Seen<SeenObject>): E
     const stopped = own.filter((one) => wasRolledBack(one) || one.UpdateStatus?.State === 'paused')
     const [first] = stopped
     if (first === undefined) return []
-    const why = wasRolledBack(first) ? rolledBackText(first) : `the Swarm stopped its update: ${first.UpdateStatus?.Message ?? ''}`
+    const why = wasRolledBack(first) ? rolledBackText(first) : `Swarm stopped the update: ${first.UpdateStatus?.Message ?? ''}`
     return [{ release, services: stopped.map(({ Spec }) => nameIn(Spec)), why }]
   })
 }

@@ -19,7 +19,7 @@ export const whyRefused = ({ plan, records, observed }: Situation, input: PlanIn
   })
   const group = groupOf(input.records, release, input)
   const several =
-    group.length > 1 ? [`${group.map((one) => one.uid).join(' and ')} both are records of ${release}: a person must look at them`] : []
+    group.length > 1 ? [`conflicting records ${group.map((one) => one.uid).join(' and ')} exist for ${release} and need manual review`] : []
   return [
     ...names,
     ...several,
@@ -31,6 +31,6 @@ export const whyRefused = ({ plan, records, observed }: Situation, input: PlanIn
 const whyOfRecords = (records: ReleaseRecords, controllerId: string): string[] => {
   const controller = controllerOf(parseStamp(records.stamp ?? records.head?.state.stamp)?.owner ?? '')
   if (controller !== controllerId)
-    return [`the release ${records.release} is the controller ${controller ?? 'of nobody'}'s: adopt it first`]
-  return records.head === null ? [`the records of ${records.release} have no head: a person must look at ${records.uid}`] : []
+    return [`release ${records.release} belongs to controller ${controller ?? '(unknown)'}: run "leasehold prune adopt" first`]
+  return records.head === null ? [`${records.release} has no head record: ${records.uid} needs manual review`] : []
 }

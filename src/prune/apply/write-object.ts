@@ -39,11 +39,11 @@ const lookUp = async ({
 }: Target): Promise<{ kind: 'ours'; seen: SeenObject } | { kind: 'not'; why: string } | null> => {
   const found = await inspect(context.swarm, kind, name, context.signal)
   if (found.kind === 'absent') return null
-  if (found.kind === 'unknown') return { kind: 'not', why: `whether the ${kind} ${name} was made is not known: ${found.error}` }
+  if (found.kind === 'unknown') return { kind: 'not', why: `cannot tell whether ${kind} ${name} was created: ${found.error}` }
   const { labels } = found
   if (found.name === name && labels[uidLabel] === uid && labels[claimLabel] === claimId(uid, kind, name))
     return { kind: 'ours', seen: found.seen }
-  return { kind: 'not', why: `the ${kind} ${name} is there, and nothing shows that this release made it` }
+  return { kind: 'not', why: `${kind} ${name} already exists, and no record shows that this release created it` }
 }
 
 type Found = { kind: 'present'; name: string; labels: Labels; seen: SeenObject } | { kind: 'absent' } | { kind: 'unknown'; error: string }
@@ -71,20 +71,20 @@ export const makeObject = async (target: Target, spec: NamedSpec | FileSpec): Pr
   if (!context.stands()) return { kind: 'lost' }
   const made = await create(context.swarm, kind, spec, context.signal)
   if (made.kind === 'created') return done(made.id, 'created')
-  if (made.kind === 'rejected') return failed(`the Swarm does not take the ${kind} ${name}: ${made.why}`)
+  if (made.kind === 'rejected') return failed(`Swarm rejected ${kind} ${name}: ${made.why}`)
   const there = await lookUp(target)
   if (there?.kind === 'ours') return done(there.seen.ID, 'created')
   if (there?.kind === 'not') return failed(there.why)
-  return failed(made.kind === 'uncertain' ? `the ${kind} ${name} was not made: ${made.error}` : `the ${kind} ${name}: ${made.why}`)
+  return failed(made.kind === 'uncertain' ? `failed to create ${kind} ${name}: ${made.error}` : `${kind} ${name}: ${made.why}`)
 }
 
 /** Of a config or secret only its labels; that of a content stays what it was made with. */
 export const relabelObject = async (target: Target, entry: PlanEntry, labels: Labels): Promise<ObjectOutcome> => {
   const { context, kind, name } = target
-  if (kind !== 'config' && kind !== 'secret') return failed(`a ${kind} has no labels that could be changed`)
+  if (kind !== 'config' && kind !== 'secret') return failed(`the labels of a ${kind} cannot be updated`)
   const id = entry.id ?? ''
   const now = await context.swarm[places[kind]].inspect(id, context)
-  if (now.kind !== 'present') return failed(`the ${kind} ${name} is not there any more, or can not be read`)
+  if (now.kind !== 'present') return failed(`${kind} ${name} no longer exists or cannot be read`)
   const { [contentLabel]: _, ...rest } = labels
   const content = now.object.labels[contentLabel]
   const wanted = content === undefined ? rest : { ...rest, [contentLabel]: content }
@@ -95,7 +95,7 @@ export const relabelObject = async (target: Target, entry: PlanEntry, labels: La
   if (updated.kind === 'updated') return done(id, 'updated')
   const after = await context.swarm[places[kind]].inspect(id, context)
   if (after.kind === 'present' && sameLabels(after.object.labels, wanted)) return done(id, 'updated')
-  return failed(`the labels of the ${kind} ${name} were not changed: ${updateText(updated)}`)
+  return failed(`failed to update the labels of ${kind} ${name}: ${updateText(updated)}`)
 }
 
 const sameLabels = (a: Labels, b: Labels): boolean =>
@@ -104,11 +104,11 @@ const sameLabels = (a: Labels, b: Labels): boolean =>
 const updateText = (outcome: UpdateOutcome): string => {
   switch (outcome.kind) {
     case 'updated':
-      return 'it was'
+      return 'updated'
     case 'stale':
-      return 'somebody else changed it meanwhile'
+      return 'it was modified concurrently'
     case 'absent':
-      return 'it is not there any more'
+      return 'it no longer exists'
     case 'rejected':
       return outcome.why
     case 'uncertain':
@@ -136,13 +136,14 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
   let version = entry.version
   for (let left = update.tries; ; left--) {
     const now = await context.swarm.services.inspect(id, context)
-    if (now.kind !== 'present') return failed(`the service ${name} is not there any more, or can not be read`)
-    if (now.object.labels[uidLabel] !== uid) return failed(`the service ${name} does not carry our label any more: it is not changed`)
+    if (now.kind !== 'present') return failed(`service ${name} no longer exists or cannot be read`)
+    if (now.object.labels[uidLabel] !== uid)
+      return failed(`service ${name} was not updated because it no longer has this release's ownership label`)
     const seen = seenService(now.object)
     const current = seen.Version?.Index ?? null
     if (current !== version) {
-      if (left === 0 && update.tries === 0) return failed(`the service ${name} is not as it was when this plan was approved`)
-      notes.push(`the service ${name} was changed by other hands while it was written: it was read again`)
+      if (left === 0 && update.tries === 0) return failed(`service ${name} changed after this plan was approved`)
+      notes.push(`service ${name} was modified concurrently during the update and was read again`)
       version = current
     }
     if (serviceChanges(seen.Spec, update.spec as JsonMap, update.networkName).length === 0) return done(id, null, notes)
@@ -154,9 +155,9 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
       const after = await context.swarm.services.inspect(id, context)
       const took =
         after.kind === 'present' && serviceChanges(seenService(after.object).Spec, update.spec as JsonMap, update.networkName).length === 0
-      return took ? done(id, 'updated', notes) : failed(`whether the service ${name} was changed is not known: ${outcome.error}`)
+      return took ? done(id, 'updated', notes) : failed(`cannot tell whether service ${name} was updated: ${outcome.error}`)
     }
-    if (outcome.kind !== 'stale' || left <= 0) return failed(`the service ${name} was not changed: ${updateText(outcome)}`)
+    if (outcome.kind !== 'stale' || left <= 0) return failed(`failed to update service ${name}: ${updateText(outcome)}`)
   }
 }
 

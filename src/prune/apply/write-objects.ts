@@ -45,12 +45,11 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
     const entry = planned.get(`${kind} ${name}`)
     const target: Target = { context, uid, kind, name }
     // All else was refused before anything began.
-    if (entry === undefined) return { kind: 'failed', error: `the plan says nothing of the ${kind} ${name}` }
+    if (entry === undefined) return { kind: 'failed', error: `the plan has no entry for ${kind} ${name}` }
     if (entry.action === 'unchanged' || entry.action === 'rolled-back' || !writing.writing)
       return { kind: 'done', id: entry.id ?? '', did: null, notes: [] }
     if (entry.action === 'create') return makeObject(target, make())
-    if (entry.action !== 'update')
-      return { kind: 'failed', error: `nothing can be done with the ${kind} ${name}: ${entry.why ?? entry.action}` }
+    if (entry.action !== 'update') return { kind: 'failed', error: `cannot apply ${kind} ${name}: ${entry.why ?? entry.action}` }
     return kind === 'service'
       ? updateService(target, entry, updateOf(writing, name, make() as NamedSpec))
       : relabelObject(target, entry, labels)

@@ -48,14 +48,13 @@ export const adoptFromController = async (
 ): Promise<Adopted> => {
   mayChangeControllers(actor)
   if (from === context.controllerId) throw new LeaseholdError('bad_request', `"${from}" is this controller's own id`)
-  if (!context.stands())
-    throw new LeaseholdError('not_ready', `this controller does not hold its own lease on the Swarm: nothing is adopted`)
+  if (!context.stands()) throw new LeaseholdError('not_ready', 'cannot adopt releases: this controller does not own its lease on the Swarm')
   const loaded = await loadRecords(context)
-  if (loaded.kind !== 'read') throw new LeaseholdError('not_ready', `the records on the Swarm can't be read: ${loaded.error}`)
+  if (loaded.kind !== 'read') throw new LeaseholdError('not_ready', `cannot read the records on the Swarm: ${loaded.error}`)
   const registration = loaded.records.controllers.find((one) => one.body.controllerId === from)
   const theirs = loaded.records.releases.filter((one) => headController(one) === from)
   if (registration === undefined && theirs.length === 0)
-    throw new LeaseholdError('not_found', `no controller "${from}" has anything on this Swarm`)
+    throw new LeaseholdError('not_found', `controller "${from}" has no records on this Swarm`)
   await store.write(async (tx) => {
     for (const publicKey of registration ? keysOf(registration) : [])
       await addControllerKey(tx, {
@@ -90,7 +89,7 @@ const moveRelease = async (context: RecordsContext, one: ReleaseRecords, from: s
   const source = currentOf(one.revisions) ?? newest
   const application = applicationOf(parseStamp(one.head?.state.stamp)?.owner ?? '', from)
   if (one.head === null || source === null || newest === null || application === null)
-    return { kind: 'refused', why: `${one.release} is of no application of ${from}` }
+    return { kind: 'refused', why: `${one.release} does not belong to an application of ${from}` }
   const owner = ownerId(context.controllerId, application)
   const { manifest, commit, wave } = source.body
   const intent = { owner, manifest, commit, wave, claims: source.body.claims.filter(({ id }) => Object.hasOwn(source.objects, id)) }

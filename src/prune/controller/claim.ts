@@ -63,14 +63,14 @@ export const claimRelease = async (
 ): Promise<Claimed> => {
   mayChangeControllers(actor)
   const { application, release, fingerprint, reason } = claim
-  if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: say why')
+  if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: must not be empty')
   const loaded = await loadRecords(context)
-  if (loaded.kind !== 'read') throw new LeaseholdError('not_ready', `the records on the Swarm can't be read: ${loaded.error}`)
+  if (loaded.kind !== 'read') throw new LeaseholdError('not_ready', `cannot read the records on the Swarm: ${loaded.error}`)
   const found = foundIn(loaded.records, claim)
   const { controllerId, clusterId } = context
   const why = whyNoClaim({ application, release, declared, found, controllerId, fingerprint })
   if (why !== null || found === null)
-    throw new LeaseholdError(why?.kind === 'changed' ? 'records_changed' : 'bad_request', `${why?.why ?? ''}; nothing was done`)
+    throw new LeaseholdError(why?.kind === 'changed' ? 'records_changed' : 'bad_request', `${why?.why ?? ''}; nothing was changed`)
   const { uid } = found.one
   const revisions = found.revisions.map(({ number }) => number)
   await store.write((tx) =>
@@ -84,11 +84,11 @@ export const claimRelease = async (
   // Oldest first: until the current one has its stamp, the release is nobody's.
   for (const revision of found.revisions) {
     const stamped = await restampRevision(context, revision)
-    if (stamped.kind === 'lost') throw new LeaseholdError('records_changed', `${stamped.why}: look at the status again`)
+    if (stamped.kind === 'lost') throw new LeaseholdError('records_changed', `${stamped.why}: check "leasehold prune status" again`)
     if (stamped.kind !== 'done')
       throw new LeaseholdError(
         'not_ready',
-        `the revision ${revision.number} of ${release} was not stamped: ${'why' in stamped ? stamped.why : stamped.error}`,
+        `failed to restore the ownership labels of revision ${revision.number} of ${release}: ${'why' in stamped ? stamped.why : stamped.error}`,
       )
   }
   return { uid, revisions }

@@ -35,14 +35,14 @@ export const reclaimController = async (
   const { controllerId, signer, instanceUid } = identity
   const seen = await lookUp(swarm, clusterId, controllerId, signal)
   if (seen.kind === 'absent')
-    throw new LeaseholdError('not_found', `no controller "${controllerId}" is registered on this Swarm: it needs no reclaim`)
+    throw new LeaseholdError('not_found', `controller "${controllerId}" is not registered on this Swarm, so there is nothing to reclaim`)
   if (seen.kind !== 'read') throw new LeaseholdError('bad_request', seen.why)
   const { registration } = seen
   const holder = ownerOf(registration)
   if (holder.publicKey === signer.publicKey)
-    throw new LeaseholdError('already_exists', `the controller id "${controllerId}" is this installation's already`)
+    throw new LeaseholdError('already_exists', `this installation already owns the controller id "${controllerId}"`)
   if (holder.instanceUid !== instance)
-    throw new LeaseholdError('bad_request', `${rivalText(rivalOf(registration))}, and not by ${instance}: nothing was done`)
+    throw new LeaseholdError('bad_request', `${rivalText(rivalOf(registration))}; the owner is not ${instance}, so nothing was changed`)
   const epoch = registration.epoch + 1
   const fresh = { epoch, instanceUid, publicKey: signer.publicKey }
   const reclaim = { ...fresh, signature: signer.sign(reclaimText(registration.body, fresh)) }
@@ -76,6 +76,6 @@ export const reclaimController = async (
   if (again.kind === 'read' && ownerOf(again.registration).publicKey === signer.publicKey) return { epoch: again.registration.epoch }
   throw new LeaseholdError(
     'removal_changed',
-    `the registration of "${controllerId}" changed meanwhile, so its holder lives: nothing was taken`,
+    `the controller id was not reclaimed: the registration of "${controllerId}" just changed, so its owner is still running`,
   )
 }

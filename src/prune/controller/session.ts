@@ -58,8 +58,7 @@ export const lookUp = async (
   try {
     return { kind: 'read', registration: readRegistration(found.object, clusterId) }
   } catch (error) {
-    if (error instanceof PoisonError)
-      return { kind: 'unreadable', why: `the registration ${found.object.name} can't be read: ${error.message}` }
+    if (error instanceof PoisonError) return { kind: 'unreadable', why: `cannot read registration ${found.object.name}: ${error.message}` }
     throw error
   }
 }
@@ -72,7 +71,7 @@ export const createController = (options: ControllerOptions): ControllerSession 
   const { store, swarm, clusterId, identity, nonce, monotonic, signal } = options
   const ttlMs = options.ttlMs ?? leaseTtlMs
   const key = { cluster_id: clusterId, controller_id: identity.controllerId }
-  let standing: Standing = report('no-answer', 'the Swarm was not asked yet')
+  let standing: Standing = report('no-answer', 'the Swarm has not been contacted yet')
   let observed: Observation | null = null
   let renewedMs: number | null = null
   let locked: ControllerLeaseRow | null = null
@@ -123,19 +122,24 @@ export const createController = (options: ControllerOptions): ControllerSession 
       seen = await lookUp(swarm, clusterId, identity.controllerId, signal)
       if (seen.kind === 'read' && seen.registration.holder === nonce && seen.registration.beat === 1) renewedMs = sentMs
       else if (seen.kind === 'absent')
-        return report('refused', `the Swarm keeps no registration of the controller ${identity.controllerId}`)
+        return report('refused', `the Swarm did not keep the registration of controller ${identity.controllerId}`)
     }
     if (seen.kind === 'unknown') return report('no-answer', seen.why)
     const verdict = judgeRegistration(seen, mine)
     switch (verdict.kind) {
       case 'unregistered':
-        return report('no-answer', 'the registration is not there any more')
+        return report('no-answer', 'the registration no longer exists')
       case 'unreadable':
         return report('unreadable-registration', verdict.why)
       case 'another':
         return { mode: 'report', code: 'another-controller', why: rivalText(verdict.rival), rival: verdict.rival }
       case 'given-away':
-        return { mode: 'report', code: 'given-away', why: `${rivalText(verdict.rival)}: it was taken from this one`, rival: verdict.rival }
+        return {
+          mode: 'report',
+          code: 'given-away',
+          why: `${rivalText(verdict.rival)}: it was reclaimed from this installation`,
+          rival: verdict.rival,
+        }
       case 'ours':
         return atWork(row, verdict.registration, verdict.appSetChanged)
     }
@@ -148,10 +152,11 @@ export const createController = (options: ControllerOptions): ControllerSession 
     if (step.kind === 'stand-by')
       return report(
         'standing-by',
-        `another process with the same key is at work; it may be taken over in ${Math.ceil(step.leftMs / 1000)} s if it says nothing`,
+        `another process with the same key is active; takeover is possible in ${Math.ceil(step.leftMs / 1000)} s if it sends no heartbeat`,
       )
     return (
-      (await write(row, registration, step.epoch, appSetChanged)) ?? report('standing-by', 'another process with the same key was faster')
+      (await write(row, registration, step.epoch, appSetChanged)) ??
+      report('standing-by', 'another process with the same key acquired the lease first')
     )
   }
 
@@ -160,7 +165,7 @@ export const createController = (options: ControllerOptions): ControllerSession 
     async tick() {
       const until = ttlMs / 2
       locked = await store.write((tx) => lockControllerLease(tx, key, options.replicaId, tx.now + until))
-      standing = locked === null ? report('standing-by', 'another replica of this installation is at work') : await withRow(locked)
+      standing = locked === null ? report('standing-by', 'another replica of this installation is active') : await withRow(locked)
       if (standing.mode === 'report') renewedMs = null
       return standing
     },
@@ -171,7 +176,7 @@ export const createController = (options: ControllerOptions): ControllerSession 
     },
     async close() {
       renewedMs = null
-      standing = report('standing-by', 'it has ended')
+      standing = report('standing-by', 'the controller has stopped')
       const row = locked
       if (row !== null) await store.write((tx) => unlockControllerLease(tx, row))
     },

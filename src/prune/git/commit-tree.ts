@@ -36,23 +36,23 @@ export const commitTree = (
 ): FileTree => {
   const read = async (path: string, links: number): Promise<FileResult> => {
     const inside = joinPath('', path)
-    if (inside === null || inside === '') return refuse('the path leads out of the repository')
+    if (inside === null || inside === '') return refuse('the path points outside the repository')
     const parts = inside.split('/')
     for (let length = 1; length <= parts.length; length += 1) {
       const at = parts.slice(0, length).join('/')
       const entry = entries.get(at)
-      if (entry?.mode === submodule) return refuse('it is in a submodule, and these are not fetched')
+      if (entry?.mode === submodule) return refuse('the file is in a submodule, and submodules are not fetched')
       if (entry?.mode !== link) continue
-      if (links >= mostLinks) return refuse('its links go round in a circle')
+      if (links >= mostLinks) return refuse('symlink loop')
       const found = entry.bytes > 4096 ? null : await blob(entry.object)
-      if (!found?.ok) return refuse(found ? found.message : 'a link of it is too long')
+      if (!found?.ok) return refuse(found ? found.message : 'a symlink target is too long')
       const target = joinPath(folderOf(at), textOf(found.stdout) ?? '\0')
-      if (target === null) return refuse('a link leads out of the repository')
+      if (target === null) return refuse('a symlink points outside the repository')
       return await read([target, ...parts.slice(length)].join('/'), links + 1)
     }
     const entry = entries.get(inside)
-    if (!entry) return refuse('there is no such file')
-    if (entry.bytes > mostFileBytes) return refuse(`it is larger than ${mostFileBytes / 1024 / 1024} MiB`)
+    if (!entry) return refuse('file not found')
+    if (entry.bytes > mostFileBytes) return refuse(`the file is larger than ${mostFileBytes / 1024 / 1024} MiB`)
     const found = await blob(entry.object)
     return found.ok ? { ok: true, bytes: found.stdout } : refuse(found.message)
   }

@@ -28,12 +28,12 @@ export const parseCredentials = (text: string): CredentialsResult => {
     if (line === '' || line.startsWith('#')) continue
     const url = URL.canParse(line) ? new URL(line) : null
     if (url?.protocol !== 'https:' || url.password === '') {
-      return { ok: false, line: index + 1, message: 'it must be https://user:password@host, or the same with a path' }
+      return { ok: false, line: index + 1, message: 'expected https://user:password@host, optionally with a path' }
     }
     const credential = decoded(url)
-    if (credential === null) return { ok: false, line: index + 1, message: 'it is not percent-encoded: write a "%" as "%25"' }
+    if (credential === null) return { ok: false, line: index + 1, message: 'invalid percent-encoding: write "%" as "%25"' }
     if (/[\r\n\0]/.test(credential.username + credential.password))
-      return { ok: false, line: index + 1, message: 'it has a line break in it' }
+      return { ok: false, line: index + 1, message: 'the credential contains a line break' }
     lines.push({ origin: url.origin, path: url.pathname.replace(/\/$/, ''), credential })
   }
   return { ok: true, lines }

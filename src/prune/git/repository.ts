@@ -85,9 +85,9 @@ export const openRepository = (options: RepositoryOptions): Repository => {
     const fetched = await remote(['fetch', ...flags, '--', url, `${wanted}:${kept}`], signal)
     if (!fetched.ok) return fetched
     const commit = await commitOf(kept)
-    if (commit === null) return refuse(`${revision} is no commit`)
+    if (commit === null) return refuse(`${revision} is not a commit`)
     return wholeId.test(revision) && commit !== revision
-      ? refuse(`the repository gave ${commit} for ${revision}`)
+      ? refuse(`the repository returned ${commit} for ${revision}`)
       : { ok: true, commit, fetched: true }
   }
 
@@ -100,7 +100,7 @@ export const openRepository = (options: RepositoryOptions): Repository => {
     if (!pinned.ok) return pinned
     const listed = await local(['ls-tree', '-r', '-l', '-z', '--full-tree', pinned.commit])
     const entries = listed.ok ? parseTree(listed.stdout.toString()) : null
-    if (!listed.ok || entries === null) return refuse(listed.ok ? 'its list of files can not be read' : listed.message)
+    if (!listed.ok || entries === null) return refuse(listed.ok ? 'cannot list the files of the commit' : listed.message)
     const tree = commitTree(`${url}@${pinned.commit.slice(0, 12)}`, entries, (object) => local(['cat-file', 'blob', object]))
     return { ok: true, commit: pinned.commit, tree, fetched: pinned.fetched }
   }
@@ -128,7 +128,7 @@ const chosen = (listing: string, revision: string): { ok: true; name: string; co
   )
   const found = namesOf(revision).filter((one) => ids.has(one))
   const [name] = found
-  if (name === undefined) return refuse(`it has no branch or tag ${revision}`)
-  if (found.length > 1) return refuse(`${revision} is a branch and a tag: write ${found.join(' or ')}`)
+  if (name === undefined) return refuse(`the repository has no branch or tag ${revision}`)
+  if (found.length > 1) return refuse(`${revision} is both a branch and a tag: use ${found.join(' or ')}`)
   return { ok: true, name, commit: ids.get(`${name}^{}`) ?? (ids.get(name) as string) }
 }

@@ -113,13 +113,13 @@ export const runGit = (call: GitCall): Promise<GitOutcome> =>
         // It has ended by itself meanwhile.
       }
     }
-    const timer = setTimeout(() => end(`git did not end within ${limits.timeoutMs / 1000} s`), limits.timeoutMs)
+    const timer = setTimeout(() => end(`git timed out after ${limits.timeoutMs / 1000} s`), limits.timeoutMs)
     const stop = (): void => end('stopped')
     call.signal?.addEventListener('abort', stop, { once: true })
     if (call.signal?.aborted) stop()
     child.stdout.on('data', (part: Buffer) => {
       size += part.length
-      if (size > mostOutput) end('git said too much')
+      if (size > mostOutput) end('git output exceeded the size limit')
       else output.push(part)
     })
     child.stderr.setEncoding('utf8').on('data', (part: string) => void (errors = `${errors}${part}`.slice(0, mostErrors)))
@@ -128,7 +128,7 @@ export const runGit = (call: GitCall): Promise<GitOutcome> =>
       call.signal?.removeEventListener('abort', stop)
       resolve(outcome)
     }
-    child.on('error', (error) => finish({ ok: false, message: `git can't be started: ${error.message}` }))
+    child.on('error', (error) => finish({ ok: false, message: `cannot start git: ${error.message}` }))
     child.on('close', (code) => {
       if (ended !== null) finish({ ok: false, message: ended })
       else if (code === 0) finish({ ok: true, stdout: Buffer.concat(output) })
@@ -137,12 +137,12 @@ export const runGit = (call: GitCall): Promise<GitOutcome> =>
   })
 
 const explain = (errors: string, code: number | null, limits: GitLimits, credential: GitCall['credential']): string => {
-  if (/File too large/.test(errors)) return `it is larger than ${Math.round(limits.mostBytes / 1024 / 1024)} MiB`
+  if (/File too large/.test(errors)) return `the repository is larger than ${Math.round(limits.mostBytes / 1024 / 1024)} MiB`
   if (/could not read Username|Authentication failed|401/.test(errors)) {
-    return credential ? 'the credential for it is not accepted' : 'it needs a credential, or is not there'
+    return credential ? 'the repository rejected the credential' : 'the repository requires a credential or does not exist'
   }
-  if (/transport '\w*' not allowed/.test(errors)) return 'it is not to be reached over an allowed protocol'
+  if (/transport '\w*' not allowed/.test(errors)) return 'the repository cannot be reached over an allowed protocol'
   const line = errors.split('\n').find((one) => /^(?:fatal|error):/.test(one)) ?? errors.split('\n').find((one) => one.trim() !== '')
-  const plain = redact((line ?? `git ended with ${code ?? 'a signal'}`).replace(/[\p{Cc}\s]+/gu, ' ').trim())
+  const plain = redact((line ?? `git exited with ${code ?? 'a signal'}`).replace(/[\p{Cc}\s]+/gu, ' ').trim())
   return plain.length > 300 ? `${plain.slice(0, 300)}…` : plain
 }

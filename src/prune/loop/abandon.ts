@@ -41,15 +41,15 @@ export const requireOwnedSwarms = async (
   const refused = owned.filter((one) => standing(one) === 'dropped' && !isNamed(one))
   if (refused.length > 0) {
     const silent = swarms.views().filter((one) => one.clusterId === null)
-    const doubts = silent.map(({ name, error }) => `"${name}" may be that Swarm, but does not answer: ${error}`)
+    const doubts = silent.map(({ name, error }) => `"${name}" may be that Swarm, but is unreachable: ${error}`)
     throw new PruneSettingsError([...refused.map(strandedText), ...doubts].join('; '))
   }
   const leaving = owned.filter((one) => standing(one) !== 'kept' && isNamed(one))
   for (const one of leaving) {
     await store.write((tx) => abandon(tx, controllerId, one))
-    log.warn({ swarm: one.clusterId, releases: one.releases }, 'the Swarm is abandoned: its releases stay as they are')
+    log.warn({ swarm: one.clusterId, releases: one.releases }, 'Swarm abandoned; its releases are left unchanged')
   }
   for (const word of abandoned)
     if (!leaving.some(({ name, clusterId }) => word === name || word === clusterId))
-      log.warn({ swarm: word }, '--abandon does nothing: that Swarm is still in the settings, or no release is known there')
+      log.warn({ swarm: word }, '--abandon has no effect: that Swarm is still configured or has no known releases')
 }

@@ -41,13 +41,13 @@ export const createControllerWords = (context: LoopContext, swarms: Swarms, hold
     mayChangeControllers(actor)
     const found = await swarms.find(swarm)
     if (found.kind === 'found') return found.place
-    throw new LeaseholdError('not_ready', `the Swarm can't be asked: ${found.why}`)
+    throw new LeaseholdError('not_ready', `cannot reach the Swarm: ${found.why}`)
   }
 
   const writing = async (place: SwarmPlace, what: string): Promise<RecordsContext> => {
     const writer = await swarms.writer(place, holds, signal)
     if (writer.kind !== 'may-not') return writer.context
-    throw new LeaseholdError('not_ready', `nothing is ${what} by a process that may not write on the Swarm: ${writer.why}`)
+    throw new LeaseholdError('not_ready', `nothing was ${what}, because this process may not write to the Swarm: ${writer.why}`)
   }
 
   return {
@@ -66,7 +66,7 @@ export const createControllerWords = (context: LoopContext, swarms: Swarms, hold
       mayChangeControllers(actor)
       const row = await store.read((session) => applicationRow(session, context.controllerId, word.application))
       if (row === undefined || row.state === 'draining')
-        throw new LeaseholdError('not_found', `no application "${word.application}" is in the app set`)
+        throw new LeaseholdError('not_found', `application "${word.application}" is not in the app set`)
       const { swarm } = JSON.parse(row.spec) as Application
       const place = await placeOf(actor, swarm)
       const records = await writing(place, 'claimed')

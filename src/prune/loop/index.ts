@@ -42,7 +42,7 @@ const tickMs = 1000
 const linesOf = (text: string | null) => {
   if (text === null) return []
   const parsed = parseCredentials(text)
-  if (!parsed.ok) throw new PruneSettingsError(`the file of credentials for repositories, line ${parsed.line}: ${parsed.message}`)
+  if (!parsed.ok) throw new PruneSettingsError(`repository credentials file, line ${parsed.line}: ${parsed.message}`)
   return parsed.lines
 }
 
@@ -88,7 +88,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
     async start() {
       if (appSet.mode === 'file') {
         const loaded = await loadAppSet(placeOf(appSet, sources))
-        if (!loaded.ok) throw new PruneSettingsError(`the app set can't be read: ${loaded.faults.map(faultLine).join('; ')}`)
+        if (!loaded.ok) throw new PruneSettingsError(`cannot read the app set: ${loaded.faults.map(faultLine).join('; ')}`)
       }
       timer = setInterval(() => void loop.tick(), tickMs)
       void loop.tick()
@@ -96,7 +96,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
     async stop(graceMs = 10_000) {
       clearInterval(timer)
       await loop.stop(graceMs)
-      ended.abort(new Error('the process ends'))
+      ended.abort(new Error('the process is shutting down'))
     },
   }
 }

@@ -135,7 +135,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       // One of its name that came meanwhile begins now.
       await follow()
     }
-    void background(`the application ${name} could not be ended`, left())
+    void background(`failed to stop reconciling application ${name}`, left())
   }
 
   let following: Promise<void> = Promise.resolve()
@@ -198,14 +198,14 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
 
   const beginLoad = (now: number): Promise<void> => {
     loadAt = now + intervalMs
-    loading ??= background('the app set could not be followed', load(now)).finally(() => (loading = null))
+    loading ??= background('failed to reconcile the app set', load(now)).finally(() => (loading = null))
     return loading
   }
 
   const lookAround = async (): Promise<void> => {
     const { faults } = keeper.view()
     // What could not be read wants nothing, and looks like what declares nothing (prune R18, R20).
-    const doubt = faults.length === 0 ? null : 'what is in the place of the app set does not load'
+    const doubt = faults.length === 0 ? null : 'the current app set failed to load'
     leftovers = await Promise.all(
       swarms.places().map(async ({ name, clusterId, looks }) => {
         const look = await looks.within(leftoversMs)
@@ -217,7 +217,9 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
 
   const begin = (entry: Entry): void => {
     entry.hurry = new AbortController()
-    const pass = background(`a pass of ${entry.application.name} broke`, runPass(passContext, entry)).finally(() => (entry.running = null))
+    const pass = background(`the reconciliation of ${entry.application.name} failed unexpectedly`, runPass(passContext, entry)).finally(
+      () => (entry.running = null),
+    )
     entry.running = pass
   }
 
@@ -247,7 +249,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       entry.request = request
       if (request === null || request === before || request === entry.heldRequest) continue
       entry.dueAt = Math.min(entry.dueAt, now)
-      if (entry.running !== null) entry.hurry.abort(new Error('a sync was asked for'))
+      if (entry.running !== null) entry.hurry.abort(new Error('a sync was requested'))
     }
   }
 
@@ -274,7 +276,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
 
   const tickOnce = async (): Promise<void> => {
     const holding = await holder.tick()
-    if (worked && !holding) await letGo('another process works for this controller id now')
+    if (worked && !holding) await letGo('another process is now active for this controller id')
     if (holding && !worked) loadAt = lookAt = 0
     worked = holding
     swarms.tick(holding)
@@ -292,9 +294,9 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     swept = targets
     if (now >= lookAt && looking === null && loading === null && appSet !== null && swarms.places().length > 0) {
       lookAt = now + leftoversMs
-      looking = background('what is left over could not be looked at', lookAround()).finally(() => (looking = null))
+      looking = background('failed to check for leftover resources', lookAround()).finally(() => (looking = null))
     }
-    if (keeper.view().triedAt !== null) for (const sweep of sweeper.tick(now)) void background('a sweep of a Swarm broke', sweep)
+    if (keeper.view().triedAt !== null) for (const sweep of sweeper.tick(now)) void background('a Swarm sweep failed unexpectedly', sweep)
     await show(now)
   }
 
@@ -304,7 +306,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     awake = false
     if (stopped) return Promise.resolve()
     ticking ??= tickOnce()
-      .catch((error: unknown) => log.error({ error: errorText(error) }, 'applications could not be looked after'))
+      .catch((error: unknown) => log.error({ error: errorText(error) }, 'failed to reconcile applications'))
       .finally(() => (ticking = null))
     return ticking
   }
@@ -327,13 +329,13 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     async stop(graceMs) {
       stopped = true
       // Waits end at once; what is being written is let finish.
-      for (const entry of entries.values()) entry.hurry.abort(new Error('the process ends'))
+      for (const entry of entries.values()) entry.hurry.abort(new Error('the process is shutting down'))
       const grace = Promise.withResolvers<void>()
       const timer = setTimeout(grace.resolve, graceMs)
       await Promise.race([ended(), grace.promise])
       clearTimeout(timer)
-      for (const entry of entries.values()) entry.abort.abort(new Error('the process ends'))
-      sweeper.letGo('the process ends')
+      for (const entry of entries.values()) entry.abort.abort(new Error('the process is shutting down'))
+      sweeper.letGo('the process is shutting down')
       sources.stop()
       await swarms.leave()
       await holder.leave()

@@ -109,15 +109,15 @@ const outcomeEnd = (outcome: WavesOutcome): End => {
     case 'applied':
       return { outcome: 'applied', text: outcome.said.join('; '), failed: false }
     case 'unchanged':
-      return { outcome: 'unchanged', text: outcome.said.join('; ') || 'there was nothing to write', failed: false }
+      return { outcome: 'unchanged', text: outcome.said.join('; ') || 'no changes to apply', failed: false }
     case 'changed':
-      return { outcome: 'changed', text: 'the Swarm changed after this was planned: nothing was written', failed: false, again: true }
+      return { outcome: 'changed', text: 'the Swarm changed after planning; nothing was applied', failed: false, again: true }
     case 'refused':
       return { outcome: 'refused', text: outcome.why, failed: true }
     case 'failed':
       return { outcome: 'failed', text: [...outcome.said, outcome.error].join('; '), failed: true }
     case 'hurried':
-      return { outcome: 'failed', text: 'something newer was asked for while it waited', failed: false, held: true, again: true }
+      return { outcome: 'failed', text: 'superseded by a newer request while queued', failed: false, held: true, again: true }
   }
 }
 
@@ -226,7 +226,7 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
   }
   const found = swarms.found(application.swarm)
   if (found.kind === 'unknown')
-    return fail(application.swarm === '' ? `the Swarm: ${found.why}` : `the Swarm ${application.swarm}: ${found.why}`, null)
+    return fail(application.swarm === '' ? `the Swarm: ${found.why}` : `Swarm ${application.swarm}: ${found.why}`, null)
   const { place } = found
   const around = () => ({
     clusterId: place.clusterId,
@@ -265,18 +265,18 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
   })
   switch (decision.kind) {
     case 'nothing':
-      return { end: { outcome: 'unchanged', text: 'there was nothing to write', failed: false }, synced: planned.sync === 'synced' }
+      return { end: { outcome: 'unchanged', text: 'no changes to apply', failed: false }, synced: planned.sync === 'synced' }
     case 'wait-for-person':
       return { end: { outcome: 'unchanged', text: '', failed: false }, synced: false }
     case 'unknown':
       return { end: { outcome: 'failed', text: unknownText(planned), failed: true }, synced: false }
     case 'changed':
-      return { end: { outcome: 'changed', text: `the plan is ${planned.hash} now: nothing was written`, failed: false }, synced: false }
+      return { end: { outcome: 'changed', text: `the plan changed to ${planned.hash}; nothing was applied`, failed: false }, synced: false }
     case 'refused':
       return { end: { outcome: 'refused', text: decision.why.join('; '), failed: true }, synced: false }
     case 'barred': {
       const soon = writer.kind === 'may-not' && writer.soon
-      const text = `nothing is written on the Swarm: ${decision.why}`
+      const text = `cannot write to the Swarm: ${decision.why}`
       return { end: { outcome: 'refused', text, failed: false, ...(soon && { held: true }) }, synced: false }
     }
     case 'apply':
@@ -295,7 +295,7 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
   const confirmed = planApplication(application, rendered.rendered, await place.looks.within(0), around())
   await record(context, entry, { ...entry.shown, ...planShown(specHash, confirmed, await loop.store.now()), waitsForPerson: false })
   if (outcome.kind === 'applied' && confirmed.sync !== 'synced') {
-    const text = `${end.text}; and the plan after it is not empty`
+    const text = `${end.text}; changes are still pending after the sync`
     return { end: { outcome: 'failed', text, failed: true }, synced: false }
   }
   return { end, synced: outcome.kind === 'applied' || outcome.kind === 'unchanged' }
@@ -303,7 +303,7 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
 
 const unknownText = ({ parts }: PlannedApplication): string => {
   const why = parts.flatMap(({ planned }) => [...planned.plan.unknown.map((one) => one.why), ...planned.drift.unknown])
-  return `what is on the Swarm could not be read whole: ${[...new Set(why)].join('; ') || 'its records did not come'}`
+  return `the Swarm state could not be read completely: ${[...new Set(why)].join('; ') || 'its records were not returned'}`
 }
 
 /** Whatever it throws is that pass's error and nobody else's (prune 2.1). @returns when the pass has ended and its end is written, or another process works */
@@ -313,7 +313,10 @@ export const runPass = async (context: PassContext, entry: Entry): Promise<void>
   try {
     const { end, synced: now } = await steps(context, entry, asked).catch((error: unknown): { end: End; synced: false } => {
       if (error instanceof HoldLostError || entry.abort.signal.aborted) throw error
-      context.loop.log.error({ application: entry.application.name, error: errorText(error) }, 'a pass of an application broke')
+      context.loop.log.error(
+        { application: entry.application.name, error: errorText(error) },
+        'an application reconciliation failed unexpectedly',
+      )
       // What the pass before found out is not known of this one.
       entry.shown = { ...entry.shown, resolved: null }
       return { end: { outcome: 'failed', text: errorText(error), failed: true }, synced: false }
@@ -323,7 +326,10 @@ export const runPass = async (context: PassContext, entry: Entry): Promise<void>
   } catch (error) {
     if (error instanceof HoldLostError || entry.abort.signal.aborted) return
     // Not even its end could be written: the database does not answer. It is tried again when that does.
-    context.loop.log.error({ application: entry.application.name, error: errorText(error) }, 'the end of a pass could not be written')
+    context.loop.log.error(
+      { application: entry.application.name, error: errorText(error) },
+      'failed to record the result of a reconciliation',
+    )
     entry.dueAt += nextPassMs(entry.application.syncPolicy.intervalMs, 1)
   }
 }

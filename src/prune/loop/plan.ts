@@ -46,7 +46,7 @@ export interface PlanAround {
 
 const unclaimedNote = (application: string, release: string): Note => ({
   code: 'declared-but-unclaimed',
-  text: `its current revision carries no stamp, so it is nobody's until a person claims it: "leasehold prune claim ${application} ${release}"`,
+  text: `its current revision has no ownership labels; claim it with "leasehold prune claim ${application} ${release}"`,
 })
 
 export const planApplication = (application: Application, rendered: Rendered, look: Look, around: PlanAround): PlannedApplication => {
@@ -67,7 +67,7 @@ export const planApplication = (application: Application, rendered: Rendered, lo
     const claimed =
       rivals === undefined
         ? []
-        : [`the applications ${rivals.applications.join(' and ')} both declare the release ${one.entry.name}: neither gets it`]
+        : [`applications ${rivals.applications.join(' and ')} both declare release ${one.entry.name}, so neither deploys it`]
     const refusals = [...claimed, ...planned.refusals]
     const notes: Note[] = [
       ...claimed.map((text): Note => ({ code: 'claimed-twice', text })),
@@ -142,7 +142,7 @@ export const releaseView = ({ entry, planned, notes }: PlannedPart): ReleaseView
 
 export const planTextOf = (releases: readonly ReleasePlanView[], orphaned: readonly string[], refused: readonly string[]): string => {
   const lines = [
-    ...orphaned.map((name) => `. orphaned   release ${name}: the file names it no more; an apply leaves it to prune\n`),
+    ...orphaned.map((name) => `. orphaned   release ${name}: no longer in the release file; a sync leaves it for prune\n`),
     ...refused.map((why) => `! refused    ${why}\n`),
   ]
   return `${releases.map((one) => one.text).join('')}${lines.join('')}`

@@ -61,8 +61,11 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     const { appSet } = await status()
     // That there is none by that name can be said of a set that loaded only.
     if (appSet.loadedAt === null)
-      throw new LeaseholdError('not_ready', `no app set was loaded yet, so nothing is known of an application "${name}"; see the status`)
-    throw new LeaseholdError('not_found', `no application "${name}" is in the app set`)
+      throw new LeaseholdError(
+        'not_ready',
+        `application "${name}" is unknown because the app set has not loaded yet; see "leasehold prune status"`,
+      )
+    throw new LeaseholdError('not_found', `application "${name}" is not in the app set`)
   }
   const rowOf = async (name: string): Promise<ApplicationRow> =>
     (await store.read((session) => applicationRow(session, controllerId, name))) ?? unknownName(name)
@@ -77,7 +80,7 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
   const placeOf = async (row: ApplicationRow): Promise<Extract<FoundSwarm, { kind: 'found' }>['place']> => {
     const found = await swarms.find(specOf(row).swarm)
     if (found.kind === 'found') return found.place
-    throw new LeaseholdError('not_ready', `the Swarm of ${row.application} can't be asked: ${found.why}`)
+    throw new LeaseholdError('not_ready', `cannot reach the Swarm of ${row.application}: ${found.why}`)
   }
 
   const planOne = async (row: ApplicationRow, others: DeclaredRelease[], askedMs: number, signal: AbortSignal): Promise<PlanAnswer> => {
@@ -89,7 +92,7 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
       faults,
     })
     const found = await swarms.find(application.swarm)
-    if (found.kind !== 'found') return failed(`the Swarm can't be asked: ${found.why}`)
+    if (found.kind !== 'found') return failed(`cannot reach the Swarm: ${found.why}`)
     const rendered = await renderApplication(sources, application, row.spec_hash, null, signal, askedMs)
     if (!rendered.ok) return { kind: 'failed', application: row.application, error: rendered.error, faults: rendered.faults }
     const { clusterId, looks } = found.place
@@ -123,10 +126,7 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     },
     async apply(name, { approve, actor }) {
       if (approve !== undefined && !/^[0-9a-f]{64}$/.test(approve))
-        throw new LeaseholdError(
-          'bad_request',
-          `"${approve.slice(0, 100)}" is no hash of a plan: give the 64 hex digits that the plan shows`,
-        )
+        throw new LeaseholdError('bad_request', `"${approve.slice(0, 100)}" is not a plan hash: use the 64 hex digits shown in the plan`)
       await rowOf(name)
       const answer = await store.write(async (tx) => {
         const row = await lockApplication(tx, controllerId, name)
@@ -150,8 +150,7 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
       const row = await rowOf(name)
       const { looks, clusterId } = await placeOf(row)
       const { records } = await looks.within(sharedLookMs)
-      if (records.kind !== 'read')
-        throw new LeaseholdError('not_ready', `the records on the Swarm ${clusterId} can't be read: ${records.error}`)
+      if (records.kind !== 'read') throw new LeaseholdError('not_ready', `cannot read the records on Swarm ${clusterId}: ${records.error}`)
       return historyOf(records.records, controllerId, name)
     },
     async swarms() {

@@ -53,6 +53,6 @@ export const renderApplication = async (
 const failed = (commit: string, faults: readonly Fault[]): RenderedResult => ({
   ok: false,
   commit,
-  error: faults.length === 1 ? '1 fault in its files' : `${faults.length} faults in its files`,
+  error: faults.length === 1 ? '1 error in its files' : `${faults.length} errors in its files`,
   faults,
 })

@@ -95,6 +95,6 @@ export const createSources = (options: SourcesOptions): Sources => {
       for (const name of idle) if (unused.has(name)) await rm(join(options.cache, name), { recursive: true, force: true })
       unused = idle
     },
-    stop: () => own.abort(new Error('the process ends')),
+    stop: () => own.abort(new Error('the process is shutting down')),
   }
 }

@@ -76,7 +76,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
       ),
     )
   const twinText = (names: readonly string[]): string =>
-    `${names.map((name) => `"${name}"`).join(' and ')} are names of one Swarm: leave one of them in the settings`
+    `${names.map((name) => `"${name}"`).join(' and ')} refer to the same Swarm: keep only one of them in the settings`
 
   const problem = (one: One): string | null => {
     const names = twins().get(one.name)
@@ -86,10 +86,12 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
   const found = (name: string): FoundSwarm => {
     const one = all.find((each) => each.name === name)
     if (one === undefined)
-      return { kind: 'unknown', why: name === '' ? 'the settings name no Swarm' : `the settings know no Swarm "${name}"`, asked: true }
+      return { kind: 'unknown', why: name === '' ? 'no Swarm is configured' : `Swarm "${name}" is not configured`, asked: true }
     const why = problem(one)
     if (why !== null) return { kind: 'unknown', why, asked: true }
-    return one.place === null ? { kind: 'unknown', why: 'the Swarm was not asked yet', asked: false } : { kind: 'found', place: one.place }
+    return one.place === null
+      ? { kind: 'unknown', why: 'the Swarm has not been contacted yet', asked: false }
+      : { kind: 'found', place: one.place }
   }
 
   const closeSession = async (one: One): Promise<void> => {
@@ -170,7 +172,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
     })()
       .catch((error: unknown) => {
         one.error = errorText(error)
-        if (!signal.aborted) log.warn({ swarm: one.name, error: one.error }, 'a Swarm could not be asked')
+        if (!signal.aborted) log.warn({ swarm: one.name, error: one.error }, 'failed to contact a Swarm')
       })
       .finally(() => (one.asking = null))
     return one.asking
@@ -198,12 +200,13 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
     },
     async writer(place, holds, passSignal) {
       const one = oneOf(place)
-      if (one?.session == null) return { kind: 'may-not', why: 'this process does not work with the Swarm yet', soon: true }
+      if (one?.session == null) return { kind: 'may-not', why: 'this process is not active on the Swarm yet', soon: true }
       if (one.asking !== null) await one.asking
       if (one.askedMs === null || time.monotonic() - one.askedMs >= freshMs) await begin(one, true)
       const { session } = one
       const standing = session?.standing()
-      if (session === null || standing === undefined || !holds()) return { kind: 'may-not', why: 'another process works now', soon: true }
+      if (session === null || standing === undefined || !holds())
+        return { kind: 'may-not', why: 'another process is now active', soon: true }
       if (standing.mode === 'report')
         return { kind: 'may-not', why: standing.why, soon: standing.code === 'standing-by' || standing.code === 'no-answer' }
       return {
@@ -228,7 +231,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
         name: one.name,
         clusterId: one.place?.clusterId ?? null,
         nodes: one.nodes,
-        error: problem(one) ?? (one.place === null ? 'the Swarm was not asked yet' : null),
+        error: problem(one) ?? (one.place === null ? 'the Swarm has not been contacted yet' : null),
         standing: one.standing,
         lookedAt: one.lookedAt,
       })),
@@ -248,7 +251,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
     async leave() {
       for (const one of all) {
         await one.asking
-        await closeSession(one).catch((error: unknown) => log.debug({ error: errorText(error) }, 'a lease could not be given back'))
+        await closeSession(one).catch((error: unknown) => log.debug({ error: errorText(error) }, 'failed to release a controller lease'))
       }
     },
   }

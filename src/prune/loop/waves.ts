@@ -53,14 +53,14 @@ const settledText = (settled: Extract<Settled, { kind: 'timed-out' | 'failed' }>
           ({ release, health }) =>
             `${release} is ${health.health}${health.services.flatMap(({ why }) => (why === null ? [] : [`, ${why}`])).join('')}`,
         )
-        .join('; ')}, ${timeoutMs / 1000} s after it was written`
+        .join('; ')}, ${timeoutMs / 1000} s after it was applied`
 
 const failureText = (release: string, outcome: Exclude<ReleaseOutcome, { kind: 'deployed' | 'unchanged' }>): string => {
   switch (outcome.kind) {
     case 'refused':
       return `${release}: ${typeof outcome.why === 'string' ? outcome.why : outcome.why.join('; ')}`
     case 'changed':
-      return `${release} is not any more as it was planned`
+      return `${release} changed after it was planned`
     case 'lost':
       return `${release}: ${outcome.why}`
     case 'failed':
@@ -93,15 +93,18 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
       }),
     )
     if (outcome.kind === 'deployed' || outcome.kind === 'unchanged') {
-      const back =
-        outcome.rolledBack.length === 0 ? '' : `, rolled back by the Swarm and not written again: ${outcome.rolledBack.join(', ')}`
+      const back = outcome.rolledBack.length === 0 ? '' : `, rolled back by Swarm and not retried: ${outcome.rolledBack.join(', ')}`
       const trimmed = outcome.kind === 'deployed' && outcome.warning !== null ? `, history not trimmed: ${outcome.warning}` : ''
       if (outcome.kind === 'deployed' || outcome.wrote.length > 0) {
         progress.wrote = true
         progress.written.push(part)
       }
       const did =
-        outcome.kind === 'deployed' ? `deployed as revision ${outcome.revision}` : outcome.wrote.length > 0 ? 'put right' : 'unchanged'
+        outcome.kind === 'deployed'
+          ? `deployed as revision ${outcome.revision}`
+          : outcome.wrote.length > 0
+            ? 'drift corrected'
+            : 'unchanged'
       progress.said.push(`${[`${release} ${did}`, ...outcome.notes].join(', ')}${back}${trimmed}`)
       continue
     }
@@ -134,7 +137,7 @@ export const applyWaves = async (context: RecordsContext, input: WavesInput): Pr
     const why = index === 0 ? undefined : await barrier(waves.slice(0, index).flat())
     if (why === null) return { kind: 'hurried', said: progress.said }
     if (why !== undefined) {
-      error = `the wave ${wave[0]?.entry.wave ?? index} is not begun: ${why}`
+      error = `wave ${wave[0]?.entry.wave ?? index} was not started: ${why}`
       break
     }
     await applyWave(context, input, wave, progress)

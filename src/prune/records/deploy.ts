@@ -86,8 +86,8 @@ const findOrMake = async (
   if (first !== undefined && second === undefined) {
     const controller = controllerBehind(first)
     if (controller !== context.controllerId)
-      return refused(`the release ${release} is the controller ${controller ?? 'of nobody'}'s: adopt it first`)
-    if (first.head === null) return refused(`the records of ${release} have no head: a person must look at ${first.uid}`)
+      return refused(`release ${release} belongs to controller ${controller ?? '(unknown)'}: run "leasehold prune adopt" first`)
+    if (first.head === null) return refused(`${release} has no head record: ${first.uid} needs manual review`)
     return { kind: 'done', value: first }
   }
   if (group.length > 1) {
@@ -96,7 +96,9 @@ const findOrMake = async (
       const removed = await removeRecord(context, one.head)
       if (removed.kind !== 'done') return removed
     }
-    return refused(`${group.map((one) => one.uid).join(' and ')} both are records of ${release}: nothing is deployed until one is left`)
+    return refused(
+      `conflicting records ${group.map((one) => one.uid).join(' and ')} exist for ${release}: deployment is blocked until only one remains`,
+    )
   }
   const uid = letterFirst(releaseUidLength) as ReleaseUid
   const made = await createHead(context, { uid, release, owner })
@@ -106,11 +108,11 @@ const findOrMake = async (
   if (again.kind !== 'read') return again
   const rivals = sameName(again.records, release)
   const own = rivals.find((one) => one.uid === uid)
-  if (own === undefined) return { kind: 'unknown', error: `the head of ${release} was made and is not listed` }
+  if (own === undefined) return { kind: 'unknown', error: `the head record of ${release} was created but is not listed` }
   if (rivals.length === 1) return { kind: 'done', value: own }
   const removed = await removeRecord(context, made.value)
   return removed.kind === 'done'
-    ? refused(`another controller began a release "${release}" at the same moment: the next pass tries again`)
+    ? refused(`another controller created release "${release}" concurrently; the next reconciliation will retry`)
     : removed
 }
 

@@ -24,10 +24,10 @@ export const encode = <T extends keyof Bodies>(type: T, body: Bodies[T], signer:
   const signature = signer.sign(envelopeText(type, body, signer.keyId))
   const plain = Buffer.from(JSON.stringify({ version: recordVersion, type, key: signer.keyId, signature, body }))
   if (plain.byteLength > mostPlainBytes)
-    throw new RecordTooLargeError(`the record has ${plain.byteLength} bytes; at most ${mostPlainBytes} are written`)
+    throw new RecordTooLargeError(`the record has ${plain.byteLength} bytes; the limit is ${mostPlainBytes}`)
   const bytes = type === 'revision' ? gzipSync(plain, { level: 9 }) : plain
   if (bytes.byteLength > mostDataBytes)
-    throw new RecordTooLargeError(`the record would have ${bytes.byteLength} bytes, and a Swarm surely takes ${mostDataBytes}`)
+    throw new RecordTooLargeError(`the record would have ${bytes.byteLength} bytes; the safe limit for Swarm is ${mostDataBytes}`)
   return { base64: bytes.toString('base64'), hash: hashOf(bytes) }
 }
 
@@ -36,7 +36,7 @@ const unpack = (type: keyof Bodies, bytes: Buffer): Buffer => {
   try {
     return gunzipSync(bytes, { maxOutputLength: mostPlainBytes })
   } catch {
-    throw new PoisonError('bad-gzip', 'its content can not be unpacked')
+    throw new PoisonError('bad-gzip', 'its content cannot be decompressed')
   }
 }
 
@@ -79,17 +79,17 @@ const openBytes = <T extends keyof Bodies>(type: T, base64: string | undefined):
   try {
     value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(plain))
   } catch {
-    throw new PoisonError('bad-json', 'its content is no JSON')
+    throw new PoisonError('bad-json', 'its content is not valid JSON')
   }
   const { version, type: said, key, signature, body } = fieldsOf(value)
   if (version !== recordVersion)
     throw new PoisonError(
       'unknown-version',
-      `it is of version ${typeof version === 'number' ? version : 'none'}, and this Leasehold reads ${recordVersion}`,
+      `its format version is ${typeof version === 'number' ? version : 'none'}, but this Leasehold reads version ${recordVersion}`,
     )
-  if (said !== type) throw new PoisonError('bad-shape', `its content is no ${type}`)
+  if (said !== type) throw new PoisonError('bad-shape', `its content is not a ${type} record`)
   const parsed = parseBody(type, body)
-  if (parsed === null) throw new PoisonError('bad-shape', `its content is no whole ${type}`)
+  if (parsed === null) throw new PoisonError('bad-shape', `its content is an incomplete ${type} record`)
   if (typeof key !== 'string' || typeof signature !== 'string') throw new PoisonError('unsigned', 'it is not signed')
   return { body: parsed, keyId: key, signature, hash: hashOf(bytes) }
 }
@@ -97,15 +97,15 @@ const openBytes = <T extends keyof Bodies>(type: T, base64: string | undefined):
 /** Not signed by a registered key is no evidence (prune R12). @throws PoisonError */
 export const verifyOpened = <T extends keyof Bodies>(type: T, { body, keyId, signature }: Opened<T>, keys: Keys): KnownKey => {
   const key = keys.get(keyId)
-  if (key === undefined) throw new PoisonError('unknown-key', 'it is signed with a key that no controller has registered')
+  if (key === undefined) throw new PoisonError('unknown-key', 'it is signed with an unregistered key')
   // A body is of one record alone, and with it of one type and key.
   let text = texts.get(body)
   try {
     text ??= envelopeText(type, body, keyId)
     texts.set(body, text)
   } catch {
-    throw new PoisonError('bad-shape', 'it holds what is never signed')
+    throw new PoisonError('bad-shape', 'it contains a value that cannot be signed')
   }
-  if (!isSigned(text, signature, key.publicKey)) throw new PoisonError('wrong-signature', 'its signature is not that of its content')
+  if (!isSigned(text, signature, key.publicKey)) throw new PoisonError('wrong-signature', 'its signature does not match its content')
   return key
 }

@@ -34,15 +34,15 @@ const signed = (type: RecordType, text: string, signer: Signer): Record<string, 
 /** Whose key signed the labels. @throws PoisonError */
 const signedBy = (labels: Labels, text: string, keys: Keys): KnownKey => {
   const key = keys.get(labels[label.key] ?? '')
-  if (key === undefined) throw new PoisonError('unknown-key', 'its labels are signed with no registered key')
+  if (key === undefined) throw new PoisonError('unknown-key', 'its labels are not signed with a registered key')
   if (!isSigned(text, labels[label.signature] ?? '', key.publicKey))
-    throw new PoisonError('wrong-signature', 'its labels are not as they were signed')
+    throw new PoisonError('wrong-signature', 'its labels do not match their signature')
   return key
 }
 
 /** prune 2.4: what a stack would take along is no record. @throws PoisonError */
 export const checkRecordLabel = (labels: Labels, type: RecordType): void => {
-  if (Object.hasOwn(labels, namespaceLabel)) throw new PoisonError('stack-label', 'it carries the label of a stack')
+  if (Object.hasOwn(labels, namespaceLabel)) throw new PoisonError('stack-label', 'it has a stack label')
   if (labels[label.record] !== type) throw bad(`its label ${label.record} is not ${type}`)
 }
 
@@ -56,7 +56,7 @@ const json = (text: string | undefined): unknown => {
 const bounded = (text: string): string => {
   if (Buffer.byteLength(text) <= mostLabelBytes) return text
   throw new RecordTooLargeError(
-    `the claims of the release have ${Buffer.byteLength(text)} bytes, and a label surely takes ${mostLabelBytes}`,
+    `the release's claims have ${Buffer.byteLength(text)} bytes; the safe limit for a label is ${mostLabelBytes}`,
   )
 }
 
@@ -74,7 +74,8 @@ export const readHeadLabels = (body: HeadBody, labels: Labels, keys: Keys): { st
   const revision = countIn(labels[label.revision])
   const epoch = countIn(labels[label.epoch])
   const stamp = labels[label.owner]
-  if (state === undefined || revision === null || epoch === null || stamp === undefined) throw bad('its labels are not those of a head')
+  if (state === undefined || revision === null || epoch === null || stamp === undefined)
+    throw bad('its labels are not valid for a head record')
   const read: HeadLabels = { stamp, state, revision, epoch }
   return { state: read, key: signedBy(labels, headLabelsText(body, read), keys) }
 }
@@ -101,18 +102,18 @@ export const readRevisionLabels = (
 ): RevisionLabels & { stamped: boolean } => {
   const state = labels[label.state]
   const objects = parseObjects(json(labels[label.objects]), body)
-  if ((state !== 'intent' && state !== 'committed') || objects === null) throw bad('its labels are not those of a revision')
+  if ((state !== 'intent' && state !== 'committed') || objects === null) throw bad('its labels are not valid for a revision record')
   // prune R2: the same stamp in the label and in what is signed.
   const stamped = Object.hasOwn(labels, label.owner)
-  if (stamped && labels[label.owner] !== stampOf(body.owner, body.release)) throw bad('its stamp is not the one that it was signed with')
-  if (labels[label.revision] !== String(body.number)) throw bad('its number is not the one that it was signed with')
+  if (stamped && labels[label.owner] !== stampOf(body.owner, body.release)) throw bad('its ownership label differs from the signed value')
+  if (labels[label.revision] !== String(body.number)) throw bad('its revision number differs from the signed value')
   const read: RevisionLabels = { state, objects }
   const key = signedBy(labels, revisionLabelsText(body, data, read), keys)
   // Anybody can register a key, and these labels say which objects are ours (prune R12).
   if (author.standing === 'own' && key.standing !== 'own')
     throw new PoisonError(
       'wrong-controller',
-      `it is ours, but its labels are signed by a key of the controller ${key.controllerId} that is not`,
+      `it belongs to this installation, but its labels are signed with a foreign key of controller ${key.controllerId}`,
     )
   return { ...read, stamped }
 }
@@ -126,6 +127,6 @@ export const foldedLabels = (body: ClaimsBody, folded: readonly HeldClaim[], sig
 export const readFolded = (body: ClaimsBody, labels: Labels, keys: Keys): { claims: HeldClaim[]; key: KnownKey } => {
   const text = labels[label.folded]
   const folded = parseFolded(json(text))
-  if (text === undefined || folded === null) throw bad('its labels are not those of folded claims')
+  if (text === undefined || folded === null) throw bad('its labels are not valid for a folded claims record')
   return { claims: folded, key: signedBy(labels, foldedText(body, text), keys) }
 }

@@ -86,16 +86,16 @@ type ReleaseType = 'head' | 'revision' | 'claims'
 const openAt = <T extends ReleaseType>(config: Config, type: T, uid: ReleaseUid, clusterId: string): Opened<T> => {
   checkRecordLabel(config.labels, type)
   const opened = open(type, config.spec.Data)
-  if (opened.body.clusterId !== clusterId) throw new PoisonError('other-cluster', `it was written for the Swarm ${opened.body.clusterId}`)
+  if (opened.body.clusterId !== clusterId) throw new PoisonError('other-cluster', `it was written for Swarm ${opened.body.clusterId}`)
   if (opened.body.uid !== uid)
-    throw new PoisonError('copied', `it was written for the release ${opened.body.release} with the uid ${opened.body.uid}`)
+    throw new PoisonError('copied', `it was written for release ${opened.body.release} with uid ${opened.body.uid}`)
   return opened
 }
 
 /** A controller's key speaks for that controller alone. @throws PoisonError */
 const speaksFor = (key: KnownKey, controllerId: string | null): void => {
   if (key.controllerId !== controllerId)
-    throw new PoisonError('wrong-controller', `the controller ${key.controllerId} signed it, and it names ${controllerId ?? 'none'}`)
+    throw new PoisonError('wrong-controller', `it is signed by controller ${key.controllerId} but names ${controllerId ?? 'none'}`)
 }
 
 const readHead = (config: Config, uid: ReleaseUid, clusterId: string, keys: Keys): HeadRecord => {
@@ -103,7 +103,7 @@ const readHead = (config: Config, uid: ReleaseUid, clusterId: string, keys: Keys
   speaksFor(verifyOpened('head', opened, keys), opened.body.createdBy)
   const { state, key } = readHeadLabels(opened.body, config.labels, keys)
   const stamp = parseStamp(state.stamp)
-  if (stamp?.release !== opened.body.release) throw new PoisonError('bad-labels', 'its stamp names another release')
+  if (stamp?.release !== opened.body.release) throw new PoisonError('bad-labels', 'its ownership label names another release')
   speaksFor(key, controllerOf(stamp.owner))
   return { ...placed(config), body: opened.body, state, key }
 }
@@ -162,7 +162,7 @@ export const readRecords = (configs: readonly Config[], clusterId: string, own: 
         id: config.id,
         name: config.name,
         uid,
-        why: `the record ${config.name} is not read: ${error.message}`,
+        why: `record ${config.name} was ignored: ${error.message}`,
       })
     }
   }
@@ -171,7 +171,7 @@ export const readRecords = (configs: readonly Config[], clusterId: string, own: 
     const parsed = parseRecordName(config.name)
     if (parsed?.type === 'revision') found.highest.set(parsed.uid, Math.max(parsed.number, found.highest.get(parsed.uid) ?? 0))
     guarded(config, parsed, () => {
-      if (parsed === null) throw new PoisonError('bad-name', 'no record has such a name')
+      if (parsed === null) throw new PoisonError('bad-name', 'its name is not a valid record name')
       if (parsed.type === 'controller') controllers.push(readRegistration(config, clusterId))
       else rest.push({ config, parsed })
     })
@@ -199,7 +199,7 @@ const releasesOf = (found: Found, poison: readonly Poison[]): ReleaseRecords[] =
   const names = Map.groupBy(releases, (one) => one.release.toLowerCase())
   for (const group of names.values()) {
     if (group.length < 2) continue
-    const why = `${group.map((one) => `${one.release} (${one.uid})`).join(' and ')} have records under one name`
+    const why = `${group.map((one) => `${one.release} (${one.uid})`).join(' and ')} have records under the same name`
     for (const one of group) one.doubts.push({ code: 'same-name', why })
   }
   return releases.toSorted((a, b) => (a.release < b.release ? -1 : a.release > b.release ? 1 : a.uid < b.uid ? -1 : 1))
@@ -209,18 +209,22 @@ const doubtsOf = (read: Omit<ReleaseRecords, 'doubts'>, poison: readonly Poison[
   const { uid, head, revisions, folded, stamp } = read
   const doubts: Doubt[] = poison.filter((one) => one.uid === uid).map((one) => ({ code: 'unreadable-record', why: one.why }))
   const blame = (code: DoubtCode, why: string): void => void doubts.push({ code, why })
-  if (head === null) blame('missing-head', `the release ${read.release} has records and no head`)
+  if (head === null) blame('missing-head', `release ${read.release} has records but no head record`)
   else {
     if (revisions.some((one) => one.body.release !== head.body.release)) blame('same-name', `the records of ${uid} name several releases`)
     if (head.state.revision > 0 && head.state.state === 'active' && !revisions.some((one) => one.number === head.state.revision))
-      blame('missing-revision', `the revision ${head.state.revision} of ${read.release}, which its head names, is not there`)
+      blame('missing-revision', `the head record of ${read.release} refers to revision ${head.state.revision}, which is missing`)
     if (stamp !== undefined && stamp !== head.state.stamp)
-      blame('handover', `the head of ${read.release} says ${head.state.stamp}, its newest revision ${stamp}`)
+      blame('handover', `ownership mismatch in ${read.release}: the head record has ${head.state.stamp}, the latest revision has ${stamp}`)
   }
   for (const { number } of revisions.filter((one) => !one.stamped))
-    blame('unstamped', `the revision ${number} of ${read.release} carries no stamp`)
+    blame('unstamped', `revision ${number} of ${read.release} has no ownership label`)
   const foreign = [head, folded, ...revisions].find((one) => one?.key.standing === 'registered')
-  if (foreign) blame('foreign-key', `the controller ${foreign.key.controllerId} signed records of ${read.release}, and its key is not ours`)
+  if (foreign)
+    blame(
+      'foreign-key',
+      `records of ${read.release} were signed by controller ${foreign.key.controllerId} with a key from another installation`,
+    )
   return doubts
 }
 

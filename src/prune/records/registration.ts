@@ -29,7 +29,7 @@ export const registrationLabels = (state: LeaseState): Labels => ({
 
 const readReclaims = (text: string | undefined, body: ControllerBody): Reclaim[] => {
   if (text === undefined) return []
-  const bad = new PoisonError('bad-labels', 'what it says of reclaims can not be read')
+  const bad = new PoisonError('bad-labels', 'its reclaim history is unreadable')
   let list: unknown
   try {
     list = JSON.parse(text)
@@ -43,7 +43,7 @@ const readReclaims = (text: string | undefined, body: ControllerBody): Reclaim[]
       throw bad
     const reclaim = { epoch: epoch as number, instanceUid, publicKey }
     if (!isSigned(reclaimText(body, reclaim), signature, publicKey))
-      throw new PoisonError('wrong-signature', 'a reclaim in it is not signed by its own key')
+      throw new PoisonError('wrong-signature', 'one of its reclaims is not signed with the reclaiming key')
     return { ...reclaim, signature }
   })
 }
@@ -57,9 +57,9 @@ export const readRegistration = (config: SwarmObject<FileSpec>, clusterId: strin
   checkRecordLabel(labels, 'controller')
   const opened = open('controller', config.spec.Data)
   const { body, keyId } = opened
-  if (body.clusterId !== clusterId) throw new PoisonError('other-cluster', `it was written for the Swarm ${body.clusterId}`)
+  if (body.clusterId !== clusterId) throw new PoisonError('other-cluster', `it was written for Swarm ${body.clusterId}`)
   if (config.name !== recordName.controller(body.controllerId))
-    throw new PoisonError('copied', `it was written for the controller ${body.controllerId}`)
+    throw new PoisonError('copied', `it was written for controller ${body.controllerId}`)
   if (keyId !== keyIdOf(body.publicKey)) throw new PoisonError('wrong-signature', 'it is not signed by the key that it registers')
   verifyOpened('controller', opened, keysBy([{ publicKey: body.publicKey, controllerId: body.controllerId, standing: 'registered' }]))
   const epoch = countIn(labels[label.epoch])
@@ -67,7 +67,7 @@ export const readRegistration = (config: SwarmObject<FileSpec>, clusterId: strin
   const fingerprint = labels[label.appSet]
   const source = labels[label.source]
   if (epoch === null || beat === null || fingerprint === undefined || source === undefined)
-    throw new PoisonError('bad-labels', 'its labels are not those of a registration')
+    throw new PoisonError('bad-labels', 'its labels are not valid for a registration')
   return {
     id: config.id,
     version: config.version ?? 0,

@@ -40,7 +40,7 @@ export const moveHead = async (
   to: Partial<Omit<HeadLabels, 'epoch'>>,
 ): Promise<Write<HeadRecord>> => {
   if (head.key.controllerId === context.controllerId && head.state.epoch > context.epoch)
-    return lost(`a later run of this controller (epoch ${head.state.epoch}) has the release ${head.body.release}`)
+    return lost(`a newer run of this controller (epoch ${head.state.epoch}) owns release ${head.body.release}`)
   const state: HeadLabels = { ...head.state, ...to, epoch: context.epoch }
   const moved = await relabelRecord(context, head, headLabels(head.body, state, context.signer))
   return moved.kind === 'done' ? { kind: 'done', value: { ...head, ...placedAt(moved.value), state, key: ownKey(context) } } : moved
@@ -76,7 +76,7 @@ export const beginRevision = async (context: RecordsContext, records: ReleaseRec
   const live = claimsOf(records)
   const first = Math.max(records.highest, records.head?.state.revision ?? 0) + 1
   const createdAt = await context.now()
-  let failure: WriteFailure = refused('no number was free')
+  let failure: WriteFailure = refused('no revision number was available')
   for (let number = first; number < first + 5; number++) {
     const body: RevisionBody = {
       uid: records.uid,
@@ -103,7 +103,7 @@ export const beginRevision = async (context: RecordsContext, records: ReleaseRec
       failure = made
     } catch (error) {
       if (error instanceof RecordTooLargeError)
-        return refused(`${error.message}: make the release smaller, or let what it dropped be pruned`)
+        return refused(`${error.message}: make the release smaller, or prune the objects it no longer declares`)
       throw error
     }
     if (failure.kind !== 'lost' || !context.stands()) return failure
@@ -165,7 +165,7 @@ export const settleHead = async (
   state: HeadState = 'active',
 ): Promise<Write<HeadRecord>> => {
   const current = currentOf(records.revisions)
-  if (records.head === null || current === null) return refused(`the release ${records.release} has nothing that its head could say`)
+  if (records.head === null || current === null) return refused(`release ${records.release} has no state to write to its head record`)
   const wanted = { stamp: stampOf(current.body.owner, current.body.release), revision: current.number, state }
   const { head } = records
   const same = head.state.stamp === wanted.stamp && head.state.revision === wanted.revision && head.state.state === wanted.state

@@ -40,7 +40,7 @@ const done = <T>(value: T): Write<T> => ({ kind: 'done', value })
 export const lost = (why: string): WriteFailure => ({ kind: 'lost', why })
 export const refused = (why: string): WriteFailure => ({ kind: 'refused', why })
 
-const leaseLost = lost('the lease of the controller on the Swarm is not held any more')
+const leaseLost = lost('the controller lease on the Swarm was lost')
 
 /**
  * An address may lead to another Swarm at any time (a moved name, a new tunnel), where everything of ours looks absent. Ask after a listing and before
@@ -52,7 +52,7 @@ export const confirmSwarm = async (
   const info = await context.swarm.info(context)
   if (info.kind !== 'manager') return { kind: 'unknown', error: info.kind === 'unknown' ? info.error : info.why }
   if (info.clusterId === context.clusterId) return { kind: 'done', value: null }
-  return { kind: 'lost', why: `the address now leads to the Swarm ${info.clusterId}, not to ${context.clusterId}` }
+  return { kind: 'lost', why: `the address now points to Swarm ${info.clusterId} instead of ${context.clusterId}` }
 }
 
 export interface NewRecord {
@@ -71,9 +71,9 @@ export const createRecord = async (context: RecordsContext, wanted: NewRecord): 
   if (made.kind === 'rejected') return refused(made.why)
   const found = await configs.inspect(made.kind === 'created' ? made.id : wanted.name, context)
   if (found.kind === 'present')
-    return isSame(found.object, wanted) ? done(found.object) : lost(`there is another config called ${found.object.name}`)
+    return isSame(found.object, wanted) ? done(found.object) : lost(`another config named ${found.object.name} already exists`)
   if (made.kind === 'taken') return lost(made.why)
-  return { kind: 'unknown', error: made.kind === 'uncertain' ? made.error : `the record ${wanted.name} was made and can not be read` }
+  return { kind: 'unknown', error: made.kind === 'uncertain' ? made.error : `record ${wanted.name} was created but cannot be read` }
 }
 
 const sameLabels = (a: Labels, b: Labels): boolean =>
@@ -91,11 +91,11 @@ export const relabelRecord = async (context: RecordsContext, record: Relabelled,
   const { configs } = context.swarm
   const updated = await configs.update(record.configId, record.version, { Name: record.name, Labels: labels }, context)
   if (updated.kind === 'rejected') return refused(updated.why)
-  if (updated.kind === 'absent') return lost(`the record ${record.name} is not there any more`)
+  if (updated.kind === 'absent') return lost(`record ${record.name} no longer exists`)
   const found = await configs.inspect(record.configId, context)
   if (found.kind === 'present' && sameLabels(found.object.labels, labels)) return done(found.object)
   if (updated.kind === 'uncertain') return { kind: 'unknown', error: updated.error }
-  return found.kind === 'unknown' ? { kind: 'unknown', error: found.error } : lost(`the record ${record.name} was changed meanwhile`)
+  return found.kind === 'unknown' ? { kind: 'unknown', error: found.error } : lost(`record ${record.name} was modified concurrently`)
 }
 
 /** By its id: what is recreated under the name has another. */
@@ -103,9 +103,9 @@ export const removeRecord = async (context: RecordsContext, record: { configId: 
   if (!context.stands()) return leaseLost
   const removed = await context.swarm.configs.remove(record.configId, context)
   if (removed.kind === 'gone' || removed.kind === 'accepted') return done(null)
-  if (removed.kind === 'blocked') return refused(`the record ${record.name} is in use: ${removed.by}`)
+  if (removed.kind === 'blocked') return refused(`record ${record.name} is in use: ${removed.by}`)
   if (removed.kind === 'denied') return refused(removed.permission)
   const found = await context.swarm.configs.inspect(record.configId, context)
   if (found.kind === 'absent') return done(null)
-  return { kind: 'unknown', error: 'error' in removed ? removed.error : `the record ${record.name} is there still` }
+  return { kind: 'unknown', error: 'error' in removed ? removed.error : `record ${record.name} still exists` }
 }

@@ -22,7 +22,7 @@ const unitNow = (survey: Read<Survey>, uid: string): CourseInput['now'] => {
   if (!survey.read) return survey
   const { units, terms, spared } = survey.value
   const unit = units.find((one) => one.uid === uid) ?? terms.get(uid)
-  return unit === undefined ? unread(spared.find((one) => one.uid === uid)?.why ?? 'its release could not be judged') : known(unit)
+  return unit === undefined ? unread(spared.find((one) => one.uid === uid)?.why ?? 'its release could not be evaluated') : known(unit)
 }
 
 /** The controller died after its last deletion (prune R26), or somebody took the records away. Nothing is deleted without them. */
@@ -30,8 +30,10 @@ const withoutRecords = async (journal: Journal): Promise<Reached> => {
   const left: string[] = []
   for (const one of journal.removal.body.members) if (!one.gone && (await inspect(journal, one)) !== null) left.push(objectText(one))
   if (left.length > 0)
-    throw new Error(`its records are gone or unreadable, so nothing proves these to be ours; remove them by hand: ${left.join(', ')}`)
-  if (!isPastVolumes(journal)) giveUpVolumes(journal, 'its records are gone')
+    throw new Error(
+      `ownership cannot be verified because the release records are missing or unreadable; delete these manually: ${left.join(', ')}`,
+    )
+  if (!isPastVolumes(journal)) giveUpVolumes(journal, 'its records no longer exist')
   return gone(journal)
 }
 
@@ -69,7 +71,7 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
   return {
     state: removal.state,
     until,
-    why: `it runs nothing, and is deleted after ${iso(until)}; until then declaring it again, or a hold, brings it back`,
+    why: `it is scaled to zero and will be deleted after ${iso(until)}; to restore it before then, declare it again or add a hold`,
   }
 }
 
@@ -86,7 +88,14 @@ const eventsOf = (tx: Tx, removal: PruneRemoval): NewEvent[] => {
   return [
     event(tx, 'application.pruned', { release, rule: body.rule, deleted, left, residual: state === 'residual' }, about),
     ...(state === 'gone'
-      ? [event(tx, 'removal.gone', { cloudId: body.rule === 'undeclared' ? deleted : release, proof: 'each id was not found' }, about)]
+      ? [
+          event(
+            tx,
+            'removal.gone',
+            { cloudId: body.rule === 'undeclared' ? deleted : release, proof: 'a lookup of each id returned "not found"' },
+            about,
+          ),
+        ]
       : []),
   ]
 }

@@ -62,7 +62,7 @@ export const beforeApply = async (
       one,
     ),
   )
-  if (back !== undefined) return { kind: 'restore', why: `the apply waits until the removal ${back.id} of ${back.release} is taken back` }
+  if (back !== undefined) return { kind: 'restore', why: `the sync is waiting for removal ${back.id} of ${back.release} to be cancelled` }
   if (!application.syncPolicy.pruneFirst || planned.sync === 'synced') return { kind: 'apply' }
 
   const look = await place.looks.within(0)
@@ -99,6 +99,6 @@ export const beforeApply = async (
   })
   if (decision.kind === 'apply') return decision
   return decision.kind === 'wait'
-    ? { kind: 'prune-first', why: `the apply waits (pruneFirst): ${decision.why}` }
+    ? { kind: 'prune-first', why: `the sync is waiting (pruneFirst): ${decision.why}` }
     : { kind: 'refuse', why: `pruneFirst: ${decision.why}` }
 }

@@ -50,7 +50,7 @@ export class Paused extends Error {}
 /** A write under the lock of the app set (I3). @throws Paused where another process has it */
 export const fenced = async <T>({ holder }: Pick<SweepParts, 'holder'>, body: (tx: Tx) => Promise<T>): Promise<T> => {
   const written = await holder.write(async (tx) => ({ value: await body(tx) }))
-  if (written === undefined) throw new Paused('another process works for this controller now')
+  if (written === undefined) throw new Paused('another process is now active for this controller')
   return written.value
 }
 

@@ -67,7 +67,7 @@ export const createSweeper = (parts: SweepParts): Sweeper => {
   const tellHeld = async (before: PruneSweepView | null, { gate, why, clusterId, heldBy }: PruneSweepView): Promise<void> => {
     const wanted = parts.pruning.prune || parts.declarations().applications.some(({ policy }) => policy.prune || policy.pruneResources)
     if (!wanted || (gate !== 'held' && gate !== 'unknown')) return
-    log.info({ swarm: clusterId }, `nothing is pruned: ${why}`)
+    log.info({ swarm: clusterId }, `prune is blocked: ${why}`)
     const told = new Set(before?.heldBy.map((one) => one.why))
     if (gate === 'held' ? heldBy.every((one) => told.has(one.why)) : before?.why === why) return
     const about = { project: null, targets: [{ type: 'controller', id: controllerId, name: controllerId }] }
@@ -109,7 +109,7 @@ export const createSweeper = (parts: SweepParts): Sweeper => {
       [...all.values()].flatMap(({ view }): PruneSweepView[] => {
         if (view === null) return []
         const answers = parts.swarms.places().some((one) => one.clusterId === view.clusterId)
-        return [answers ? view : { ...view, gate: 'unknown', why: 'the Swarm does not answer' }]
+        return [answers ? view : { ...view, gate: 'unknown', why: 'the Swarm is unreachable' }]
       }),
     beforeApply: (place, application, planned) =>
       beforeApply(parts, place, application, planned, all.get(place.clusterId)?.view?.items ?? []),

@@ -69,8 +69,9 @@ export const audit = async (
 
 /** Asked last, with nothing awaited between it and the call. @throws Paused */
 const requireStanding = ({ sweep, context }: Journal): void => {
-  if (sweep.signal.aborted || !context.stands()) throw new Paused('this process no longer holds the lease on the Swarm')
-  if (basisOf(sweep.declarations()) !== sweep.basis) throw new Paused('the applications changed during the sweep: it is judged again')
+  if (sweep.signal.aborted || !context.stands()) throw new Paused('this process lost the controller lease on the Swarm')
+  if (basisOf(sweep.declarations()) !== sweep.basis)
+    throw new Paused('the applications changed during the sweep; the removal will be re-evaluated')
 }
 
 /** Before a change on the Swarm: the fence, the lease, holds, freezes and stops, and that it is still undeclared. @throws Paused */
@@ -81,7 +82,7 @@ export const permitted = async <T>(work: Journal, record: (tx: Tx) => Promise<T>
     const by = obstacleTo(removal, removal.body, await readObstacles(tx, tx.now))
     return by === null ? { value: await record(tx) } : by
   })
-  if (typeof result === 'string') throw new Paused(`held back by ${result}`)
+  if (typeof result === 'string') throw new Paused(`blocked by ${result}`)
   requireStanding(work)
   return result.value
 }
@@ -122,16 +123,13 @@ export const answer = async ({ sweep, removal }: Journal, intent: string, outcom
 export const proveGone = async (work: Journal, member: BoundObject): Promise<void> => {
   const { removal, sweep } = work
   const ours = member.calls > 0
-  const proof = `the Swarm knows no object of this id${ours ? '' : '; somebody else removed it'}`
-  if (!ours) note(work, [`${objectText(member)} was removed by somebody else`])
+  const proof = `the Swarm has no object with this id${ours ? '' : '; it was deleted outside Leasehold'}`
+  if (!ours) note(work, [`${objectText(member)} was deleted outside Leasehold`])
   await save(work, async (tx) => {
     await audit(tx, removal, 'proof', { absent: identityOf(removal, member), proof })
     member.gone = true
   })
   sweep.inUse.delete(member.id)
   if (ours)
-    sweep.loop.log.warn(
-      { application: removal.application, release: removal.release, removal: removal.id },
-      `pruned the ${objectText(member)}`,
-    )
+    sweep.loop.log.warn({ application: removal.application, release: removal.release, removal: removal.id }, `pruned ${objectText(member)}`)
 }

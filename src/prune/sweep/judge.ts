@@ -31,7 +31,7 @@ export const externalsOf = (records: ReleaseRecords, kind: ListedKind): Read<str
   const each = records.revisions.map((one) => externalsIn(one.body.manifest, kind))
   // An old revision that can't be read is passed over (prune R61); the newest is not.
   return each.at(-1) === null
-    ? unread('its newest revision is in a form that this version does not read')
+    ? unread('its latest revision has a format that this version cannot read')
     : known(each.flatMap((one) => one ?? []))
 }
 

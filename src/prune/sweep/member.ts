@@ -45,7 +45,7 @@ export const verdictOn = (work: Work, member: BoundObject, seen: SeenObject, use
     nowMs: sweep.loop.time.monotonic(),
     lease: known(renewedMs === null ? null : { renewedMs, ttlMs: leaseTtlMs, epoch: context.epoch }),
     // The plan is bound into the removal; `permitted` checks that what it was made from still stands.
-    plan: { shown: plan, now: records.uid === removal.body.uid ? known(plan) : unread('these are the records of another release') },
+    plan: { shown: plan, now: records.uid === removal.body.uid ? known(plan) : unread('the records belong to another release') },
   })
 }
 
@@ -66,7 +66,7 @@ export const take = async (work: Work, member: BoundObject, users: Users): Promi
   if (verdict?.kind === 'gone') return verdict
   if (verdict?.kind === 'spared') return { kind: 'kept', why: verdict.why }
   if (verdict?.kind === 'held') throw new Error(refusalText(verdict))
-  if (member.kind === 'service' && !runsNothing(scaledService(seen).mode)) throw new Error('somebody scaled it up again')
+  if (member.kind === 'service' && !runsNothing(scaledService(seen).mode)) throw new Error('it was scaled up again outside Leasehold')
   const now = await context.now()
   const refused = sweep.inUse.get(member.id)
   if (refused !== undefined && refused.times >= mostRefusals && now < refused.at + restMs) return { kind: 'kept', why: refused.by }
@@ -78,7 +78,7 @@ export const take = async (work: Work, member: BoundObject, users: Users): Promi
   if ((await inspect(work, member)) === null) return { kind: 'gone' }
   if (outcome.kind === 'denied') throw new Error(outcome.permission)
   if (outcome.kind === 'unknown') throw new Error(outcome.error)
-  const by = outcome.kind === 'blocked' ? outcome.by : 'the Swarm accepted its deletion and still shows it'
+  const by = outcome.kind === 'blocked' ? outcome.by : 'the Swarm accepted the deletion but still lists the object'
   sweep.inUse.set(member.id, { times: (refused?.times ?? 0) + 1, at: now, by })
   return { kind: outcome.kind === 'blocked' ? 'kept' : 'lingers', why: by }
 }

@@ -34,7 +34,7 @@ export const giveUpVolumes = (journal: Journal, why: string): void => {
   const where = `"leasehold prune volumes ${release}" shows which nodes were covered`
   note(
     journal,
-    body.volumeNames.map((name) => `volume ${name} may be left: ${why} (${where})`),
+    body.volumeNames.map((name) => `volume ${name} may remain: ${why} (${where})`),
   )
   if (body.volumeNames.length > 0) body.volumes = 'keep'
 }
@@ -43,8 +43,8 @@ export const gone = ({ removal: { body } }: Journal): Reached => ({
   state: 'gone',
   why:
     body.volumes === 'keep' && body.volumeNames.length > 0
-      ? 'its stack is proved gone, but not its volumes'
-      : 'everything that it was to take away is proved gone',
+      ? 'deletion verified for the stack, but not for its volumes'
+      : 'deletion verified for all planned objects',
 })
 
 const drainNow = async (work: Work, { tasks }: Users): Promise<Drain> => {
@@ -53,7 +53,7 @@ const drainNow = async (work: Work, { tasks }: Users): Promise<Drain> => {
   const services = body.members.flatMap((one) => (one.kind === 'service' && one.gone ? [one.id] : []))
   if (services.length === serviceIds(work).length) body.servicesGoneAt ??= now
   const needsNodes = tasks.ok && tasks.list.some((one) => services.includes(one.serviceId))
-  const nodes = needsNodes ? await nodesOn(work.context) : unread('they were not asked for')
+  const nodes = needsNodes ? await nodesOn(work.context) : unread('the nodes were not checked')
   return drainOf({ services, tasks: readOf(tasks), nodes, graceMs: body.stopGraceMs, removedAt: body.servicesGoneAt ?? now, now })
 }
 
@@ -120,7 +120,7 @@ export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<
     const stage = nextStage({ left: known(left), drain, kept: tried.kept, held: tried.held, volumes })
     switch (stage.kind) {
       case 'delete':
-        if (stage.what === 'record' && ofVolumes === 'keep' && !past) giveUpVolumes(work, 'pruning of volumes was switched off')
+        if (stage.what === 'record' && ofVolumes === 'keep' && !past) giveUpVolumes(work, 'volume pruning was disabled')
         await takeAll(
           work,
           left.filter((one) => one.kind === stage.what),
@@ -138,7 +138,7 @@ export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<
         return { state: 'draining', why: stage.why, until: await context.now() }
       case 'residual':
         if (whole && records.head?.state.state === 'removing') written(await moveHead(context, records.head, { state: 'residual' }))
-        return { state: 'residual', why: stage.open.map((one) => `${objectText(one)} is left: ${one.why}`).join('; ') }
+        return { state: 'residual', why: stage.open.map((one) => `${objectText(one)} remains: ${one.why}`).join('; ') }
       case 'gone':
         if (!whole) await endClaims(work)
         return gone(work)

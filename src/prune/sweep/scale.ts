@@ -42,9 +42,9 @@ const stepOf = ({ removal, sweep }: Journal, finding: FindingStage, seen: readon
 
 const update = async ({ context }: Journal, services: readonly SeenObject[], change: ScaleChange): Promise<void> => {
   const { Spec, Version } = services.find((one) => one.ID === change.id) as SeenObject
-  if (!context.stands()) throw new Paused('this process no longer holds the lease on the Swarm')
+  if (!context.stands()) throw new Paused('this process lost the controller lease on the Swarm')
   const outcome = await context.swarm.services.update(change.id, Version?.Index ?? 0, scaledSpec(Spec, change) as NamedSpec, context)
-  if (outcome.kind === 'stale') throw new Paused(`${change.name} changed while it was being scaled: it is read again`)
+  if (outcome.kind === 'stale') throw new Paused(`${change.name} changed while being scaled and will be read again`)
   if (outcome.kind === 'rejected' || outcome.kind === 'uncertain')
     throw new Error(`${change.name} could not be scaled: ${'why' in outcome ? outcome.why : outcome.error}`)
 }
@@ -73,7 +73,7 @@ export const scaleDown = async (work: Work): Promise<number | null> => {
     if (verdict?.kind === 'spared' || verdict?.kind === 'held') throw new Error(`${member.name}: ${refusalText(verdict)}`)
   }
   const step = stepOf(work, { stage: 'begun', removal: removal.id }, services, await context.now())
-  if (step.kind === 'held') throw new Error(`${step.why}: scale it to zero again, or keep it by a hold or by declaring it`)
+  if (step.kind === 'held') throw new Error(`${step.why}: scale it to zero again, or keep it by adding a hold or declaring it`)
   await markHead(work)
   if (step.kind === 'delete') return null
   if (step.kind === 'wait') return step.until

@@ -96,7 +96,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
     const spared = against(facts, one)
     if (spared === null && one.kind === 'service') leaving.add(one.id)
     if (spared === null) return true
-    notes.push(`${objectText(one)} stays: ${spared.why}`)
+    notes.push(`${objectText(one)} is kept: ${spared.why}`)
     // Ours, and only needed by others: it keeps the records of a release alive until it can go.
     return rule !== 'undeclared' && against({ ...facts, freshPlan: known([]), references: known([]) }, one) === null
   })
@@ -109,10 +109,10 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
   const newest = newestOf(records.revisions)
   const proof = [
     `${ruleTexts[rule]}${declaration?.commit ? ` (commit ${declaration.commit})` : ''}`,
-    `its signed records (uid ${uid}, revision ${records.highest}, commit ${newest?.body.commit ?? 'unknown'}) name the application ${application}`,
-    ...objects.map((one) => `they claim the ${objectText(one)} (${one.id})`),
-    ...volumeNames.map((name) => `they claim the volume ${name}, which goes with it`),
-    ...gate.ground.overridden.map((one) => `a person let the hold of ${one.application} pass (${one.id})`),
+    `its signed records (uid ${uid}, revision ${records.highest}, commit ${newest?.body.commit ?? 'unknown'}) name application ${application} as the owner`,
+    ...objects.map((one) => `the records claim ${objectText(one)} (${one.id})`),
+    ...volumeNames.map((name) => `the records claim volume ${name}, which is deleted with the release`),
+    ...gate.ground.overridden.map((one) => `the prune block from ${one.application} was overridden (${one.id})`),
   ]
   const shape = ours.map(({ id, kind, spec }) => JSON.stringify([id, kind === 'service' ? spec : null])).toSorted()
   const fingerprint = sha256(JSON.stringify([uid, application, rule, volumes, shape]))
@@ -144,8 +144,8 @@ const wholeRelease = (sweep: Sweep, ground: Ground, candidate: Candidate, record
   const externals = externalsOf(records, 'network')
   const left = networksLeft(externals.read ? externals.value : [], networks.ok ? networks.list.map((one) => one.Name) : null)
   const notes = [
-    ...left.map((name) => `network ${name} stays: the release used it as external, and others may too`),
-    ...(candidate.volumes === 'keep' ? volumesOf(records).map((name) => `volume ${name} stays: pruning of volumes is off`) : []),
+    ...left.map((name) => `network ${name} is kept: the release used it as an external network, so it may be shared`),
+    ...(candidate.volumes === 'keep' ? volumesOf(records).map((name) => `volume ${name} is kept: volume pruning is disabled`) : []),
   ]
   return unitOf(sweep, ground, {
     ...candidate,
@@ -184,8 +184,8 @@ const droppedObjects = (sweep: Sweep, ground: Ground, declaration: Declaration, 
   )
   const volumes = volumesOf(records).filter((name) => !wanted.volumes.some((one) => one.Name === name))
   const notes = [
-    ...unexpected.map(({ object, why }) => `${objectText(object)} stays: ${why}`),
-    ...volumes.map((name) => `volume ${name} stays: volumes go only with their whole release`),
+    ...unexpected.map(({ object, why }) => `${objectText(object)} is kept: ${why}`),
+    ...volumes.map((name) => `volume ${name} is kept: volumes are deleted only with their entire release`),
   ]
   const mode = policy.pruneResources ? 'delete' : 'report'
   return unitOf(sweep, ground, { rule: 'undeclared', application, mode, volumes: 'keep', records, notes, objects })
@@ -210,8 +210,9 @@ export const surveyOf = (sweep: Sweep, ground: Ground): Survey => {
     const declaration = second === undefined && first?.application === owned.application ? byName.get(first.application) : undefined
     const spare = (code: SparedRelease['code'], why: string): void => void survey.spared.push({ ...owned, code, why, warn: false })
     if (declaration === undefined) rest.push(owned)
-    else if (owned.doubts.length > 0) spare('doubtful', `nothing in it is pruned: ${owned.doubts.join('; ')}`)
-    else if (sameName(ownStack ?? '', owned.release)) spare('own-stack', 'this controller runs as this stack: nothing in it is pruned')
+    else if (owned.doubts.length > 0) spare('doubtful', `its objects are not pruned: ${owned.doubts.join('; ')}`)
+    else if (sameName(ownStack ?? '', owned.release))
+      spare('own-stack', "this is the controller's own stack, so its objects are not pruned")
     else {
       const unit = droppedObjects(sweep, ground, declaration, records)
       if (unit === null) continue

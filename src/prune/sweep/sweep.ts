@@ -40,7 +40,7 @@ const see = async (begun: Begun, overrides: HoldOverride[], open: readonly Prune
   if (!observation.tasks.ok) return nothing(`the tasks could not be listed: ${observation.tasks.why}`)
   const standing = sweep.swarms.views().find((one) => one.name === sweep.place.name)?.standing
   if (standing?.mode !== 'act')
-    return nothing(`this controller may not write on the Swarm: ${standing?.why ?? 'it has not registered yet'}`)
+    return nothing(`this controller may not write to the Swarm: ${standing?.why ?? 'it has not registered yet'}`)
   const ground = { gate, observation, records: records.records, open, appSetChanged: standing.appSetChanged }
   return { sweep, gate, at, survey: known(surveyOf(sweep, ground)) }
 }

@@ -65,14 +65,14 @@ const optIns: Readonly<Record<PruneRule, string>> = {
 export const watchedItem = (one: Watched, { waiting }: Watch, graceMs: number, now: number): PruneItemView => {
   const { unit, quarantine, heldBy } = one
   const item = (why: string): PruneItemView => waitingItem(unit, one.finding, why)
-  if (unit.mode === 'report') return { ...item(`nothing is touched: ${optIns[unit.rule]} is off`), stage: 'reported' }
-  if (heldBy !== null) return item(`held back by ${heldBy}`)
+  if (unit.mode === 'report') return { ...item(`report only: ${optIns[unit.rule]} is off`), stage: 'reported' }
+  if (heldBy !== null) return item(`blocked by ${heldBy}`)
   if (unit.waitsFor !== null) return item(unit.waitsFor)
   if (waiting?.entries.includes(one))
-    return item(`a person must approve its plan of ${counted(waiting.entries.length, 'removal')}: ${approveCommand(waiting.id)}`)
-  if (isEligible(quarantine, graceMs, now)) return item('the first removals of its kind must finish before more begin')
+    return item(`its plan of ${counted(waiting.entries.length, 'removal')} needs approval: ${approveCommand(waiting.id)}`)
+  if (isEligible(quarantine, graceMs, now)) return item('waiting for the first removals of this kind to finish')
   const nextAt = eligibleAt(quarantine, graceMs)
-  return { ...item(`it is only watched until ${iso(nextAt)}`), stage: 'quarantine', nextAt }
+  return { ...item(`in quarantine until ${iso(nextAt)}`), stage: 'quarantine', nextAt }
 }
 
 /** Only what is this application's (case C9). The plan that waits may be about others too, and is left out. */

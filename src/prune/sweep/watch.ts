@@ -56,7 +56,7 @@ const sight = async (tx: Tx, sweep: Sweep, unit: Unit, before: FindingRow | unde
     scope: swarmScope(sweep.clusterId),
     target: { type: 'release', id: releaseKey(unit), name: release },
     alsoTargets: [applicationTarget(application)],
-    message: `${release} of ${application}: ${ruleTexts[unit.rule]}; "leasehold prune explain ${release}" says what happens next`,
+    message: `${release} of ${application}: ${ruleTexts[unit.rule]}; run "leasehold prune explain ${release}" for the next step`,
     evidence: { ...unit },
     fingerprint,
     sweep: {
@@ -122,7 +122,7 @@ const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], ours
     project: null,
     scope,
     target: { type: 'controller', id: backend.name, name: sweep.controllerId },
-    message: `${why}; look through it with "leasehold plans ${shortPlanId(id)}", then "${approveCommand(id)}" begins it`,
+    message: `${why}; review it with "leasehold plans ${shortPlanId(id)}", then approve it with "${approveCommand(id)}"`,
     evidence: { plan: id },
   })
 }

@@ -20,7 +20,7 @@ const bystanders = ({ applications, leftovers }: StatusView): PruneItemView[] =>
   ),
   ...leftovers.flatMap(({ clusterId, unmanaged }) =>
     unmanaged.map(({ release }) =>
-      sparedItem({ clusterId, release, application: null, why: 'no signed record says that it is this controller’s' }),
+      sparedItem({ clusterId, release, application: null, why: 'no signed record shows that this controller owns it' }),
     ),
   ),
 ]
@@ -47,8 +47,10 @@ export const explainPrune = async (store: Store, status: StatusView, key: string
   if (items.length > 0) return items
   const blind = status.sweeps.find(({ gate }) => gate === 'held' || gate === 'unknown')
   const hint =
-    blind === undefined ? 'name an application, a release, an object, a finding or a removal' : `nothing can be judged now (${blind.why})`
-  throw new LeaseholdError('not_found', `prune knows nothing called "${key}": ${hint}`)
+    blind === undefined
+      ? 'specify an application, a release, an object, a finding or a removal'
+      : `resources cannot be evaluated right now (${blind.why})`
+  throw new LeaseholdError('not_found', `prune has no record of "${key}": ${hint}`)
 }
 
 /**
@@ -62,12 +64,15 @@ export const letPass = async (
   application: string,
   reason: string,
 ): Promise<{ application: string; endsAt: number }> => {
-  if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: say why, for those who ask what was deleted afterwards')
+  if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
   const [hold] = status.sweeps
     .flatMap((one) => one.heldBy)
     .flatMap((one) => (one.application === application ? (one.overridable ?? []) : []))
   if (hold === undefined)
-    throw new LeaseholdError('bad_request', `"${application}" holds no sweep for lack of a plan; "leasehold prune status" shows what does`)
+    throw new LeaseholdError(
+      'bad_request',
+      `"${application}" is not blocking prune with a missing plan; run "leasehold prune status" to see what is`,
+    )
   return store.write(async (tx) => {
     const override = { ...hold, id: `ov_${uuidv7Hex(tx.now)}` }
     const endsAt = tx.now + approvalMs

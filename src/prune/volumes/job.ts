@@ -38,7 +38,7 @@ export const createJobs = ({ time, log }: Pick<LoopContext, 'time' | 'log'>): Jo
     { nodes, image }: Job,
   ): Promise<Map<string, NodeReply>> => {
     const { swarm, signal } = context
-    const replies = new Map(nodes.map((id): [string, NodeReply] => [id, { error: 'no task of the job was seen there' }]))
+    const replies = new Map(nodes.map((id): [string, NodeReply] => [id, { error: 'no task of the job appeared on the node' }]))
     const open = new Set(nodes)
     for (const end = time.monotonic() + answerMs; open.size > 0 && time.monotonic() < end && context.stands();) {
       await time.pause(pollMs, signal)
@@ -49,7 +49,7 @@ export const createJobs = ({ time, log }: Pick<LoopContext, 'time' | 'log'>): Jo
         const said = task.state === 'complete' ? await swarm.taskLog(task.id, { signal }) : null
         const reply = said?.kind === 'present' ? replyIn(said.object, nonce) : null
         const detail = said?.kind === 'unknown' ? said.error : task.message
-        replies.set(task.nodeId, reply ?? { error: `the job with the image ${image} gave no answer (${task.state}: ${detail})` })
+        replies.set(task.nodeId, reply ?? { error: `the job with image ${image} returned no result (${task.state}: ${detail})` })
         if (reply !== null || failedStates.has(task.state)) open.delete(task.nodeId)
       }
     }
@@ -81,7 +81,7 @@ export const createJobs = ({ time, log }: Pick<LoopContext, 'time' | 'log'>): Jo
         const name = nameIn(spec)
         if (running.has(name) || !isOurJob(spec, { ...context, own }) || !context.stands()) continue
         const { kind } = await swarm.services.remove(id, { signal })
-        if (kind !== 'gone') log.warn({ service: name, outcome: kind }, 'removing a volume job that was left behind')
+        if (kind !== 'gone') log.warn({ service: name, outcome: kind }, 'removing a leftover volume job')
       }
     },
   }

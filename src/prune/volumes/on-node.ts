@@ -46,7 +46,8 @@ type Container = Labelled & { Id: string; Names?: string[]; Mounts?: { Name?: st
 
 const listOnNode = async (port: NodePort, query: Record<string, string>): Promise<NonNullable<Listing['Volumes']>> => {
   const { Volumes: volumes, Warnings: warnings } = (await port.call('GET', '/volumes', query)) as Listing
-  if (volumes === undefined || warnings?.length) throw new Error(`its list of volumes is incomplete: ${warnings?.join('; ') ?? 'no list'}`)
+  if (volumes === undefined || warnings?.length)
+    throw new Error(`the node's volume list is incomplete: ${warnings?.join('; ') ?? 'no list'}`)
   return volumes ?? []
 }
 
@@ -83,8 +84,9 @@ const patiently = async <T>(port: NodePort, attempt: () => Promise<T>, again: (r
 const deleteOnNode = async (port: NodePort, request: NodeRequest, { name, createdAt }: Doomed): Promise<Deletion> => {
   const now = (await readOnNode(port, request)).volumes.find((one) => one.name === name)
   if (now === undefined) return { kind: 'gone', requestId: null }
-  if (now.uid !== request.uid[1] || now.createdAt !== createdAt) return { kind: 'changed', why: 'it is not the volume that was judged' }
-  if (now.mounting.length > 0 || !now.unused) return { kind: 'changed', why: 'a container uses it now' }
+  if (now.uid !== request.uid[1] || now.createdAt !== createdAt)
+    return { kind: 'changed', why: 'the volume was replaced after it was evaluated' }
+  if (now.mounting.length > 0 || !now.unused) return { kind: 'changed', why: 'a container is now using the volume' }
   port.check()
   try {
     await port.call('DELETE', `/volumes/${encodeURIComponent(name)}`)
@@ -104,7 +106,7 @@ export const nodeIdAt = async (port: Pick<NodePort, 'call'>): Promise<string> =>
 /** @throws where anything could not be read, or the Engine is another node's: neither ever looks like "no volumes" */
 export const runOnNode = async (port: NodePort, nodeId: string, request: NodeRequest): Promise<NodeReport> => {
   const confirm = async (): Promise<void> => {
-    if ((await nodeIdAt(port)) !== nodeId) throw new Error(`the Engine that answered is not that of the node ${nodeId}`)
+    if ((await nodeIdAt(port)) !== nodeId) throw new Error(`the responding Engine does not belong to node ${nodeId}`)
   }
   await confirm()
   const deletions: NodeReport['deletions'] = []
@@ -163,7 +165,7 @@ const jobMain = async ([socket = '', text = '', signature = '', publicKey = '']:
     call: overSocket(socket),
     pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
     check() {
-      if (!(Date.now() <= order.notAfter)) throw new Error('the request has expired: the job began late, or the clock of the node is ahead')
+      if (!(Date.now() <= order.notAfter)) throw new Error("the request expired: the job started late, or the node's clock is ahead")
     },
   }
   const key = { key: Buffer.from(publicKey, 'base64'), format: 'der', type: 'spki' } as const
@@ -173,7 +175,7 @@ const jobMain = async ([socket = '', text = '', signature = '', publicKey = '']:
         (report) => ({ report }),
         (error: Error) => ({ error: error.message }),
       )
-    : { error: 'the request is not as the controller signed it' }
+    : { error: "the request does not match the controller's signature" }
   // In short lines, because an Engine cuts long ones.
   const lines =
     Buffer.from(JSON.stringify(reply))

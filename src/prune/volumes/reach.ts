@@ -33,7 +33,7 @@ export const createReach = (loop: Pick<LoopContext, 'time' | 'log'>, { image, en
       try {
         ports.set(await nodeIdAt(port), port)
       } catch (error) {
-        loop.log.warn({ engine: name, error: errorText(error) }, 'the Engine of a node does not answer')
+        loop.log.warn({ engine: name, error: errorText(error) }, "a node's Docker Engine is unreachable")
       }
     }
     await Promise.all([...named].map(one))

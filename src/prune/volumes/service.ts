@@ -37,14 +37,14 @@ export const createVolumeService = ({ store, controllerId }: Pick<LoopContext, '
       if (named.length > 1)
         throw new LeaseholdError(
           'bad_request',
-          `several nodes are called ${node}: name one by its id (${named.map((row) => row.nodeId).join(', ')})`,
+          `several nodes are named ${node}: specify one by id (${named.map((row) => row.nodeId).join(', ')})`,
         )
       const [row] = named
       const before = row && (await lockCoverage(tx, row.removalId))
       if (row === undefined || before === undefined) {
         const others = open.map((one) => nodeText({ id: one.nodeId, hostname: one.hostname })).join(', ')
-        const hint = others === '' ? '"leasehold prune volumes" lists what is open' : `it waits for ${others}`
-        throw new LeaseholdError('not_found', `no removal of "${release}" waits for a node "${node}"; ${hint}`)
+        const hint = others === '' ? '"leasehold prune volumes" lists the pending nodes' : `it is waiting for ${others}`
+        throw new LeaseholdError('not_found', `no removal of "${release}" is waiting for node "${node}"; ${hint}`)
       }
       const said = acknowledge(before.nodes, row.nodeId, { by: actor.name, reason })
       if (!said.ok) throw new LeaseholdError('bad_request', said.why)

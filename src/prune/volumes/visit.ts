@@ -48,7 +48,7 @@ const answerIntents = async ({ journal }: Purge, replies: ReadonlyMap<string, No
     const said = reply.report.deletions.find((one) => one.name === call.name)?.outcome
     if (!reply.report.volumes.some((one) => one.name === call.name)) await journal.answer(call, said ?? { kind: 'gone', requestId: null })
     else if (said?.kind === 'blocked' || said?.kind === 'changed') await journal.answer(call, said)
-    else await journal.answer(call, { kind: 'unknown', error: 'the node still lists a volume of that name' })
+    else await journal.answer(call, { kind: 'unknown', error: 'the node still lists a volume with that name' })
   }
 }
 
@@ -101,8 +101,8 @@ export const visitNodes = async (
     const kept: { name: string; why: string }[] = []
     for (const volume of volumesIn(reply)) {
       const fate = judge(volume)
-      if (fate.kind === 'reported') reported.push(`the volume ${volume.name} stays on ${nodeText({ id: nodeId, hostname })}: ${fate.why}`)
-      else kept.push({ name: volume.name, why: fate.kind === 'delete' ? 'it is still there, and is tried again' : fate.why })
+      if (fate.kind === 'reported') reported.push(`volume ${volume.name} is kept on ${nodeText({ id: nodeId, hostname })}: ${fate.why}`)
+      else kept.push({ name: volume.name, why: fate.kind === 'delete' ? 'the volume still exists; deletion will be retried' : fate.why })
     }
     answers.set(nodeId, 'error' in reply ? { kind: 'failed', deleted, why: reply.error } : { kind: 'asked', deleted, kept })
   }

@@ -78,7 +78,7 @@ class PostgresStore implements Store {
     try {
       const { rows } = await client.query<{ server_version_num: string }>('show server_version_num')
       const version = Number(rows[0]?.server_version_num)
-      if (version < 140000) throw new Error(`PostgreSQL 14 or newer is needed; ${this.description} runs ${Math.floor(version / 10000)}`)
+      if (version < 140000) throw new Error(`PostgreSQL 14 or newer is required; ${this.description} runs ${Math.floor(version / 10000)}`)
       await client.query('begin')
       // Whoever comes second waits as long as the first one's migrations take.
       await client.query('set local lock_timeout = 0')

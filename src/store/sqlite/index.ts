@@ -133,7 +133,7 @@ class SqliteStore implements Store {
     try {
       await this.#flush?.done()
     } catch (error) {
-      this.#broken ??= new Error(`the disk did not take what was written to ${this.description}; restart once it does`, { cause: error })
+      this.#broken ??= new Error(`failed to flush writes to ${this.description}; fix the disk, then restart`, { cause: error })
       for (const waiting of group) waiting.reject(this.#broken)
       return
     }

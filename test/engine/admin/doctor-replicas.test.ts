@@ -46,6 +46,6 @@ eachStore('the doctor of several replicas', (open) => {
     const store = await open()
     const first = await start(store)
     await start(store, { providers: [scriptedProvider('cloud'), scriptedProvider('another')] })
-    expect(await checkOf(first)).toMatchObject({ level: 'ok', message: '2 replicas decide by the same settings' })
+    expect(await checkOf(first)).toMatchObject({ level: 'ok', message: '2 replicas have the same settings' })
   })
 })

@@ -77,9 +77,9 @@ eachStore('the doctor', (open) => {
     const { context } = office
     await office.engine.start()
     const messages = async () => (await runDoctor(context, root, null)).filter((one) => one.name === 'freezes').map((one) => one.message)
-    expect(await messages()).toEqual(['removals run in every scope'])
+    expect(await messages()).toEqual(['no scope is frozen'])
     await context.store.write((tx) => addStop(tx, { scope: '*', code: 'elsewhere', why: 'it may be a copy', evidence: '{}', epoch: null }))
-    expect(await messages()).toEqual(['nobody froze anything; removals are stopped all the same, see installation'])
+    expect(await messages()).toEqual(['no scope is frozen, but removals are stopped: see the installation check'])
   })
 
   test('reads from the database itself whether commits are flushed', async () => {

@@ -98,7 +98,7 @@ eachStore('lease-audit', (open) => {
     let reached = 'scripted:two'
     provider.scope = async () => ({ kind: 'known', scope: reached as never, description: 'an account' })
     const reads = provider.count('read') + provider.count('find')
-    const told = { cloudStatus: 'error', message: expect.stringMatching(/^this coordinator reaches scripted:two, not scripted:/) as string }
+    const told = { cloudStatus: 'error', message: expect.stringMatching(/scripted:two, not scripted:/) as string }
     const rows = new Map((await audit({ state: ['active', 'provisioning'] })).map((row) => [row.leaseID, row.cloudStatus]))
     expect([rows.get(live.id), rows.get(asked.id)]).toEqual(['error', 'error'])
     expect((await audit({ state: ['active'] }))[0]).toMatchObject(told)

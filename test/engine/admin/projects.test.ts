@@ -28,7 +28,7 @@ eachStore('tokens, projects and backends', (open) => {
     expect(await chosen()).toBe('near')
     await addBackend(context, root, { project: 'many', name: 'far', provider: 'process' })
     await makeDefault('far', 0)
-    await expect(chosen()).rejects.toThrow('several backends of provider "process" (far, near)')
+    await expect(chosen()).rejects.toThrow('several backends for provider "process" (far, near)')
     await makeDefault('near', 1)
     expect(await chosen()).toBe('near')
   })
@@ -38,7 +38,7 @@ eachStore('tokens, projects and backends', (open) => {
     const make = (project: string | null) => createToken(context, root, { name: 'ann', role: 'user', project })
     const first = await make('default')
     expect(first.warnings).toEqual([])
-    expect((await make(null)).warnings).toEqual([expect.stringContaining(`${first.token.id} has the name "ann" too`) as string])
+    expect((await make(null)).warnings).toEqual([expect.stringContaining(`${first.token.id} is also named "ann"`) as string])
     // The twin: of another project it is another owner.
     const bob = (project: string) => createToken(context, root, { name: 'bob', role: 'user', project })
     await bob('default')

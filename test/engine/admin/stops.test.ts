@@ -119,13 +119,13 @@ eachStore('holds and freezes', (open) => {
     const here = await active()
     const on = (targetID: string) => addHold(context, root, { targetType: 'resource', targetID, reason: 'r' })
     const refused = [
-      ['proces/here/x', 'targetID: no provider "proces" is known here; there is process'],
-      ['process/her/x', 'targetID: provider "process" has no location "her" here; there is here'],
-      ['process/x', 'targetID: "process/x" names no resource; write provider/location/native-id'],
+      ['proces/here/x', 'targetID: unknown provider "proces"; available: process'],
+      ['process/her/x', 'targetID: provider "process" has no location "her"; available: here'],
+      ['process/x', 'targetID: "process/x" is not a valid resource id; use provider/location/native-id'],
     ] as const
     for (const [target, message] of refused) await expect(on(target), target).rejects.toMatchObject({ code: 'bad_request', message })
     expect(await listHolds(context, root)).toEqual([])
-    expect((await on('process/here/not-made-yet')).warning).toMatch(/^nothing here has ever seen process\/here\/not-made-yet/)
+    expect((await on('process/here/not-made-yet')).warning).toMatch(/^process\/here\/not-made-yet has never been seen/)
     // The twin: of what an attempt recorded there is nothing to say.
     expect((await on(`process/here/${here.cloudID}`)).warning).toBeUndefined()
   })

@@ -25,13 +25,13 @@ describe('the address of an Engine', () => {
     ['tcp://build.example:2375', null, /without TLS/],
     ['unix:///a.sock', tls, /TLS files/],
     ['ssh://host', tls, /TLS files/],
-    ['http://host:1', null, /no address/],
-    ['unix://relative', null, /no address/],
-    ['/var/run/docker.sock', null, /no address/],
-    ['', null, /no address/],
-    ['ssh://-oProxyCommand=x', null, /no (name|address)/],
-    ['ssh://-x@host', null, /no name/],
-    ['ssh://host%20name', null, /no (name|address)/],
+    ['http://host:1', null, /not a valid Docker Engine address/],
+    ['unix://relative', null, /not a valid Docker Engine address/],
+    ['/var/run/docker.sock', null, /not a valid Docker Engine address/],
+    ['', null, /not a valid Docker Engine address/],
+    ['ssh://-oProxyCommand=x', null, /not a valid (host name|Docker Engine address)/],
+    ['ssh://-x@host', null, /not a valid user name/],
+    ['ssh://host%20name', null, /not a valid (host name|Docker Engine address)/],
   ] as const)('%j is refused', (text, files, why) => {
     expect(() => parseAddress(text, files)).toThrow(AddressError)
     expect(() => parseAddress(text, files)).toThrow(why)

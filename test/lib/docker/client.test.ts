@@ -59,10 +59,10 @@ describe('a client of an Engine', () => {
 
   it('refuses one that is too old, and what is no Engine, with a word about it', async () => {
     const old = await answering(() => ({ headers: { 'api-version': '1.39' } }))
-    await expect(old.client.version(soon())).rejects.toThrow(/speaks API 1\.39, and at least 1\.40/)
+    await expect(old.client.version(soon())).rejects.toThrow(/API 1\.39.*1\.40/)
     old.close()
     const other = await answering(() => ({}))
-    await expect(other.client.version(soon())).rejects.toThrow(/no Docker Engine/)
+    await expect(other.client.version(soon())).rejects.toThrow(/not a Docker Engine/)
     other.close()
   })
 
@@ -80,7 +80,7 @@ describe('a client of an Engine', () => {
       .call({ method: 'POST', path: '/x', body: { Env: ['TOKEN=canary'] }, signal: soon(), limitMs: 50 })
       .catch((error: unknown) => error)
     expect(silence).toBeInstanceOf(EngineUnreachable)
-    expect(String(silence)).toMatch(/none came to POST \/x/)
+    expect(String(silence)).toMatch(/POST \/x timed out/)
     expect(String(silence)).not.toContain('canary')
     close()
     const gone = await clientOf('unix:///no/such.sock', null)

@@ -63,18 +63,18 @@ describe('the app set file', () => {
     )
     expect(appSetFaults(text)).toEqual([
       '4:16: unknown key "intervall". Did you mean interval?',
-      '4:45: pruneVolumes needs prune. Add prune: true, or take it out',
-      '6:3: self: not supported yet. Take it out',
-      '7:3: registryAuth: not supported yet. Take it out',
-      '8:3: applications[1].source.releaseFile is missing. Name the release file in the repository',
-      '8:41: "-x" is no revision. Name a branch, a tag, or a whole commit id',
-      '8:45: chart: not supported yet. Take it out',
+      '4:45: pruneVolumes requires prune. Add prune: true, or remove pruneVolumes',
+      '6:3: self: not supported yet. Remove the key',
+      '7:3: registryAuth: not supported yet. Remove the key',
+      '8:3: applications[1].source.releaseFile is missing. Set the path of the release file in the repository',
+      '8:41: "-x" is not a valid revision. Use a branch, a tag, or a full commit id',
+      '8:45: chart: not supported yet. Remove the key',
     ])
   })
 
   it('refuses two applications of one name', () => {
     const twice = `${application()}- name: edge\n  source: {repoURL: /srv/ops, revision: main, releaseFile: r.yaml}\n`
-    expect(appSetFaults(twice)).toEqual(['4:9: there is an application "edge" already. Names must differ'])
+    expect(appSetFaults(twice)).toEqual(['4:9: duplicate application name "edge". Use unique names'])
     expect(appSetFaults(twice.replace('- name: edge\n  source: {repoURL: /srv', '- name: other\n  source: {repoURL: /srv'))).toEqual([])
   })
 

@@ -158,7 +158,7 @@ describe('canonical JSON', () => {
   })
 
   it.each([1.5, Number.NaN, Infinity, -0, 2 ** 60, '\ud800', { a: undefined }])('refuses %s, which has no one text', (value) => {
-    expect(() => canonical(value as Json)).toThrow('signed')
+    expect(() => canonical(value as Json)).toThrow('cannot sign')
   })
 })
 

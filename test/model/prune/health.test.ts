@@ -38,20 +38,20 @@ describe('the health of a release (prune 2.4)', () => {
     expect(of(service(replicas(0)))).toBe('healthy')
     // One for which nobody said how many there are has one.
     expect(of(service({ Replicated: {} }), task(1, 'running'))).toBe('healthy')
-    expect(of(service({ Replicated: {} }))).toBe('progressing: 0 of 1 run')
+    expect(of(service({ Replicated: {} }))).toBe('progressing: 0 of 1 running')
   })
 
   it('is not healthy by tasks of an earlier template, which run until the update came to them', () => {
-    expect(of(service(replicas(2)), task(1, 'running', old), task(2, 'running', old))).toBe('progressing: 0 of 2 run')
+    expect(of(service(replicas(2)), task(1, 'running', old), task(2, 'running', old))).toBe('progressing: 0 of 2 running')
     expect(of(service(replicas(1), updating), task(1, 'running'), task(1, 'running', old))).toMatch(/^progressing/)
   })
 
   it('says what a task waits for, and what one failed of', () => {
     expect(of(service(replicas(1)), task(1, 'pending', { message: 'no suitable node' }))).toBe(
-      'progressing: 0 of 1 run; one waits: no suitable node',
+      'progressing: 0 of 1 running; one is waiting: no suitable node',
     )
     expect(of(service(replicas(2)), task(1, 'running'), task(2, 'rejected', { message: 'no such image' }), task(2, 'preparing'))).toBe(
-      'degraded: 1 of 2 run; 1 failed: no such image',
+      'degraded: 1 of 2 running; 1 failed: no such image',
     )
     // A failure of a replica that runs again is history.
     expect(of(service(replicas(1)), task(1, 'failed'), task(1, 'running'))).toBe('healthy')
@@ -60,7 +60,7 @@ describe('the health of a release (prune 2.4)', () => {
   it('is degraded where an update or a rollback stands still', () => {
     for (const State of ['paused', 'rollback_paused'])
       expect(of(service(replicas(1), { UpdateStatus: { State, Message: 'because' } }), task(1, 'running'))).toMatch(
-        /^degraded: its .* stands still: because/,
+        /^degraded: (update|rollback) paused: because/,
       )
     expect(of(service(replicas(1), { UpdateStatus: { State: 'completed', Message: '' } }), task(1, 'running'))).toBe('healthy')
   })
@@ -68,13 +68,13 @@ describe('the health of a release (prune 2.4)', () => {
   it('of a service that runs once is healthy when it has run, and of one that is to run on is not', () => {
     const once = { ...template, RestartPolicy: { Condition: 'none' } }
     expect(of(service(replicas(1), {}, once), task(1, 'complete', { spec: once }))).toBe('healthy')
-    expect(of(service(replicas(1)), task(1, 'complete'))).toBe('progressing: 0 of 1 run')
+    expect(of(service(replicas(1)), task(1, 'complete'))).toBe('progressing: 0 of 1 running')
   })
 
   it('of a global service counts the nodes that the Swarm made tasks for', () => {
     const global = service({ Global: {} })
     expect(of(global, task(0, 'running', { nodeId: 'a' }), task(0, 'running', { nodeId: 'b' }))).toBe('healthy')
-    expect(of(global, task(0, 'running', { nodeId: 'a' }), task(0, 'starting', { nodeId: 'b' }))).toBe('progressing: 1 of 2 run')
+    expect(of(global, task(0, 'running', { nodeId: 'a' }), task(0, 'starting', { nodeId: 'b' }))).toBe('progressing: 1 of 2 running')
     expect(of(global, task(0, 'running', { nodeId: 'a' }), task(0, 'running', { nodeId: 'b', desiredState: 'shutdown' }))).toBe('healthy')
   })
 
@@ -82,10 +82,10 @@ describe('the health of a release (prune 2.4)', () => {
     const job = service({ ReplicatedJob: { MaxConcurrent: 2, TotalCompletions: 2 } })
     const run = (state: string, jobIteration = 1): SeenTask => task(0, state, { jobIteration })
     expect(of(job, run('complete'), run('complete'))).toBe('healthy')
-    expect(of(job, run('complete', 0), run('complete', 0), run('running'))).toBe('progressing: 0 of 2 have run')
-    expect(of(job, run('complete'), run('failed', 1))).toMatch(/^degraded: 1 of 2 have run/)
+    expect(of(job, run('complete', 0), run('complete', 0), run('running'))).toBe('progressing: 0 of 2 completed')
+    expect(of(job, run('complete'), run('failed', 1))).toMatch(/^degraded: 1 of 2 completed/)
     expect(of(service({ GlobalJob: {} }), task(0, 'complete', { nodeId: 'a' }), task(0, 'running', { nodeId: 'b' }))).toBe(
-      'progressing: 1 of 2 have run',
+      'progressing: 1 of 2 completed',
     )
   })
 

@@ -16,7 +16,7 @@ const result = (text: string): string => {
 
 describe('variables in Compose files', () => {
   it.each([
-    ['$SET-', '! "$SET" is followed by what some versions of Compose take for a default'],
+    ['$SET-', '! "$SET" is followed by text that some Compose versions interpret as a default'],
     ['a $SET b', 'a x b'],
     ['${SET}y', 'xy'],
     ['${SET:-d}', 'x'],
@@ -34,11 +34,11 @@ describe('variables in Compose files', () => {
     ['${DOLLAR}', '${SET}'],
     ['${NONE}', '! the variable NONE has no value'],
     ['$NONE', '! the variable NONE has no value'],
-    ['$', '! a "$" stands alone'],
-    ['$5', '! a "$" stands alone'],
+    ['$', '! unescaped "$"'],
+    ['$5', '! unescaped "$"'],
     ['${', '! a "${" is not followed by a variable and "}"'],
     ['${a b}', '! a "${" is not followed by a variable and "}"'],
-    ['${NONE:-${SET}}', '! the default of NONE has a variable in it, which docker stack deploy does not read'],
+    ['${NONE:-${SET}}', '! the default of NONE contains a variable, which docker stack deploy does not expand'],
   ])('%s becomes %s (decisions rule 10)', (text, expected) => expect(result(text)).toBe(expected))
 
   it('come from the values files alone: nothing of the environment shows', () => {

@@ -71,13 +71,13 @@ describe('an owner id', () => {
   })
 
   it.each(['', 'Edge', '-edge', 'edge/x', 'ed ge', 'edge:x', '.e'])('is never made for the application %j (prune R3)', (application) => {
-    expect(() => ownerId('prod', application)).toThrow('is no name of an application')
+    expect(() => ownerId('prod', application)).toThrow('not a valid application name')
   })
 
   it('with a colon is refused before anything is written (prune R3)', () => {
     expect(ownerProblem('cd/prod/ed:ge')).not.toBeNull()
     expect(ownerProblem('cd/prod/edge')).toBeNull()
-    expect(() => stampOf('cd/prod/ed:ge', 'web')).toThrow('has a : in it')
+    expect(() => stampOf('cd/prod/ed:ge', 'web')).toThrow('contains ":"')
   })
 
   it('of a controller whose name a Swarm would not take as a config is refused before any change (prune R79)', () => {

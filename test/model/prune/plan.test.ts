@@ -108,7 +108,7 @@ describe('the plan of a release', () => {
       'unchanged secret app_token',
       'unchanged service app_web',
     ])
-    expect(changed(plan, 'app_site')).toEqual([{ field: 'content', from: '7 bytes', to: '5 other bytes' }])
+    expect(changed(plan, 'app_site')).toEqual([{ field: 'content', from: '7 bytes', to: '5 bytes of different content' }])
     const labelled = compose.replace('{file: c}', '{file: c, labels: {a: b}}')
     expect(actions(planRelease(await wants(labelled), made(await wants()), 'u1'))).toContain('update config app_site')
   })

@@ -29,26 +29,26 @@ describe('the setting of Swarms', () => {
     expect(read(JSON.stringify({ east: tls }))).toEqual([
       { name: 'east', address: { kind: 'tcp', host: 'east', port: 2376, tls: { ca: '/ca', cert: '/cert', key: '/key' } } },
     ])
-    expect(problem('tcp://east:2376')).toMatch(/without TLS obeys everybody.*tlsCa, tlsCert and tlsKey of a mapping in leasehold\.yml/)
+    expect(problem('tcp://east:2376')).toMatch(/without TLS.*tlsCa, tlsCert and tlsKey of a mapping in leasehold\.yml/)
     expect(problem(JSON.stringify({ east: { ...tls, tlsKey: null } }))).toContain(
       'only some of tlsCa, tlsCert and tlsKey for the Swarm "east"',
     )
-    expect(problem(JSON.stringify({ east: { ...tls, tlsKey: 'key' } }))).toContain('write the whole path')
+    expect(problem(JSON.stringify({ east: { ...tls, tlsKey: 'key' } }))).toContain('absolute path')
   })
 
   it.each([
-    ['', /names no Swarm: write an address/],
-    ['{}', /names no Swarm/],
-    ['{', /begins like JSON and is none/],
-    ['west', /'west' is no address of an Engine: give unix/],
-    ['west=', /wrong address for the Swarm "west"/],
-    ['we st=unix:///s', /"we st" for a name: write letters/],
-    ['unix:///a,unix:///b', /the Swarm without a name twice/],
+    ['', /lists no Swarm/],
+    ['{}', /lists no Swarm/],
+    ['{', /not valid JSON/],
+    ['west', /'west' is not a valid .*unix/],
+    ['west=', /invalid address for the Swarm "west"/],
+    ['we st=unix:///s', /invalid name "we st"/],
+    ['unix:///a,unix:///b', /unnamed Swarm twice/],
     ['west=unix:///a,west=unix:///b', /the Swarm "west" twice/],
-    ['{"west": 5}', /nothing for the Swarm "west" that is an address/],
+    ['{"west": 5}', /"west" an address/],
     ['{"west": {}}', /no host for the Swarm "west"/],
-    ['{"west": {"host": 5}}', /a host for the Swarm "west" that is no text/],
-    ['{"west": {"hosts": "unix:///s"}}', /the unknown key "hosts" for the Swarm "west"; known are host, tlsCa/],
+    ['{"west": {"host": 5}}', /a host for the Swarm "west" that is not a string/],
+    ['{"west": {"hosts": "unix:///s"}}', /the unknown key "hosts" for the Swarm "west"; valid keys: host, tlsCa/],
   ])('refuses %j and says what would be right', (text, message) => {
     expect(problem(text)).toMatch(message)
   })

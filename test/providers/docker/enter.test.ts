@@ -103,7 +103,7 @@ withDocker('a command in a box on an Engine', () => {
     const other = await boxes.make()
     const door = boxes.provider.access(other.resource, boxes.config)
     await boxes.call('DELETE', `/containers/${other.container}?force=1`)
-    expect(await run(['true'], { door })).toMatchObject({ status: 125, err: expect.stringContaining('the box is gone') })
+    expect(await run(['true'], { door })).toMatchObject({ status: 125, err: expect.stringContaining('the box no longer exists') })
     const nowhere = { ...door, host: 'unix:///no/such.sock' } as Access
     expect(await run(['true'], { door: nowhere })).toMatchObject({ status: 125, err: expect.stringContaining('/no/such.sock') })
   })

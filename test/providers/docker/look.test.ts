@@ -89,7 +89,7 @@ describe('the configuration of a docker backend', () => {
     [{ noSuchKey: 1 }, /noSuchKey/],
     [[], /mapping/],
     [{ host: 'tcp://h:2375' }, /without TLS/],
-    [{ host: 'tcp://h:2376', tlsCa: '/ca' }, /all three/],
+    [{ host: 'tcp://h:2376', tlsCa: '/ca' }, /set together/],
     [{ tlsCa: '/a', tlsCert: '/b', tlsKey: '/c' }, /TLS files/],
     [{ image: '' }, /image/],
     [{ folder: 'work' }, /folder/],

@@ -13,11 +13,15 @@ it('the folder of a box that was made under another data folder is reported, and
   const read = () => other.provider.read(resource, other.config, context())
   await expect.poll(read).toMatchObject({
     kind: 'absent',
-    proof: expect.stringContaining(`${folder} is still there`) as string,
+    proof: expect.stringContaining(`${folder} still exists`) as string,
     contradictions: [{ why: expect.stringContaining(folder) as string }],
   })
   rmSync(folder, { recursive: true })
-  expect(await read()).toMatchObject({ kind: 'absent', proof: expect.stringMatching(/folder (is|are) gone/) as string, contradictions: [] })
+  expect(await read()).toMatchObject({
+    kind: 'absent',
+    proof: expect.stringMatching(/directory (does not|no longer) exist/) as string,
+    contradictions: [],
+  })
   // A ring of links bars the way for root too, as a permission does for others.
   const above = dirname(folder)
   rmSync(above, { recursive: true })
@@ -25,7 +29,7 @@ it('the folder of a box that was made under another data folder is reported, and
   const barred = await read()
   rmSync(above)
   expect(barred).toMatchObject({
-    proof: expect.stringContaining(`${folder} can not be looked at (ELOOP)`) as string,
+    proof: expect.stringContaining(`${folder} cannot be checked (ELOOP)`) as string,
     contradictions: [{ why: expect.stringContaining(folder) as string }],
   })
 })

@@ -50,7 +50,7 @@ describe.each(possible ? ['namespace', 'session'] : ['session'])('entering a box
     expect(await warning()).toBeNull()
     process.kill(initOf(folder).pid, 'SIGKILL')
     await until('it is dead', () => !initAlive(folder))
-    expect(await warning()).toContain('does not run any more')
+    expect(await warning()).toContain('no longer running')
   })
 
   it.skipIf(mode === 'session')('says of a box whose first process is gone that it is', async () => {
@@ -63,7 +63,7 @@ describe.each(possible ? ['namespace', 'session'] : ['session'])('entering a box
         spawnInBox(access, ['true'], { stdio: 'ignore' })
         return false
       } catch (error) {
-        return (error as Error).message === 'its first process is gone'
+        return (error as Error).message === 'its init process has exited'
       }
     })
   })

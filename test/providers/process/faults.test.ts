@@ -84,7 +84,7 @@ describe.skipIf(!possible)('a box in the hands of others', () => {
     const { observer, ...others } = resource.facts
     expect(observer).toMatch(/^\d+$/)
     const elsewhere = { ...resource, facts: { ...others, observer: '1' } }
-    expect(await read(elsewhere)).toMatchObject({ kind: 'unknown', error: expect.stringContaining('other processes') as string })
+    expect(await read(elsewhere)).toMatchObject({ kind: 'unknown', error: expect.stringContaining('different process table') as string })
     expect((await remove(elsewhere)).kind).toBe('unknown')
     expect(initAlive(folder)).toBe(true)
     edit(folder, { observer: '1' })

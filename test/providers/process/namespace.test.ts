@@ -114,10 +114,10 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     expect(initAlive(folder)).toBe(true)
     // What was asked for by an earlier holder comes too late.
     await boxes.provider.rearm?.(resource, 600, {}, rearming(3))
-    await expect(boxes.provider.rearm?.(resource, 0, {}, rearming(2))).rejects.toThrow(/later holder/)
+    await expect(boxes.provider.rearm?.(resource, 0, {}, rearming(2))).rejects.toThrow(/later lease/)
     await boxes.provider.rearm?.(resource, 0, {}, rearming(3))
     await until('it has ended', () => !initAlive(folder))
-    await expect(boxes.provider.rearm?.(resource, 600, {}, rearming())).rejects.toThrow(/does not run/)
+    await expect(boxes.provider.rearm?.(resource, 600, {}, rearming())).rejects.toThrow(/not running/)
   })
 
   it('is not ended by a clock file that was deleted or spoilt', async () => {

@@ -154,7 +154,7 @@ describe('what a secret holds', () => {
     const plan = await planTest(context, other)
     expect(actionsOf(plan)).toContain('blocked secret shop_token')
     expect(plan.plan.entries.find((one) => one.kind === 'secret')?.changes).toEqual([
-      { field: 'content', from: 'what it was made with', to: 'another content' },
+      { field: 'content', from: 'original content', to: 'different content' },
     ])
     expect(plan.sync).toBe('out-of-sync')
   })
@@ -177,7 +177,7 @@ describe('what a secret holds', () => {
     const plan = await planTest(after, shop)
     expect(plan.plan.entries.find((one) => one.kind === 'secret')).toMatchObject({
       action: 'unchanged',
-      why: expect.stringContaining('another key') as string,
+      why: expect.stringContaining('different key') as string,
     })
     expect(plan.drift.state).toBe('none')
     expect(await applyTest(after, shop)).toMatchObject({ kind: 'deployed', revision: 2, wrote: [] })

@@ -100,12 +100,12 @@ describe('an apply of a release', () => {
       const outcome = await applyTest(context, changed(shop, 'web:1', 'web:2'))
       fake.between = null
       if (times === 4) {
-        expect(outcome).toMatchObject({ kind: 'failed', error: expect.stringContaining('somebody else changed it') as string })
+        expect(outcome).toMatchObject({ kind: 'failed', error: expect.stringContaining('modified concurrently') as string })
         continue
       }
       expect(outcome).toMatchObject({
         kind: 'deployed',
-        notes: Array.from({ length: times }, () => expect.stringContaining('other hands') as string),
+        notes: Array.from({ length: times }, () => expect.stringContaining('modified concurrently') as string),
       })
       expect(specOf(fake, 'shop_web')).toMatchObject({ TaskTemplate: { ContainerSpec: { Image: 'web:2' } } })
       expect(specOf(fake, 'shop_web').Labels).not.toHaveProperty('by')
@@ -202,12 +202,12 @@ secrets: {s: {external: true, name: known}}
 configs: {c: {external: true, name: given}}
 `,
     }
-    await refused(fake, context, uses, /network public is external[^]*config given is external[^]*secret known is external/)
+    await refused(fake, context, uses, /external network public[^]*external config given[^]*external secret known/)
     await make(context, 'secrets', 'known')
     await make(context, 'configs', 'given')
     // A network of one node is none for services.
     await context.swarm.networks.create({ Name: 'public', Labels: {}, Scope: 'local' }, context)
-    await refused(fake, context, uses, /network public is external/)
+    await refused(fake, context, uses, /external network public/)
     fake.change('network', 'public', (spec) => Object.assign(spec, { Scope: 'swarm' }))
     expect(await applyTest(context, uses)).toMatchObject({ kind: 'deployed' })
     expect(fake.objects('network').map((one) => one.name)).toEqual(['public'])
@@ -216,19 +216,14 @@ configs: {c: {external: true, name: given}}
   it('what somebody else made under the name: it is not adopted (prune R40; case B12)', async () => {
     const { fake, context } = await world()
     await make(context, 'secrets', 'shop_token')
-    await refused(
-      fake,
-      context,
-      shop,
-      /secret shop_token: it is there already, and nothing shows that this release made it. It is not adopted/,
-    )
+    await refused(fake, context, shop, /secret shop_token: already exists.*not adopted/)
   })
 
   it('a stack of that name that runs and is not on record (prune 2.4)', async () => {
     const { fake, context } = await world()
     const stack = { Name: 'shop_other', Labels: { 'com.docker.stack.namespace': 'shop' }, TaskTemplate: { ContainerSpec: { Image: 'x' } } }
     await context.swarm.services.create(stack, context)
-    await refused(fake, context, shop, /services of a stack shop are there and not on record \(shop_other\)/)
+    await refused(fake, context, shop, /stack shop .*unmanaged services \(shop_other\)/)
     // Beside a release on record it is only told.
     fake.take('service', 'shop_other')
     await applyTest(context, shop)
@@ -240,9 +235,9 @@ configs: {c: {external: true, name: given}}
   it('a network or a content that would have to change: those never can', async () => {
     const { fake, context } = await world()
     await applyTest(context, shop)
-    await refused(fake, context, changed(shop, 'back: {}', 'back: {attachable: true}'), /network shop_back: a network can never be changed/)
-    await refused(fake, context, changed(shop, '', '', { site: 'other' }), /config shop_site: what a config holds can never be changed/)
-    await refused(fake, context, changed(shop, '', '', { token: 'other' }), /secret shop_token: what a secret holds can never be changed/)
+    await refused(fake, context, changed(shop, 'back: {}', 'back: {attachable: true}'), /network shop_back: .*immutable/)
+    await refused(fake, context, changed(shop, '', '', { site: 'other' }), /config shop_site: .*immutable/)
+    await refused(fake, context, changed(shop, '', '', { token: 'other' }), /secret shop_token: .*immutable/)
     expect(await applyTest(context, changed(shop, 'token: {file', 'token: {name: token-2, file', { token: 'other' }))).toMatchObject({
       kind: 'deployed',
     })
@@ -259,7 +254,7 @@ configs: {c: {external: true, name: given}}
       }
       const other = { ...(await testContext(blind, { key: freshSigningKey() })), signer: context.signer, own: context.own }
       const plan = await planTest(other, changed(shop, 'web:1', 'web:2'))
-      expect(plan.refusals.join(), place).toMatch(/could not be read/)
+      expect(plan.refusals.join(), place).toMatch(/could not be (read|listed)/)
       const before = fake.calls.length
       expect(['refused', 'unknown']).toContain((await applyTest(other, changed(shop, 'web:1', 'web:2'))).kind)
       expect(fake.calls.slice(before).filter((call) => !call.startsWith('GET'))).toEqual([])
@@ -269,13 +264,13 @@ configs: {c: {external: true, name: given}}
   it('names that a Swarm would refuse half-way through (prune R79, R80)', async () => {
     const { fake, context } = await world()
     await applyTest(context, shop)
-    await refused(fake, context, { ...shop, name: 'Shop' }, /differs from "Shop" in case only/)
+    await refused(fake, context, { ...shop, name: 'Shop' }, /differs from "Shop" only in case/)
   })
 
   it('another controller’s release (prune R10)', async () => {
     const { fake, context } = await world()
     await applyTest(context, shop)
     const theirs = await testContext(fake.engine, { controllerId: 'theirs' })
-    await refused(fake, { ...theirs, own: [...theirs.own, ...context.own] }, shop, /is the controller prod's: adopt it first/)
+    await refused(fake, { ...theirs, own: [...theirs.own, ...context.own] }, shop, /controller prod: .*prune adopt/)
   })
 })

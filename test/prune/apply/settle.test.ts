@@ -58,7 +58,7 @@ describe('the barrier between waves (prune 2.4)', () => {
     expect(settled).toMatchObject({
       kind: 'timed-out',
       releases: [
-        { release: 'shop', health: { health: 'degraded', services: [{ why: '0 of 1 run; 1 failed: exit 1' }, { health: 'healthy' }] } },
+        { release: 'shop', health: { health: 'degraded', services: [{ why: '0 of 1 running; 1 failed: exit 1' }, { health: 'healthy' }] } },
       ],
     })
   })
@@ -71,7 +71,7 @@ describe('the barrier between waves (prune 2.4)', () => {
     expect(seconds).toBe(3)
     expect(settled).toMatchObject({
       kind: 'failed',
-      releases: [{ release: 'shop', services: ['shop_web'], why: expect.stringContaining('rolled it back') as string }],
+      releases: [{ release: 'shop', services: ['shop_web'], why: expect.stringContaining('rolled back') as string }],
     })
   })
 

@@ -285,7 +285,7 @@ describe('a clone with the same key', () => {
     for (let round = 0; round < 10; round++) {
       expect(await clone.session.tick()).toMatchObject({
         mode: 'report',
-        why: expect.stringContaining('with the same key is at work') as string,
+        why: expect.stringContaining('with the same key is active') as string,
       })
       cloneClock.ms += patienceMs - 1
       expect(await clone.session.tick()).toMatchObject({ mode: 'report', code: 'standing-by' })

@@ -56,9 +56,12 @@ serviceOr(
     expect(await fetch({ credential: secret })).toMatchObject({ ok: true, commit })
     expect(running.commandLines()).toContain('git-remote-https')
     expect(running.commandLines()).not.toMatch(/hunter22|Ym9iOmh1bnRlcjIy/)
-    expect(await fetch({ cache: join(scratch.folder, 'c2') })).toEqual({ ok: false, message: 'it needs a credential, or is not there' })
+    expect(await fetch({ cache: join(scratch.folder, 'c2') })).toEqual({
+      ok: false,
+      message: 'the repository requires a credential or does not exist',
+    })
     const wrong = await fetch({ cache: join(scratch.folder, 'c3'), credential: { ...secret, password: 'hunter22-wrong' } })
-    expect(wrong).toEqual({ ok: false, message: 'the credential for it is not accepted' })
+    expect(wrong).toEqual({ ok: false, message: 'the repository rejected the credential' })
   })
 
   it('follows no redirect, so that a credential goes nowhere else', async () => {
@@ -89,7 +92,7 @@ serviceOr(
 
   it('gives up on a server that does not answer, and at once when it is told to', async () => {
     const { fetch } = await serve({ instead: () => true })
-    expect(await fetch({ limits: { ...defaultLimits, timeoutMs: 1500 } })).toEqual({ ok: false, message: 'git did not end within 1.5 s' })
+    expect(await fetch({ limits: { ...defaultLimits, timeoutMs: 1500 } })).toEqual({ ok: false, message: 'git timed out after 1.5 s' })
     expect(await fetch({}, AbortSignal.timeout(500))).toEqual({ ok: false, message: 'stopped' })
   })
 

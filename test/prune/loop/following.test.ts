@@ -92,7 +92,7 @@ eachStore('an app set', (open) => {
         loadedAt: null,
         stale: false,
         empty: false,
-        faults: [{ message: 'there is no such file' }],
+        faults: [{ message: 'file not found' }],
       })
       // Nothing is said of an application that may well be in it.
       await expect(one.prune.service.application('a')).rejects.toMatchObject({ code: 'not_ready' })
@@ -149,7 +149,7 @@ eachStore('an app set', (open) => {
       // One that can't be read is not one that is empty: nothing is said to have departed by it.
       scratch.appSetText('applications:')
       await one.later(60_000)
-      expect((await one.prune.service.status()).leftovers).toMatchObject([{ unknown: 'what is in the place of the app set does not load' }])
+      expect((await one.prune.service.status()).leftovers).toMatchObject([{ unknown: 'the current app set failed to load' }])
     },
   )
 

@@ -55,7 +55,11 @@ eachStore('applications beside each other', (open) => {
       )
       expect(serviceNames(fake)).toEqual(['good_app'])
       expect(await one.shown('lost')).toMatchObject({ sync: 'unknown', health: 'unknown', drift: 'unknown', failures: 1 })
-      expect(await one.shown('broken')).toMatchObject({ sync: 'unknown', failures: 1, error: expect.stringMatching(/fault/) as string })
+      expect(await one.shown('broken')).toMatchObject({
+        sync: 'unknown',
+        failures: 1,
+        error: expect.stringMatching(/error in its files/) as string,
+      })
       expect((await one.shown('broken')).faults[0]).toMatchObject({ file: 'broken.releases.yaml' })
       expect(await one.shown('hung')).toMatchObject({ state: 'waiting', sync: 'unknown', clusterId: null })
       // Written by the tick after its pass.
@@ -125,7 +129,7 @@ eachStore('applications beside each other', (open) => {
     await one.later(180_000)
     for (const name of ['a', 'b']) {
       const { error, releases } = await one.shown(name)
-      expect(error).toMatch(/the applications a and b both declare the release a/)
+      expect(error).toMatch(/a and b both declare release a/)
       expect(releases[0]?.notes.map((note) => note.code)).toContain('claimed-twice')
     }
     expect(imagesOn(fake)).toEqual(['a_app app:1'])

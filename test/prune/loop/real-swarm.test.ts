@@ -88,7 +88,7 @@ serviceOr(
     repository.commit({ 'other.releases.yaml': releaseFile({ other: {} }), 'other.yml': compose('info') })
     const two = await controller()
     const barred = await shown(two, 'other', (view) => view.plannedAt !== null && view.dueAt !== null, 'the other one’s pass ends')
-    expect(barred).toMatchObject({ sync: 'out-of-sync', error: expect.stringMatching(/is held by the instance/) as string })
+    expect(barred).toMatchObject({ sync: 'out-of-sync', error: expect.stringMatching(/is owned by instance/) as string })
     expect(await real.docker(['service', 'ls', '-q'])).toBe(before)
   }, 200_000)
 })

@@ -36,8 +36,8 @@ eachStore('applications on several Swarms', (open, database) => {
       await one.round()
       expect([serviceNames(near), serviceNames(west)]).toEqual([['a_app'], ['b_app']])
       expect(await one.shown('b')).toMatchObject({ swarm: 'west', clusterId: west.clusterId, sync: 'synced' })
-      expect((await one.shown('c')).error).toMatch(/the Swarm down: .*ECONNREFUSED/)
-      expect((await one.shown('d')).error).toMatch(/the settings know no Swarm "nowhere"/)
+      expect((await one.shown('c')).error).toMatch(/Swarm down: .*ECONNREFUSED/)
+      expect((await one.shown('d')).error).toMatch(/"nowhere" is not configured/)
       expect(await one.prune.service.swarms()).toMatchObject([
         { name: '', clusterId: near.clusterId, error: null, standing: { mode: 'act' } },
         { name: 'west', clusterId: west.clusterId, error: null },
@@ -63,7 +63,7 @@ eachStore('applications on several Swarms', (open, database) => {
     scratch.appSet({ name: 'a' }, { name: 'b', swarm: 'again' })
     const one = await pruneController(scratch, store, { swarms: { '': fake.engine, again: fake.engine } })
     await one.round()
-    for (const name of ['a', 'b']) expect((await one.shown(name)).error).toMatch(/"" and "again" are names of one Swarm/)
+    for (const name of ['a', 'b']) expect((await one.shown(name)).error).toMatch(/"" and "again" refer to the same Swarm/)
     expect(serviceNames(fake)).toEqual([])
   })
 
@@ -87,7 +87,7 @@ eachStore('applications on several Swarms', (open, database) => {
       expect(await other.shown('b')).toMatchObject({
         sync: 'out-of-sync',
         failures: 0,
-        error: expect.stringMatching(/is held by the instance/) as string,
+        error: expect.stringMatching(/is owned by instance/) as string,
       })
       const { request } = await other.prune.service.apply('b', { actor: root })
       await other.round()

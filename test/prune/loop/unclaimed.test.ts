@@ -69,7 +69,7 @@ eachStore('a declared release without a stamp', (open) => {
       await expect(claim(fingerprint, root, { reason: ' ' })).rejects.toMatchObject({ code: 'bad_request' })
       await expect(claim(fingerprint, root, { release: 'b' })).rejects.toMatchObject({
         code: 'bad_request',
-        message: expect.stringMatching(/a does not declare the release b/) as string,
+        message: expect.stringMatching(/a does not declare release b/) as string,
       })
       expect(records(fake.objects('config'))).toEqual(records(before))
 
@@ -135,7 +135,7 @@ eachStore('a declared release of another controller', (open, database) => {
       expect(leftovers).toMatchObject([
         { left: [], unclaimed: [{ release: 'a', application: 'a', controller: 'old', unstamped: [], fingerprint: null }] },
       ])
-      expect((await one.shown('a')).error).toContain("the release a is the controller old's: adopt it first")
+      expect((await one.shown('a')).error).toContain('belongs to controller old')
       // Its own registration, and nothing else.
       expect(writesOn(fake, before)).toEqual(['POST /configs/create'])
       one.clock.ms += 2000

@@ -76,7 +76,10 @@ describe('a deploy with its records', () => {
     const ours = await testContext(fake.engine, { controllerId: 'ours' })
     const before = fake.objects('config')
     const context = { ...ours, own: [...ours.own, ...own] }
-    expect(await deployTest(context, web)).toMatchObject({ kind: 'refused', why: [expect.stringContaining("theirs's: adopt it first")] })
+    expect(await deployTest(context, web)).toMatchObject({
+      kind: 'refused',
+      why: [expect.stringContaining('belongs to controller theirs')],
+    })
     expect(fake.objects('config')).toEqual(before)
   })
 

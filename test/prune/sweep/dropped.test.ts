@@ -42,7 +42,7 @@ describe('what an application drops', { timeout: 120_000 }, () => {
       await w.pass()
     }
     expect((await w.sweep()).items).toMatchObject([
-      { stage: 'reported', notes: ['config shop_app stays: no revision of this release ever claimed it'] },
+      { stage: 'reported', notes: ['config shop_app is kept: not claimed by any revision of this release'] },
     ])
     w.wire.deleted = []
     w.declare({ name: 'shop', policy: { pruneResources: true } })
@@ -110,9 +110,9 @@ describe('pruneFirst', { timeout: 120_000 }, () => {
     w.repo.commit(next())
     await w.pass()
     await w.pass(1, 15_000)
-    expect([await said(), w.replicas('shop_app')]).toEqual([expect.stringContaining('in its quarantine until'), 2])
+    expect([await said(), w.replicas('shop_app')]).toEqual([expect.stringContaining('in quarantine until'), 2])
     await w.pass(3)
-    expect(await said()).toContain('what is dropped still runs')
+    expect(await said()).toContain('still running')
     w.wire.nodes.push(downNode)
     await w.pass(2)
     expect(await said()).toContain('nodes that are down: far-away')

@@ -91,7 +91,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     copyFileSync(w.scratch.appSetPath, path)
     await w.restart({}, { appSet: { mode: 'file', path } })
     await w.pass(3)
-    expect([w.replicas('shop_app'), (await w.sweep()).plan?.why]).toEqual([2, 'the controller follows another app set than before'])
+    expect([w.replicas('shop_app'), (await w.sweep()).plan?.why]).toEqual([2, "the controller's app set source has changed"])
     await w.approve()
     await w.pass(2)
     expect(w.names()).toEqual([])
@@ -103,7 +103,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     [
       'git is away (case C4)',
       (w) => (w.repo.git('branch', '-m', 'main', 'away'), () => w.repo.git('branch', '-m', 'away', 'main')),
-      'keep: what its revision',
+      'keep: its revision could not be resolved',
     ],
     ['secrets may not be listed (case C3)', deny('secrets'), 'may not list secrets'],
     ['the records may not be listed (prune R24)', deny('configs'), 'may not list configs'],
@@ -164,7 +164,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     w.linger('shop_app', { Status: { State: 'running', ContainerStatus: { ContainerID: '0123456789abcdef' } } })
     w.declare()
     await w.pass(3)
-    expect((await w.sweep()).items[0]?.why).toContain('this controller runs as')
+    expect((await w.sweep()).items[0]?.why).toContain('own stack')
     w.wire.tasks = []
     await w.restart({ ownStack: 'shop' })
     await w.pass(2)

@@ -117,7 +117,7 @@ describe('a removal', slow, () => {
     await w.pass(4)
     expect([w.wire.deleted, w.service('shop_debug')]).toEqual([['shop_app', 'shop_conf'], stranger])
     expect(await w.sweep()).toMatchObject({ pruned: [], residual: ['shop'] })
-    expect((await w.sweep()).items[0]?.why).toBe('network shop_default is left: it is in use by the service shop_debug')
+    expect((await w.sweep()).items[0]?.why).toBe('network shop_default remains: it is in use by the service shop_debug')
     w.fake.take('service', 'shop_debug')
     await w.restart()
     expect([w.names(), (await w.sweep()).pruned]).toEqual([['shop_key'], ['shop']])
@@ -133,7 +133,9 @@ describe('a removal', slow, () => {
     await w.pass()
     w.declare()
     await w.pass(4)
-    expect((await w.prune().service.explain('guest'))[0]?.notes).toEqual([expect.stringMatching(/^network shop_default stays: .*external/)])
+    expect((await w.prune().service.explain('guest'))[0]?.notes).toEqual([
+      expect.stringMatching(/^network shop_default is kept: .*external/),
+    ])
     expect(w.names()).toEqual([])
   })
 
@@ -144,7 +146,7 @@ describe('a removal', slow, () => {
     }
     await w.pass(2)
     expect(w.wire.deleted).toEqual(['shop_app', 'shop_key', 'shop_default'])
-    expect(await w.sweep()).toMatchObject({ orphaned: ['shop'], items: [{ why: 'the config shop_conf: disk full' }] })
+    expect(await w.sweep()).toMatchObject({ orphaned: ['shop'], items: [{ why: 'config shop_conf: disk full' }] })
     expect((await toldOf(w.store, 'shop')).filter((code) => code === 'application.prune-failed')).toHaveLength(1)
     w.wire.before = () => null
     await w.pass()
@@ -168,7 +170,7 @@ describe('a removal', slow, () => {
     w.fake.change('service', 'shop_app', (spec) => (spec['Mode'] = { Replicated: { Replicas: 1 } }))
     await w.pass(2)
     expect([w.wire.deleted, w.replicas('shop_app')]).toEqual([[], 1])
-    expect((await w.sweep()).items[0]?.why).toContain('somebody changed shop_app')
+    expect((await w.sweep()).items[0]?.why).toContain('shop_app changed after being scaled')
   })
 
   it('is taken back by a hold, and begins anew when that ends', async () => {
@@ -214,7 +216,7 @@ describe('a removal', slow, () => {
       await advance(w.store, 10_000)
       await until(async () => {
         await w.prune().tick()
-        return (await w.prune().service.applications()).find((one) => one.error?.includes('is taken back'))
+        return (await w.prune().service.applications()).find((one) => one.error?.includes('to be cancelled'))
       }, 'its apply waits for the removal')
     }
     await w.pass(2)

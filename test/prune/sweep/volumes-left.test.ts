@@ -29,19 +29,19 @@ describe('the volume of a departed release', { timeout: 120_000 }, () => {
   })
 
   it.each<[string, (w: VolumeWorld) => unknown]>([
-    ['pruning of volumes was switched off', (w) => w.restart({ pruneVolumes: false })],
-    ['its records are gone', (w) => w.records().map((name) => w.fake.take('config', name))],
+    ['volume pruning was disabled', (w) => w.restart({ pruneVolumes: false })],
+    ['its records no longer exist', (w) => w.records().map((name) => w.fake.take('config', name))],
   ])('is reported as left when %s before every node was covered (prune R45, R50)', async (why, change) => {
     const w = await volumeWorld()
     w.engines.delete('c')
     await w.depart()
     expect(await w.stages()).toEqual(['db residual'])
-    expect(notWell(wire(await w.prune().service.status())).join()).toContain('db is not wholly pruned')
+    expect(notWell(wire(await w.prune().service.status())).join()).toContain('db is only partly pruned')
     await change(w)
     await w.pass()
     const [item] = await w.prune().service.explain('db')
     expect([w.c.names(), item?.stage]).toEqual([['db_data'], 'gone'])
-    expect(item?.notes.join()).toContain(`volume db_data may be left: ${why}`)
+    expect(item?.notes.join()).toContain(`volume db_data may remain: ${why}`)
     expect(item?.why).not.toContain('everything')
   })
 })

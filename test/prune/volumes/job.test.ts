@@ -41,11 +41,11 @@ it('deletes exactly what the signed request names; only its whole reply counts, 
 })
 
 it.each([
-  ['was altered', { forge: (text: string) => text.replace('"data"', '"other1"') }, 'not as the controller signed'],
-  ['has expired', { validMs: -1 }, 'has expired'],
+  ['was altered', { forge: (text: string) => text.replace('"data"', '"other1"') }, 'does not match the controller'],
+  ['request expired', { validMs: -1 }, 'request expired'],
   ['is for another node', { nodeId: 'n2' }, '"deletions":[]'],
-  ['meets the Engine of another node', { nodeId: 'n2', runsOn: 'n2' }, 'not that of the node n2'],
-  ['is about an earlier volume of the name', { createdAt: 'before' }, 'not the volume that was judged'],
+  ['meets the Engine of another node', { nodeId: 'n2', runsOn: 'n2' }, 'does not belong to node n2'],
+  ['is about an earlier volume of the name', { createdAt: 'before' }, 'was replaced'],
 ])('deletes nothing where the request %s', async (_what, options, why) => {
   const { stdout, names } = await play(options)
   expect(names).toHaveLength(101)

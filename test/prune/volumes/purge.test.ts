@@ -37,7 +37,7 @@ describe('which volumes go', () => {
     expect([w.left(), w.records(), await callsOn(w, 'node2')]).toEqual([['', '', ''], [], ['accepted']])
     const receipt = await receiptOf(w)
     expect(receipt?.proofs.filter((one) => one.resource.kind === 'volume')).toHaveLength(3)
-    expect(JSON.stringify(receipt)).toContain('every node was asked for volumes of db: host-node1, host-node2, host-node3')
+    expect(JSON.stringify(receipt)).toContain('all nodes were checked for volumes of db: host-node1, host-node2, host-node3')
   })
 
   it('none without the opt-in (prune R44)', async () => {
@@ -55,7 +55,7 @@ describe('which volumes go', () => {
     w.c.add('db_data', { ...w.labels, 'leasehold.uid': 'another' })
     await w.depart()
     expect([w.left(), w.records()]).toEqual([['by-hand', 'db_data', 'db_data'], []])
-    expect((await w.coverage())?.reported.join()).toMatch(/by-hand stays on host-node1.*was there before.*made by another release/)
+    expect((await w.coverage())?.reported.join()).toMatch(/by-hand is kept on host-node1.*already existed.*created by another release/)
   })
 
   it.each(['db_data', 'db_{{.Service.Name}}'])('none while a service without tasks mounts %s (prune R53)', async (Source) => {
@@ -145,7 +145,7 @@ describe('coverage', () => {
     await w.depart()
     await w.restart()
     expect([await w.rows(), (await w.sweep()).residual]).toEqual([['done', 'unreached', 'drained'], ['db']])
-    expect((await w.sweep()).items[0]?.why).toMatch(/db_data on host-node2 is left: unreached.*volumeJobImage/)
+    expect((await w.sweep()).items[0]?.why).toMatch(/db_data on host-node2 remains: unreached.*volumeJobImage/)
     // Under each other's names: an Engine says itself which node it is.
     w.engines.set('host-node2', w.c.engine).set('host-node3', w.b.engine)
     await w.pass()

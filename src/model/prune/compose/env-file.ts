@@ -18,8 +18,8 @@ export const parseEnvFile = (text: string): EnvFileResult => {
     if (line === '' || line.startsWith('#')) continue
     const equals = line.indexOf('=')
     const name = equals < 0 ? line : line.slice(0, equals)
-    if (name === '') return { ok: false, line: index + 1, message: 'there is no name before "="' }
-    if (/[ \t]/.test(name)) return { ok: false, line: index + 1, message: 'the name before "=" has blanks in it' }
+    if (name === '') return { ok: false, line: index + 1, message: 'missing variable name before "="' }
+    if (/[ \t]/.test(name)) return { ok: false, line: index + 1, message: 'the variable name before "=" contains whitespace' }
     lines.push({ name, value: equals < 0 ? null : line.slice(equals + 1) })
   }
   return { ok: true, lines }

@@ -38,7 +38,11 @@ const textMaps: ReadonlySet<string> = new Set(['labels', 'sysctls', 'options', '
 
 const mergeService = (base: ServiceDef, over: ServiceDef, blame: Blame): ServiceDef => {
   if (base.healthcheck?.test && over.healthcheck?.test) {
-    blame(['healthcheck', 'test'], 'docker stack deploy joins both tests to one command', 'Give the test in one of the files')
+    blame(
+      ['healthcheck', 'test'],
+      'docker stack deploy would concatenate both healthcheck tests into one command',
+      'Define the test in only one file',
+    )
   }
   const taken = ['command', 'entrypoint', 'ports', 'volumes', 'configs', 'secrets', 'networks', 'logging', 'environment'] as const
   const rest = mergePlain(without(base, taken), without(over, taken), [], blame) as ServiceDef
@@ -105,8 +109,8 @@ const mergeEnvironment = (base: Environment, over: Environment, blame: Blame): E
 const dropped = (path: (string | number)[], blame: Blame): void =>
   blame(
     path,
-    'docker stack deploy keeps what an earlier file says where a later one gives an empty value',
-    'Take it out here, or out of the earlier file',
+    'docker stack deploy ignores this empty value and keeps the value from the earlier file',
+    'Remove the key here or from the earlier file',
   )
 
 const isEmpty = (value: unknown): boolean => value === '' || value === 0 || value === false

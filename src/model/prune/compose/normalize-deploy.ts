@@ -61,8 +61,8 @@ const resourcesOf = (given: JsonMap, path: At, problems: Problem[]): NonNullable
   const reservations = within(given, 'reservations')
   const generic = reservations?.['generic_resources']
   const amounts = (of: JsonMap, at: At): { cpus: number | undefined; memory: number | undefined } => ({
-    cpus: amount(of['cpus'], [...at, 'cpus'], nanoCpus, 'Write a number of CPUs with at most nine decimals, such as 0.5', problems),
-    memory: amount(of['memory'], [...at, 'memory'], ramBytes, 'Write a number and a unit, such as 64m or 1.5g', problems),
+    cpus: amount(of['cpus'], [...at, 'cpus'], nanoCpus, 'Use a number of CPUs with at most nine decimals, such as 0.5', problems),
+    memory: amount(of['memory'], [...at, 'memory'], ramBytes, 'Use a number and a unit, such as 64m or 1.5g', problems),
   })
   return compact<NonNullable<DeployDef['resources']>>({
     limits:
@@ -91,6 +91,6 @@ const amount = (
 ): number | undefined => {
   if (given === undefined) return undefined
   const found = read(said(given))
-  if (found === null) problems.push({ path, message: `"${said(given)}" is no amount`, fix })
+  if (found === null) problems.push({ path, message: `"${said(given)}" is not a valid quantity`, fix })
   return found ?? undefined
 }

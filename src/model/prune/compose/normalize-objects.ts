@@ -30,15 +30,15 @@ const externalOf = (value: JsonMap, path: string[], key: string, others: readonl
   if (old !== undefined && name !== undefined) {
     problems.push({
       path: [...path, 'external'],
-      message: 'it has two names: external.name and name',
+      message: 'both external.name and name are set',
       fix: 'Use name and external: true',
       of: 'key',
     })
   }
   for (const other of others) {
     if (!(other in value)) continue
-    const message = `${other}: what is external is not made here, so this has no effect`
-    problems.push({ path: [...path, other], message, fix: 'Take it out, or take external out', of: 'key' })
+    const message = `${other} has no effect on an external resource`
+    problems.push({ path: [...path, other], message, fix: 'Remove this key, or remove external', of: 'key' })
   }
   return { external: true, name: old ?? name ?? key }
 }
@@ -72,10 +72,10 @@ export const normalizeFileObject = (value: JsonMap, path: string[], key: string,
   const file = text(value, 'file')
   const driver = text(value, 'driver')
   if (!named.external && file === undefined && driver === undefined) {
-    problems.push({ path, message: 'it has no content', fix: 'Name a file, or write external: true', of: 'key' })
+    problems.push({ path, message: 'no content source is set', fix: 'Set file, or external: true', of: 'key' })
   }
   if (!named.external && file !== undefined && driver !== undefined) {
-    problems.push({ path: [...path, 'driver'], message: 'it has a file and a driver', fix: 'Use one of them', of: 'key' })
+    problems.push({ path: [...path, 'driver'], message: 'both file and driver are set', fix: 'Use one of them', of: 'key' })
   }
   return compact<FileObjectDef>({
     ...named,

@@ -19,7 +19,7 @@ export const normalizeService = (value: JsonMap, path: At, around: Surroundings,
   }
   const blame = (at: At, message: string, fix: string | null = null): undefined => void problems.push({ path: at, message, fix })
   const words = (given: Json, at: At): string[] | undefined =>
-    Array.isArray(given) ? given.map(said) : (shellWords(said(given)) ?? blame(at, 'a quote is not closed', 'Close it, or write a list'))
+    Array.isArray(given) ? given.map(said) : (shellWords(said(given)) ?? blame(at, 'unterminated quote', 'Close the quote, or use a list'))
   const text = (given: Json): string => said(given)
   const flag = (given: Json): boolean => given === true
   return compact<ServiceDef>({
@@ -134,7 +134,7 @@ const mountOf = (given: Json, path: At, problems: Problem[]): MountDef[] => {
     const inner = (key: string, name: string): Json | undefined => (isMap(given[key]) ? given[key][name] : undefined)
     const type = text('type') ?? ''
     if (type !== 'volume' && type !== 'bind' && type !== 'tmpfs') {
-      problems.push({ path: [...path, 'type'], message: `"${type}" is no type of a mount`, fix: 'Use volume, bind or tmpfs' })
+      problems.push({ path: [...path, 'type'], message: `"${type}" is not a valid mount type`, fix: 'Use volume, bind or tmpfs' })
       return []
     }
     const propagation = inner('bind', 'propagation')
@@ -143,8 +143,8 @@ const mountOf = (given: Json, path: At, problems: Problem[]): MountDef[] => {
       if (other !== type && given[other] !== undefined) {
         problems.push({
           path: [...path, other],
-          message: `${other} options are not for a mount of type ${type}`,
-          fix: 'Take them out',
+          message: `${other} options do not apply to a mount of type ${type}`,
+          fix: 'Remove the options',
           of: 'key',
         })
       }

@@ -14,14 +14,16 @@ export const parsePorts = (text: string): PortsResult => {
     ? [spec.slice(0, spec.indexOf(']') + 1), ...spec.slice(spec.indexOf(']') + 2).split(':')]
     : spec.split(':')
   if (parts.length > 2) {
-    return refuse(`"${text}" names an address of the host, and a Swarm publishes on every address`, 'Leave the address out')
+    return refuse(`"${text}" includes a host address, but Swarm publishes ports on all addresses`, 'Remove the address')
   }
   const target = range(parts.at(-1) ?? '')
   const host = parts.length === 2 ? (parts[0] ?? '') : ''
   const published = host === '' ? null : range(host)
-  if (!target || (host !== '' && !published)) return refuse(`"${text}" is no port`, 'Write 8080:80, or 8000-8002:80-82')
+  if (!target || (host !== '' && !published))
+    return refuse(`"${text}" is not a valid port`, 'Use a form such as 8080:80 or 8000-8002:80-82')
   const many = target.last - target.first + 1
-  if (published && many > 1 && published.last - published.first + 1 !== many) return refuse(`"${text}" has ranges of different length`)
+  if (published && many > 1 && published.last - published.first + 1 !== many)
+    return refuse(`"${text}" has port ranges of different lengths`)
   const ports: Port[] = []
   const add = (one: number, at: number): void =>
     void ports.push({ target: one, published: at, protocol: protocol.toLowerCase(), mode: 'ingress' })

@@ -5,34 +5,34 @@
 import { isMap, type Json, type JsonMap } from '../document.ts'
 import type { Problem } from './types.ts'
 
-const ignored = 'a Swarm ignores it'
-const limits = 'it is not of this format'
+const ignored = 'ignored by Swarm'
+const limits = 'not valid in Compose file format 3'
 
 const ofService: Readonly<Record<string, readonly [why: string, fix: string]>> = {
-  build: ['a Swarm builds nothing', 'Name an image'],
-  cgroup_parent: [ignored, 'Take it out'],
-  cgroupns_mode: [ignored, 'Take it out'],
-  container_name: ['a Swarm names containers itself', 'Take it out'],
-  credential_spec: ['not supported yet', 'Take it out'],
-  depends_on: ['a Swarm starts services in no order', 'Take it out, and let the service wait by itself'],
-  devices: [ignored, 'Take it out'],
-  domainname: [ignored, 'Write it in hostname'],
-  expose: [ignored, 'Take it out: services of one network reach each other on every port'],
-  external_links: [ignored, 'Use a network that both are in'],
-  ipc: [ignored, 'Take it out'],
-  links: [ignored, 'Use a network that both are in'],
-  mac_address: [ignored, 'Take it out'],
+  build: ['Swarm does not build images', 'Set image instead'],
+  cgroup_parent: [ignored, 'Remove the key'],
+  cgroupns_mode: [ignored, 'Remove the key'],
+  container_name: ['Swarm assigns container names', 'Remove the key'],
+  credential_spec: ['not supported yet', 'Remove the key'],
+  depends_on: ['Swarm does not order service startup', 'Remove the key, and make the service wait for its dependencies'],
+  devices: [ignored, 'Remove the key'],
+  domainname: [ignored, 'Include the domain in hostname'],
+  expose: [ignored, 'Remove the key: services on the same network can reach each other on all ports'],
+  external_links: [ignored, 'Use a shared network'],
+  ipc: [ignored, 'Remove the key'],
+  links: [ignored, 'Use a shared network'],
+  mac_address: [ignored, 'Remove the key'],
   network_mode: [ignored, 'Use networks'],
-  pid: [ignored, 'Take it out'],
+  pid: [ignored, 'Remove the key'],
   privileged: [ignored, 'Use cap_add'],
-  restart: ['it is for single containers', 'Use deploy.restart_policy'],
-  security_opt: [ignored, 'Take it out'],
+  restart: ['applies only to standalone containers', 'Use deploy.restart_policy'],
+  security_opt: [ignored, 'Remove the key'],
   shm_size: [ignored, 'Use a volume of type tmpfs at /dev/shm'],
   tmpfs: [ignored, 'Use a volume of type tmpfs'],
-  userns_mode: [ignored, 'Take it out'],
-  extends: ['not supported', 'Use several Compose files, or an alias of YAML'],
-  volume_driver: [limits, 'Name the driver at the volume, at the top of the file'],
-  volumes_from: [limits, 'Declare the volume at the top of the file, and use it in both'],
+  userns_mode: [ignored, 'Remove the key'],
+  extends: ['not supported', 'Use several Compose files, or a YAML alias'],
+  volume_driver: [limits, 'Set driver in the top-level volumes section'],
+  volumes_from: [limits, 'Declare the volume in the top-level volumes section, and mount it in both services'],
   cpu_quota: [limits, 'Use deploy.resources'],
   cpu_shares: [limits, 'Use deploy.resources'],
   cpuset: [limits, 'Use deploy.resources'],
@@ -55,13 +55,12 @@ export const refusedKeys = (file: JsonMap): Problem[] =>
     }
     for (const [network, given] of Object.entries(mapOf(mapOf(service)['networks']))) {
       for (const key of ['ipv4_address', 'ipv6_address']) {
-        if (key in mapOf(given))
-          refuse([...path, 'networks', network, key], key, ignored, 'Take it out: a Swarm hands addresses out itself')
+        if (key in mapOf(given)) refuse([...path, 'networks', network, key], key, ignored, 'Remove the key: Swarm assigns addresses')
       }
     }
     for (const [index, mount] of listOf(mapOf(service)['volumes']).entries()) {
       const at = [...path, 'volumes', index]
-      if ('consistency' in mapOf(mount)) refuse([...at, 'consistency'], 'consistency', ignored, 'Take it out')
+      if ('consistency' in mapOf(mount)) refuse([...at, 'consistency'], 'consistency', ignored, 'Remove the key')
       const type = mapOf(mount)['type']
       if (type === 'npipe' || type === 'cluster') refuse([...at, 'type'], `type ${type}`, 'not supported', 'Use volume, bind or tmpfs')
     }

@@ -27,7 +27,7 @@ export const serviceChanges = (seen: JsonMap, want: JsonMap, networkName: (id: s
 export const wasRolledBack = ({ UpdateStatus: status }: SeenObject): boolean => status?.State.startsWith('rollback_') === true
 
 export const rolledBackText = ({ UpdateStatus: status }: SeenObject): string =>
-  `the Swarm rolled it back (${status?.Message === undefined || status.Message === '' ? status?.State : status.Message}): it is not pushed again until what is declared of it changes`
+  `Swarm rolled back the update (${status?.Message === undefined || status.Message === '' ? status?.State : status.Message}); it is not retried until the service definition changes`
 
 /** An image that was resolved to a digest is still the image that was asked for. */
 const withImage = (before: JsonMap, after: JsonMap): JsonMap => {
@@ -54,7 +54,7 @@ export const compareNetwork = (want: NetworkSpec, seen: JsonMap): Compared => {
   })
   const wanted = want as unknown as JsonMap
   const changes = changesBetween(view(seen, options), view(wanted, Object.entries(want.Options ?? {})))
-  return { changes, why: 'a network can never be changed: give it another name, or remove it first' }
+  return { changes, why: 'networks are immutable: rename the network, or remove it first' }
 }
 
 const subnetsOf = (ipam: Json | undefined): Json => {
@@ -68,8 +68,7 @@ const fileObject = (of: JsonMap): JsonMap => {
   return { Labels: of['Labels'] ?? {}, ...driver, ...template }
 }
 
-const immutable = (what: string): string =>
-  `what a ${what} holds can never be changed: give it another name, such as one with a version in it`
+const immutable = (what: string): string => `the content of a ${what} is immutable: rename it, for example with a version suffix`
 
 export const compareConfig = (want: FileObjectSpec, seen: JsonMap): Compared => {
   const changes = changesBetween(fileObject(seen), fileObject(want as unknown as JsonMap))
@@ -79,7 +78,7 @@ export const compareConfig = (want: FileObjectSpec, seen: JsonMap): Compared => 
     changes.push({
       field: 'content',
       from: `${Math.floor((had.replace(/=+$/, '').length * 3) / 4)} bytes`,
-      to: `${content.byteLength} other bytes`,
+      to: `${content.byteLength} bytes of different content`,
     })
   return { changes, why: changes.every((one) => one.field.startsWith('Labels.')) ? null : immutable('config') }
 }
@@ -94,10 +93,10 @@ export const compareSecret = (want: FileObjectSpec, seen: JsonMap, recorded: str
   const all = changesBetween(before, after).filter(({ field }) => field !== `Labels.${contentLabel}`)
   const made = compareDigests(wants, typeof had === 'string' ? had : undefined)
   const content = made === 'unknown' ? compareDigests(wants, recorded) : made
-  const changes = content === 'other' ? [...all, { field: 'content', from: 'what it was made with', to: 'another content' }] : all
+  const changes = content === 'other' ? [...all, { field: 'content', from: 'original content', to: 'different content' }] : all
   const why = changes.every((one) => one.field.startsWith('Labels.')) ? null : immutable('secret')
   const doubt =
-    content === 'unknown' && wants !== undefined ? 'whether it holds what is declared can not be told: it was made under another key' : null
+    content === 'unknown' && wants !== undefined ? 'cannot compare with the declared content: it was created under a different key' : null
   return { changes, why, ...(doubt !== null && { doubt }) }
 }
 

@@ -22,7 +22,7 @@ export const planText = (plan: ReleasePlan): string => {
     .filter((one) => one.action !== 'unchanged')
     .toSorted((a, b) => order.indexOf(a.action) - order.indexOf(b.action))
     .flatMap(entryLines)
-  const missing = plan.missing.map((one) => `! missing   ${one.kind} ${one.name}: it is external, and the Swarm does not have it`)
+  const missing = plan.missing.map((one) => `! missing   ${one.kind} ${one.name}: declared external but not found on the Swarm`)
   const unknown = plan.unknown.map((one) => `? unknown   every ${one.kind}: ${one.why}`)
   const counts = order.filter((one) => count(one) > 0).map((one) => `${count(one)} ${one}`)
   return `${[`release ${plan.release}: ${counts.length === 0 ? 'nothing declared' : counts.join(', ')}`, ...shown, ...missing, ...unknown].join('\n')}\n`
@@ -30,5 +30,5 @@ export const planText = (plan: ReleasePlan): string => {
 
 const entryLines = (one: PlanEntry): string[] => [
   `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.why === null ? '' : `: ${one.why}`}`,
-  ...one.changes.map(({ field, from, to }) => `              ${field}: ${from ?? '(not there)'} -> ${to ?? '(not there)'}`),
+  ...one.changes.map(({ field, from, to }) => `              ${field}: ${from ?? '(absent)'} -> ${to ?? '(absent)'}`),
 ]

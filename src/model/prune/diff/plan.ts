@@ -126,16 +126,16 @@ const volumeEntries = (wanted: ReleaseObjects, claimed: OnRecord['volumes']): Pl
   })
   const declared = wanted.volumes.map(({ Name: name }) => {
     const known = claimed?.get(name)
-    if (claimed === null) return entry(name, 'unknown', 'the records of the release could not be read')
-    if (known === undefined) return entry(name, 'create', 'each node makes it when a task first needs it there')
+    if (claimed === null) return entry(name, 'unknown', 'the release records could not be read')
+    if (known === undefined) return entry(name, 'create', 'created on each node when a task first needs it')
     return known === 'made'
       ? entry(name, 'unchanged', null)
-      : entry(name, 'unknown', 'a deploy with it was begun and not finished: a node may have made it')
+      : entry(name, 'unknown', 'part of an unfinished deployment, so it may exist on a node')
   })
   const names = new Set(wanted.volumes.map((one) => one.Name))
   const dropped = [...(claimed ?? new Map<string, string>()).keys()]
     .filter((name) => !names.has(name))
-    .map((name) => entry(name, 'kept', 'no file declares it any more, and what is in it stays'))
+    .map((name) => entry(name, 'kept', 'no longer declared; its data is kept'))
   return [...declared, ...dropped].toSorted((a, b) => byText(a.name, b.name))
 }
 
@@ -182,7 +182,7 @@ const entriesOf = <Want extends { Name: string }>(
   const others = seen.list.flatMap((one) => {
     const name = nameIn(one.Spec)
     if (names.has(name.toLowerCase())) return []
-    if (isOurs(one)) return [entry(name, 'delete', one, [], 'no file declares it any more')]
+    if (isOurs(one)) return [entry(name, 'delete', one, [], 'no longer declared')]
     if (labelsIn(one.Spec)[namespaceLabel] !== release && !carriesOurs(one)) return []
     return [
       entry(
@@ -190,19 +190,19 @@ const entriesOf = <Want extends { Name: string }>(
         'unmanaged',
         one,
         [],
-        carriesOurs(one) ? notTheOne : 'it carries the name of this release, and nothing shows that it was made by it',
+        carriesOurs(one) ? notTheOne : "labelled with this release's name, but no record shows that the release created it",
       ),
     ]
   })
   return [...found, ...others].toSorted((a, b) => byText(a.name, b.name))
 }
 
-const notTheOne = 'it carries the labels of what this release made, and is another object'
+const notTheOne = 'has the labels of an object that this release created, but is a different object'
 
 const takenBy = (spec: JsonMap, release: string): string => {
   const stack = labelsIn(spec)[namespaceLabel]
-  if (typeof stack !== 'string') return 'it is there already, and nothing shows that this release made it'
+  if (typeof stack !== 'string') return 'already exists, and no record shows that this release created it'
   return stack === release
-    ? 'it carries the name of this release, and nothing shows that it was made by it'
-    : `it belongs to the stack ${stack}`
+    ? "labelled with this release's name, but no record shows that the release created it"
+    : `belongs to stack ${stack}`
 }

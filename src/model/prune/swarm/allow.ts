@@ -7,7 +7,7 @@ const sections = ['networks', 'volumes', 'configs', 'secrets'] as const
 export const reachProblems = (release: string, compose: Compose, allow: Allow): Problem[] => {
   const problems: Problem[] = []
   const blame = (path: Problem['path'], message: string, list: keyof Allow, name: string): void =>
-    void problems.push({ path, message, fix: `If it may, add "${name}" to allow.${list} of the application`, of: 'key' })
+    void problems.push({ path, message, fix: `To allow this, add "${name}" to the application's allow.${list}`, of: 'key' })
   for (const section of sections) {
     for (const [key, { external, name }] of Object.entries(compose[section])) {
       if (name === undefined || allow[section].includes(name)) continue
@@ -15,7 +15,7 @@ export const reachProblems = (release: string, compose: Compose, allow: Allow): 
       if (!external && (section !== 'volumes' || name.startsWith(`${release}_`))) continue
       blame(
         [section, key],
-        `the ${section.slice(0, -1)} "${name}" is not of this release, and the application may not reach it`,
+        `the application is not allowed to use ${section.slice(0, -1)} "${name}", which is outside this release`,
         section,
         name,
       )
@@ -24,13 +24,13 @@ export const reachProblems = (release: string, compose: Compose, allow: Allow): 
   for (const [name, { volumes }] of Object.entries(compose.services)) {
     for (const [index, { type, source = '' }] of (volumes ?? []).entries()) {
       if (type !== 'bind' || allow.hostPaths.some((one) => isWithin(source, one))) continue
-      blame(['services', name, 'volumes', index], `the application may not reach ${source} of the nodes`, 'hostPaths', source)
+      blame(['services', name, 'volumes', index], `the application is not allowed to access the host path ${source}`, 'hostPaths', source)
     }
   }
   for (const [key, volume] of Object.entries(compose.volumes)) {
     const path = hostPathOf(volume)
     if (path === null || allow.hostPaths.some((one) => isWithin(path, one))) continue
-    blame(['volumes', key], `the application may not reach ${path} of the nodes`, 'hostPaths', path)
+    blame(['volumes', key], `the application is not allowed to access the host path ${path}`, 'hostPaths', path)
   }
   return problems
 }

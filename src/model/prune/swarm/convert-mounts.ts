@@ -18,8 +18,8 @@ export const convertMounts = (input: MountInput): Mount[] => {
   const targets = new Set<string>()
   return input.mounts.map((one, index) => {
     if (one.target === '' || !one.target.startsWith('/')) {
-      input.blame(['volumes', index], `"${one.target}" is no absolute path in the container`, 'Write a path that begins with /')
-    } else if (targets.has(one.target)) input.blame(['volumes', index], `two mounts are at ${one.target}`, 'Take one of them out')
+      input.blame(['volumes', index], `the mount target "${one.target}" is not an absolute path`, 'Use a path that starts with /')
+    } else if (targets.has(one.target)) input.blame(['volumes', index], `duplicate mount target ${one.target}`, 'Remove one of the mounts')
     targets.add(one.target)
     return convert(one, index, input)
   })
@@ -30,12 +30,12 @@ const convert = (one: MountDef, index: number, input: MountInput): Mount => {
   switch (one.type) {
     case 'bind':
       if (!one.source?.startsWith('/')) {
-        const fix = 'Write the absolute path that it has on the nodes, or use a config'
-        input.blame(['volumes', index], `"${one.source ?? ''}" is a path from here, and the service runs on other machines`, fix)
+        const fix = 'Use the absolute path on the nodes, or use a config'
+        input.blame(['volumes', index], `"${one.source ?? ''}" is a local path, but the service runs on other machines`, fix)
       }
       return { ...plain, ...(one.propagation !== undefined && { BindOptions: { Propagation: one.propagation } }) }
     case 'tmpfs':
-      if (one.source !== undefined) input.blame(['volumes', index], 'a tmpfs has no source', 'Take it out')
+      if (one.source !== undefined) input.blame(['volumes', index], 'a tmpfs mount cannot have a source', 'Remove the source')
       return { ...plain, ...(one.tmpfsBytes !== undefined && { TmpfsOptions: { SizeBytes: one.tmpfsBytes } }) }
     case 'volume':
       return one.source === undefined ? plain : named(plain, one, one.source, index, input)
@@ -44,7 +44,7 @@ const convert = (one: MountDef, index: number, input: MountInput): Mount => {
 
 const named = (plain: Mount, one: MountDef, source: string, index: number, input: MountInput): Mount => {
   const def = Object.hasOwn(input.volumes, source) ? input.volumes[source] : undefined
-  if (!def) input.blame(['volumes', index], `there is no volume "${source}"`, 'Declare it under volumes, at the top of the file')
+  if (!def) input.blame(['volumes', index], `undefined volume "${source}"`, 'Declare it in the top-level volumes section')
   const name = scopedName(input.release, source, def?.name)
   const copy = one.nocopy === undefined ? {} : { NoCopy: one.nocopy }
   if (def?.external) return { ...plain, Source: name, VolumeOptions: copy }

@@ -20,7 +20,7 @@ export const convertService = (input: ServiceInput): ServiceSpec => {
   const service = compose.services[name] as ServiceDef
   const blame = (path: Path, message: string, fix: string | null = null): void =>
     void problems.push({ path: ['services', name, ...path], message, fix, of: 'key' })
-  if (service.image === undefined || service.image === '') blame([], `the service ${name} has no image`, 'Name one')
+  if (service.image === undefined || service.image === '') blame([], `the service ${name} has no image`, 'Set image')
   const deploy = service.deploy ?? {}
   const scoped = scopedName(release, name, undefined)
   const task: ServiceSpec['TaskTemplate'] = {
@@ -100,8 +100,7 @@ const networksOf = (input: ServiceInput, service: ServiceDef, blame: Blame): Ser
   return Object.entries(given)
     .map(([key, attachment]) => {
       const def = Object.hasOwn(compose.networks, key) ? compose.networks[key] : undefined
-      if (!def && key !== 'default')
-        blame(['networks', key], `there is no network "${key}"`, 'Declare it under networks, at the top of the file')
+      if (!def && key !== 'default') blame(['networks', key], `undefined network "${key}"`, 'Declare it in the top-level networks section')
       const target = scopedName(release, key, def?.name)
       const aliases = attachment?.aliases ?? []
       // The networks that every node has by itself know no names.
@@ -121,10 +120,9 @@ const referencesOf = (
   return refs
     .map((ref) => {
       const def = Object.hasOwn(input.compose[section], ref.source) ? input.compose[section][ref.source] : undefined
-      if (!def)
-        blame([section], `there is no ${section.slice(0, -1)} "${ref.source}"`, `Declare it under ${section}, at the top of the file`)
+      if (!def) blame([section], `undefined ${section.slice(0, -1)} "${ref.source}"`, `Declare it in the top-level ${section} section`)
       const target = ref.target ?? ref.source
-      if (targets.has(target)) blame([section], `two ${section} would be at "${target}"`, 'Give each a target of its own')
+      if (targets.has(target)) blame([section], `two ${section} have the same target "${target}"`, 'Give each a different target')
       targets.add(target)
       const file = { File: { Name: target, UID: ref.uid ?? '0', GID: ref.gid ?? '0', Mode: ref.mode ?? 0o444 } }
       return { name: scopedName(input.release, ref.source, def?.name), file }
@@ -135,7 +133,7 @@ const referencesOf = (
 const healthOf = (health: HealthCheckDef | undefined, blame: Blame): ContainerSpec['Healthcheck'] => {
   if (!health) return undefined
   if (health.disable) {
-    if (health.test) blame(['healthcheck', 'disable'], 'a test that is disabled', 'Take out test or disable')
+    if (health.test) blame(['healthcheck', 'disable'], 'the healthcheck sets both test and disable', 'Remove test or disable')
     return { Test: ['NONE'] }
   }
   return compact<NonNullable<ContainerSpec['Healthcheck']>>({
@@ -167,7 +165,7 @@ const portsOf = (ports: readonly Port[]): PortConfig[] =>
 const modeOf = (deploy: DeployDef, blame: Blame): ServiceMode => {
   const { mode = 'replicated', replicas } = deploy
   if (mode.startsWith('global') && replicas !== undefined)
-    blame(['deploy', 'replicas'], `a service of mode ${mode} has no replicas`, 'Take it out')
+    blame(['deploy', 'replicas'], `a service in ${mode} mode cannot set replicas`, 'Remove replicas')
   const count = replicas === undefined ? {} : { Replicas: replicas }
   switch (mode) {
     case 'replicated':
@@ -179,7 +177,7 @@ const modeOf = (deploy: DeployDef, blame: Blame): ServiceMode => {
     case 'global-job':
       return { GlobalJob: {} }
     default:
-      blame(['deploy', 'mode'], `"${mode}" is no mode`, 'Use replicated, global, replicated-job or global-job')
+      blame(['deploy', 'mode'], `"${mode}" is not a valid mode`, 'Use replicated, global, replicated-job or global-job')
       return { Replicated: count }
   }
 }

@@ -31,7 +31,7 @@ export const convertRelease = (input: ConvertInput): { objects: ReleaseObjects; 
   const problems: Problem[] = []
   const blame = (path: Path, message: string, fix: string | null = null): void => void problems.push({ path, message, fix, of: 'key' })
   const services = Object.keys(compose.services).toSorted(byText)
-  if (services.length === 0) blame(['services'], 'there is no service', 'Declare at least one')
+  if (services.length === 0) blame(['services'], 'no services are defined', 'Declare at least one')
   const external: External = { networks: [], configs: [], secrets: [], volumes: [] }
   const objects: ReleaseObjects = {
     release,
@@ -101,7 +101,7 @@ const fileObjects = (input: ConvertInput, kind: 'config' | 'secret', external: E
         blame(
           [section, key, 'file'],
           `the file of ${key} has ${data.byteLength} bytes`,
-          `A Swarm takes a ${kind} of 1 to ${mostBytes[kind]} bytes`,
+          `Swarm requires a ${kind} to have 1 to ${mostBytes[kind]} bytes`,
         )
       }
       return compact<FileObjectSpec>({
@@ -142,7 +142,7 @@ const volumesOf = ({ release, compose, stamp }: ConvertInput, external: External
 const checkLabels = (compose: Compose, blame: Blame): void => {
   const look = (labels: Labels | undefined, path: Path): void => {
     for (const label of Object.keys(labels ?? {})) {
-      if (isReserved(label)) blame([...path, label], `the label ${label} says whose a thing is, and is not for files`, 'Take it out')
+      if (isReserved(label)) blame([...path, label], `the label ${label} is reserved for ownership tracking`, 'Remove the label')
     }
   }
   for (const [name, service] of Object.entries(compose.services)) {
@@ -164,14 +164,14 @@ const checkNames = (objects: ReleaseObjects, compose: Compose, blame: Blame): vo
     const names = objects[section].map((one) => one.Name)
     for (const name of names) {
       const problem = nameProblem(kind, name)
-      if (problem) blame([section, keyOf(name)], problem, 'Choose a shorter or plainer name')
+      if (problem) blame([section, keyOf(name)], problem, 'Choose a shorter or simpler name')
     }
     // A volume belongs to a node, and a node compares with case.
     for (const { name, twin } of kind === 'volume' ? [] : caseTwins(names)) {
       blame(
         [section, keyOf(name)],
-        `the ${kind} "${name}" and "${twin}" are one to a Swarm, which compares without case`,
-        'Names must differ',
+        `the ${kind} names "${name}" and "${twin}" conflict, because Swarm names are case-insensitive`,
+        'Use unique names',
       )
     }
   }

@@ -27,18 +27,18 @@ export const courseOf = ({ removal, declaredBy, heldBy, now, others }: CourseInp
   const { body, state } = removal
   const stop = (why: string): Course => ({ kind: isReversible(state) ? 'withdraw' : 'wait', why })
   if (declaredBy !== null) return { kind: 'withdraw', why: `${declaredBy} declares it again` }
-  if (isHold(heldBy)) return stop(`held back by ${heldBy}`)
+  if (isHold(heldBy)) return stop(`blocked by ${heldBy}`)
   if (!now.read) return { kind: 'wait', why: now.why }
   const unit = now.value
   const whole = body.rule !== 'undeclared'
-  if (unit.mode === 'report' && whole === (unit.rule !== 'undeclared')) return stop('pruning was switched off')
+  if (unit.mode === 'report' && whole === (unit.rule !== 'undeclared')) return stop('prune was disabled')
   const unbound = whole && unit.objects.some(({ id }) => !body.members.some((one) => one.id === id))
   if (unbound || unit.application !== removal.application || unit.rule !== body.rule)
-    return { kind: 'withdraw', why: 'it is no longer what was planned' }
-  if (heldBy !== null) return { kind: 'wait', why: `held back by ${heldBy}` }
+    return { kind: 'withdraw', why: 'the resources changed since they were planned' }
+  if (heldBy !== null) return { kind: 'wait', why: `blocked by ${heldBy}` }
   if (unit.waitsFor !== null) return { kind: 'wait', why: unit.waitsFor }
   const before = whole ? others.find((other) => goesBefore(other, removal)) : undefined
-  if (before !== undefined) return { kind: 'wait', why: `${before.release}, of a later wave, goes first` }
+  if (before !== undefined) return { kind: 'wait', why: `waiting for ${before.release}, which is in a later wave and is deleted first` }
   // Volumes go only if that was planned, and is still wanted.
   return { kind: 'go', volumes: body.volumes === 'delete' ? unit.volumes : 'keep' }
 }

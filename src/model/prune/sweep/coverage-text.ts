@@ -25,9 +25,9 @@ export const coverageLines = (release: string, rows: readonly CoverageRow[], nod
   const acknowledged = rows.filter((one) => one.acknowledged !== null && isCovered(one))
   const given = acknowledged.map((one): CoverageLine => ({
     level: 'info',
-    text: `what ${nodesOf([one])} had of ${release} is given up by ${one.acknowledged?.by ?? ''}: ${one.acknowledged?.reason ?? ''}`,
+    text: `volumes of ${release} on ${nodesOf([one])} skipped by ${one.acknowledged?.by ?? ''}: ${one.acknowledged?.reason ?? ''}`,
   }))
-  const search = `look there with: docker volume ls --filter label=com.docker.stack.namespace=${release}`
+  const search = `check on those nodes with: docker volume ls --filter label=com.docker.stack.namespace=${release}`
   const ids = new Set(rows.map((one) => one.nodeId))
   const unlisted = nodes.read ? nodes.value.filter((id) => !ids.has(id)) : []
   if (nodes.read && unlisted.length === 0 && isComplete(rows)) {
@@ -36,14 +36,14 @@ export const coverageLines = (release: string, rows: readonly CoverageRow[], nod
     const every: CoverageLine[] =
       acknowledged.length > 0 || rows.length === 1
         ? []
-        : [{ level: 'info', text: `every node was asked for volumes of ${release}: ${nodesOf(rows)}` }]
+        : [{ level: 'info', text: `all nodes were checked for volumes of ${release}: ${nodesOf(rows)}` }]
     return [...deleted, ...every, ...given]
   }
   const open = rows.filter((one) => !isCovered(one))
   const asked = rows.filter((one) => one.coverage === 'done' || one.coverage === 'nothing')
-  const covered = asked.length === 0 ? 'no node was asked' : `asked: ${nodesOf(asked)}`
+  const covered = asked.length === 0 ? 'no node was checked' : `checked: ${nodesOf(asked)}`
   const missed = [...open.map(openText), ...unlisted]
   const rest = missed.length === 0 ? '' : `; not covered: ${missed.join(', ')}`
-  const count = nodes.read ? '' : `; which nodes there are could not be read: ${nodes.why}`
-  return [...deleted, ...given, { level: 'warn', text: `volumes of ${release} may be left: ${covered}${rest}${count}; ${search}` }]
+  const count = nodes.read ? '' : `; the nodes could not be listed: ${nodes.why}`
+  return [...deleted, ...given, { level: 'warn', text: `volumes of ${release} may remain: ${covered}${rest}${count}; ${search}` }]
 }

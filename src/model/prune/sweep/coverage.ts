@@ -49,7 +49,7 @@ export type Targets = { read: true; nodes: readonly (RecordedNode & { now: Swarm
 /** The nodes on record as having run the release, and all that the Swarm has now. No node at all is no answer (prune R49). */
 export const targetNodes = (recorded: readonly RecordedNode[], current: Read<readonly SwarmNode[]>): Targets => {
   if (!current.read) return { read: false, why: `the nodes could not be listed: ${current.why}` }
-  if (current.value.length === 0) return { read: false, why: 'the Swarm lists no node: nothing was looked at' }
+  if (current.value.length === 0) return { read: false, why: 'the Swarm lists no nodes, so none was checked' }
   const now = new Map(current.value.map((one) => [one.id, one]))
   const gone = recorded.filter((one) => !now.has(one.id))
   const names = new Map(gone.map((one) => [one.id, one]))
@@ -63,10 +63,11 @@ export const targetNodes = (recorded: readonly RecordedNode[], current: Read<rea
 }
 
 const notAsked = (now: SwarmNode | null): { coverage: Coverage; why: string } => {
-  if (now === null) return { coverage: 'left', why: 'it is in the Swarm no more' }
-  if (now.state !== 'ready') return { coverage: 'down', why: `the Swarm says that it is ${now.state}` }
-  if (now.availability !== 'active') return { coverage: 'drained', why: `its availability is ${now.availability}: no task is run there` }
-  return { coverage: 'unreached', why: 'there is no way to it: set volumeJobImage, or nodeEngines to an address that answers' }
+  if (now === null) return { coverage: 'left', why: 'the node has left the Swarm' }
+  if (now.state !== 'ready') return { coverage: 'down', why: `the Swarm reports the node as ${now.state}` }
+  if (now.availability !== 'active')
+    return { coverage: 'drained', why: `the node's availability is ${now.availability}, so it runs no tasks` }
+  return { coverage: 'unreached', why: 'the node is unreachable: set volumeJobImage, or set nodeEngines to a reachable address' }
 }
 
 export const isCovered = ({ coverage, acknowledged }: CoverageRow): boolean =>
@@ -118,12 +119,12 @@ export type Acknowledgement = { ok: true; rows: CoverageRow[] } | { ok: false; w
 /** Only of a node that has left: every other row ends by the node being asked (prune 7.4). A reason is required. */
 export const acknowledge = (rows: readonly CoverageRow[], nodeId: string, said: Acknowledged): Acknowledgement => {
   const row = rows.find((one) => one.nodeId === nodeId)
-  if (row === undefined) return { ok: false, why: `there is no open row of the node ${nodeId}` }
-  if (said.reason.trim() === '') return { ok: false, why: 'say why: nobody looks for its volumes after that' }
+  if (row === undefined) return { ok: false, why: `node ${nodeId} has no pending volume cleanup` }
+  if (said.reason.trim() === '') return { ok: false, why: "a reason is required, because the node's volumes will not be checked again" }
   if (row.coverage !== 'left')
     return {
       ok: false,
-      why: `the node ${nodeText({ id: nodeId, hostname: row.hostname })} has not left the Swarm: its row is ${row.coverage}`,
+      why: `node ${nodeText({ id: nodeId, hostname: row.hostname })} has not left the Swarm: its cleanup status is ${row.coverage}`,
     }
   return { ok: true, rows: rows.map((one) => (one === row ? { ...one, acknowledged: said } : one)) }
 }

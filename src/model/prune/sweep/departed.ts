@@ -99,7 +99,7 @@ const judge = (one: OwnedRelease, { ground, policies, optIn, ownStack }: Departe
     spared: { clusterId, release, uid, application, code, why, warn },
   })
   const policyOf = (name: string): ApplicationPolicy | undefined => policies.find((each) => each.application === name)
-  if (clusterId !== ground.clusterId) return spared('unknown', `${release} is on another Swarm than the one that is swept`)
+  if (clusterId !== ground.clusterId) return spared('unknown', `${release} is on a different Swarm than the one being swept`)
   const handover = handoverOf(one, application, ground.declared, (name) => policyOf(name)?.automated ?? false)
   switch (handover.kind) {
     case 'kept':
@@ -111,26 +111,26 @@ const judge = (one: OwnedRelease, { ground, policies, optIn, ownStack }: Departe
     case 'undeclared':
       break
   }
-  if (application === null) return spared('unowned', `${release} is stamped for none of this controller’s applications`)
+  if (application === null) return spared('unowned', `the ownership labels of ${release} match none of this controller’s applications`)
   if (ownStack !== null && ownStack.toLowerCase() === release.toLowerCase())
-    return spared('own-stack', `${release} is the stack that this controller runs as: it is never taken away`, true)
+    return spared('own-stack', `${release} is this controller's own stack and is never deleted`, true)
   const standing = standingOfRelease(one, application, ground.desired)
   switch (standing) {
     case 'declared':
       return spared('declared', `${application} declares it`)
     case 'unmanaged':
-      return spared('unowned', `${release} is stamped for none of this controller’s applications`)
+      return spared('unowned', `the ownership labels of ${release} match none of this controller’s applications`)
     case 'unknown':
-      return spared('unknown', `whether an application declares ${release} is not known`)
+      return spared('unknown', `cannot determine whether an application declares ${release}`)
     case 'departed':
     case 'moved':
     case 'orphaned':
       break
   }
-  if (one.doubts.length > 0) return spared('doubtful', `the records of ${release} are not whole: ${one.doubts.join('; ')}`, true)
+  if (one.doubts.length > 0) return spared('doubtful', `the records of ${release} are incomplete: ${one.doubts.join('; ')}`, true)
   const policy = policyOf(application)
   if (standing === 'moved' && policy?.converged !== true)
-    return spared('not-converged', `${application} goes to another Swarm now, and has not converged there`)
+    return spared('not-converged', `${application} moved to another Swarm and has not converged there yet`)
   // What a declared application drops is its own to decide; what left the set, or a Swarm, is the controller's (prune R13).
   const optedIn = standing === 'orphaned' ? { prune: policy?.prune === true, pruneVolumes: policy?.pruneVolumes === true } : optIn
   return {
@@ -168,4 +168,4 @@ export const departed = (input: DepartedInput): Departed => {
 
 /** Why the two opt-ins of a controller can't be had together; null: they can (prune R44). Never half obeyed. */
 export const optInProblem = ({ prune, pruneVolumes }: DepartedInput['optIn']): string | null =>
-  pruneVolumes && !prune ? 'volumes are taken away only with releases: opt in to prune too, or out of volumes' : null
+  pruneVolumes && !prune ? 'volumes are deleted only with their release: enable prune too, or disable volume pruning' : null

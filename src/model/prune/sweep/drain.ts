@@ -48,11 +48,11 @@ export const drainOf = ({ services, tasks, nodes, graceMs, removedAt, now }: Dra
 export const drainText = (drain: Drain): string => {
   switch (drain.kind) {
     case 'drained':
-      return 'its tasks are gone'
+      return 'its tasks have stopped'
     case 'on-down-nodes':
-      return `nodes that are down had ${drain.tasks} of its tasks: ${drain.nodes.map(nodeText).join(', ')}`
+      return `${drain.tasks} of its tasks were on nodes that are down: ${drain.nodes.map(nodeText).join(', ')}`
     case 'draining':
-      return `${drain.tasks} of its tasks are still there${drain.late ? ', longer than their grace' : `, until about ${new Date(drain.until).toISOString()}`}`
+      return `${drain.tasks} of its tasks remain${drain.late ? ' past their grace period' : `, until about ${new Date(drain.until).toISOString()}`}`
     case 'unknown':
       return drain.why
   }

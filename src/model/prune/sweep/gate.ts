@@ -95,11 +95,11 @@ const whyUnplanned = ({ plan, ...now }: GateApplication): string => {
   if (plan === null) return 'it has not been planned yet'
   switch (planChange(plan, now)) {
     case 'moved':
-      return 'it has not been planned for the Swarm that it goes to'
+      return 'it has not been planned for its destination Swarm'
     case 'changed':
-      return 'it has not been planned since the app set changed it'
+      return 'it has not been planned since its app set entry changed'
     case 'unresolved':
-      return 'what its revision is now could not be found out'
+      return 'its revision could not be resolved to a commit'
     case 'new-commit':
     case null:
       return `it has not been planned at its commit ${now.commit?.slice(0, 12)}`
@@ -146,12 +146,12 @@ export const gateOf = (snapshot: GateSnapshot, clusterId: string): Gate => {
     return override === undefined
   })
   const by: GateHold[] = [
-    ...(load.read ? [] : [fixed('load-failed', null, `the app set was not loaded in this pass: ${load.why}`)]),
+    ...(load.read ? [] : [fixed('load-failed', null, `the app set was not loaded in this reconciliation: ${load.why}`)]),
     ...failed.map((one) => fixed('diff-failed', one.application, `${one.application}: ${one.why}`)),
     ...standing,
     ...draining
       .filter((one) => concerns(one, clusterId))
-      .map(({ application }) => fixed('draining', application, `${application}: work of it is still under way, from before it left`)),
+      .map(({ application }) => fixed('draining', application, `${application}: it left the app set and still has operations in progress`)),
   ]
   if (by.length > 0) return { kind: 'held', by }
   const waived = new Set(used.map((one) => one.application))
@@ -176,9 +176,9 @@ export const gateText = (gate: Gate, plan: string | null): string => {
       return 'open'
     case 'needs-approval':
       return plan === null
-        ? 'needs-approval(empty set): the app set declares nothing'
-        : `needs-approval(empty set): the app set declares nothing; leasehold prune apply --approve ${plan}`
+        ? 'needs-approval(empty set): the app set is empty'
+        : `needs-approval(empty set): the app set is empty; leasehold prune apply --approve ${plan}`
     case 'held':
-      return `held: ${gate.by.map((one) => one.why).join('; ')}`
+      return `blocked: ${gate.by.map((one) => one.why).join('; ')}`
   }
 }

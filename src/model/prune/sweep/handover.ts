@@ -29,11 +29,14 @@ export const handoverOf = (
   const [to] = applications
   if (to === undefined) return { kind: 'undeclared' }
   if (applications.length > 1) {
-    const why = `${applications.join(' and ')} declare ${place.release}: nothing of it is taken away`
+    const why = `${applications.join(' and ')} declare ${place.release}, so it is not pruned`
     return { kind: 'contested', applications, why }
   }
   if (stamped === null || to === stamped) return { kind: 'kept', by: to }
   const restampedBy = automated(to) ? 'next-pass' : 'person'
-  const when = restampedBy === 'next-pass' ? `the next pass of ${to} writes its stamp anew` : `a sync of ${to} writes its stamp anew`
-  return { kind: 'pending', from: stamped, to, restampedBy, why: `${to} declares it, and it is stamped for ${stamped}: ${when}` }
+  const when =
+    restampedBy === 'next-pass'
+      ? `the next reconciliation of ${to} updates its ownership labels`
+      : `a sync of ${to} updates its ownership labels`
+  return { kind: 'pending', from: stamped, to, restampedBy, why: `${to} declares it, but it is labelled as owned by ${stamped}: ${when}` }
 }

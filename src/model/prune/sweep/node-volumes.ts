@@ -76,7 +76,7 @@ export const fateOf = (owner: VolumeOwner, volume: NodeVolume, services: readonl
   })
   if (verdict.kind !== 'delete') return { kind: uid === owner.uid ? 'kept' : 'reported', why: verdict.why }
   if (driver === 'local') return verdict
-  return { kind: 'kept', why: `its driver is ${driver}, so other machines may use its data: remove it by hand` }
+  return { kind: 'kept', why: `the volume uses the ${driver} driver, so other machines may share its data: delete it manually` }
 }
 
 const longestRestMs = 900_000

@@ -42,24 +42,24 @@ const waits = (one: DroppedService): Extract<PruneFirst, { kind: 'wait' }> => {
     kind: 'wait',
     for: what,
     until,
-    why: `the service ${name} goes first: ${why}`,
+    why: `service ${name} must be deleted first: ${why}`,
   })
-  if (finding === null) return wait('quarantine', null, 'its quarantine has not begun')
+  if (finding === null) return wait('quarantine', null, 'its quarantine has not started')
   switch (finding.stage) {
     case 'watching':
-      return wait('quarantine', finding.eligibleAt, `it is in its quarantine until ${new Date(finding.eligibleAt).toISOString()}`)
+      return wait('quarantine', finding.eligibleAt, `it is in quarantine until ${new Date(finding.eligibleAt).toISOString()}`)
     case 'waiting':
       return wait(finding.for, null, finding.why)
     case 'begun':
-      return wait('removal', null, 'its removal is under way')
+      return wait('removal', null, 'its removal is in progress')
     case 'withdrawn':
-      return wait('person', null, `its removal was withdrawn: ${finding.why}`)
+      return wait('person', null, `its removal was cancelled: ${finding.why}`)
   }
 }
 
 /** A dropped service that stays for a proof that is missing has no finding, and is waited for: an overlap is what was to be avoided. */
 export const pruneFirst = ({ dropped, tasks, nodes, drain }: PruneFirstInput): PruneFirst => {
-  if (!dropped.read) return { kind: 'unknown', why: `which services are dropped could not be found out: ${dropped.why}` }
+  if (!dropped.read) return { kind: 'unknown', why: `cannot determine which services are no longer declared: ${dropped.why}` }
   if (dropped.value.length === 0) return { kind: 'apply' }
   if (!tasks.read) return { kind: 'unknown', why: `the tasks could not be listed: ${tasks.why}` }
   if (!nodes.read) return { kind: 'unknown', why: `the nodes could not be listed: ${nodes.why}` }
@@ -68,18 +68,18 @@ export const pruneFirst = ({ dropped, tasks, nodes, drain }: PruneFirstInput): P
   const down = nodes.value.filter((one) => one.state === 'down' && holding.has(one.id))
   if (down.length > 0) {
     const names = down.map(nodeText).join(', ')
-    const why = `tasks of what is dropped (${dropped.value.map((one) => one.name).join(', ')}) are on nodes that are down: ${names}. Bring them back, take them out of the Swarm, or leave pruneFirst out`
+    const why = `tasks of undeclared services (${dropped.value.map((one) => one.name).join(', ')}) are on nodes that are down: ${names}. Restore the nodes, remove them from the Swarm, or disable pruneFirst`
     return { kind: 'refuse', why }
   }
   for (const one of dropped.value) {
-    if (!one.there.read) return { kind: 'unknown', why: `whether the service ${one.name} is there could not be read: ${one.there.why}` }
+    if (!one.there.read) return { kind: 'unknown', why: `cannot check whether service ${one.name} exists: ${one.there.why}` }
     if (one.there.value) return waits(one)
   }
   switch (drain.kind) {
     case 'drained':
       return { kind: 'apply' }
     case 'draining':
-      return { kind: 'wait', for: 'tasks', until: drain.until, why: `what is dropped still runs: ${drainText(drain)}` }
+      return { kind: 'wait', for: 'tasks', until: drain.until, why: `undeclared services are still running: ${drainText(drain)}` }
     case 'on-down-nodes':
       return { kind: 'refuse', why: drainText(drain) }
     case 'unknown':

@@ -58,12 +58,11 @@ export const isStackMember = (one: RemovalInput['objects'][number]): boolean =>
  * for records of another release
  */
 export const removalOf = ({ release, uid, objects, records, volumes, ownStack }: RemovalInput): Removal => {
-  if (release.trim() === '' || uid === '')
-    return { kind: 'refused', why: 'a release without a name or uid is none: it would mean every stack' }
+  if (release.trim() === '' || uid === '') return { kind: 'refused', why: 'the release has no name or uid, so it would match every stack' }
   if (ownStack !== null && ownStack.toLowerCase() === release.toLowerCase())
-    return { kind: 'refused', why: `${release} is the stack that this controller runs as: it is never taken away` }
+    return { kind: 'refused', why: `${release} is this controller's own stack and is never deleted` }
   const others = records.filter((one) => !isOf(one, uid)).map((one) => one.name)
-  if (others.length > 0) return { kind: 'refused', why: `these are no records of ${release}: ${others.join(', ')}` }
+  if (others.length > 0) return { kind: 'refused', why: `these records do not belong to ${release}: ${others.join(', ')}` }
   const members: Member[] = objects
     .filter((one) => isStackMember(one) && (one.kind !== 'volume' || volumes === 'delete'))
     .map(({ kind, name, id }) => ({ kind, name, id }))

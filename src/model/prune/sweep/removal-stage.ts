@@ -44,11 +44,11 @@ export type Stage =
 const stack = ['config', 'secret', 'network'] as const
 
 export const nextStage = ({ left, drain, kept, held, volumes }: StageInput): Stage => {
-  if (!left.read) return { kind: 'held', why: `what is left could not be read: ${left.why}` }
+  if (!left.read) return { kind: 'held', why: `the remaining objects could not be read: ${left.why}` }
   const of = (what: RemovalKind): Member[] => left.value.filter((one) => one.kind === what)
   const services = of('service')
   if (services.length > 0) return { kind: 'delete', what: 'service', members: services }
-  const heldText = held.map((one) => `the ${one.kind} ${one.name}: ${one.why}`).join('; ')
+  const heldText = held.map((one) => `${one.kind} ${one.name}: ${one.why}`).join('; ')
   // Such a service still uses the rest.
   if (held.some((one) => one.kind === 'service')) return { kind: 'held', why: heldText }
   if (drain.kind === 'unknown') return { kind: 'held', why: drain.why }
@@ -75,6 +75,6 @@ export const afterFailures = (
   errors: readonly string[],
   left: Read<readonly Member[]>,
 ): { kind: 'gone' } | { kind: 'failed'; errors: readonly string[] } => {
-  if (!left.read) return { kind: 'failed', errors: [...errors, `what is left could not be read: ${left.why}`] }
+  if (!left.read) return { kind: 'failed', errors: [...errors, `the remaining objects could not be read: ${left.why}`] }
   return left.value.some((one) => one.kind !== 'record' && one.kind !== 'volume') ? { kind: 'failed', errors } : { kind: 'gone' }
 }

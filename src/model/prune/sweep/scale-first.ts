@@ -98,7 +98,7 @@ const restoring = ({ id, name, mode }: ScaledService, { replicas }: Mark): Scale
 export const scaleFirst = ({ finding, scaledAt, services, graceMs, now }: ScaleInput): ScaleStep => {
   switch (finding.stage) {
     case 'watching':
-      return { kind: 'leave', why: 'it is in its quarantine, which only watches' }
+      return { kind: 'leave', why: 'it is in quarantine and is not modified yet' }
     case 'waiting':
       return { kind: 'leave', why: finding.why }
     case 'begun':
@@ -116,7 +116,7 @@ export const scaleFirst = ({ finding, scaledAt, services, graceMs, now }: ScaleI
   if (foreign.length > 0) return { kind: 'held', why: `another removal marked ${foreign.map(({ service }) => service.name).join(', ')}` }
   const revived = marks.filter(({ service, mark }) => (mark !== null || scaledAt !== null) && !(mark !== null && runsNothing(service.mode)))
   if (revived.length > 0)
-    return { kind: 'held', why: `after it was scaled to zero somebody changed ${revived.map(({ service }) => service.name).join(', ')}` }
+    return { kind: 'held', why: `${revived.map(({ service }) => service.name).join(', ')} changed after being scaled to zero` }
   const fresh = marks.filter(({ mark }) => mark === null)
   if (fresh.length > 0) return { kind: 'scale', changes: fresh.map(({ service }) => scaling(service, removal)) }
   if (scaledAt === null) return { kind: 'written-down' }

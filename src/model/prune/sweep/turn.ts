@@ -19,12 +19,12 @@ export interface TurnInput extends Pick<Unit, 'volumeNames'> {
 }
 
 const whyPerson = ({ rule, application, emptySet, appSetChanged, volumeNames }: TurnInput): string | null => {
-  if (emptySet) return 'needs-approval(empty set): the app set declares nothing'
-  if (appSetChanged) return 'the controller follows another app set than before'
+  if (emptySet) return 'needs-approval(empty set): the app set is empty'
+  if (appSetChanged) return "the controller's app set source has changed"
   if (rule === 'moved' && volumeNames.length > 0) return `the data in ${volumeNames.join(', ')} did not move with its application`
   // Dropping a release changes nothing that a sync would write, so no person has seen it yet.
   const unseen = rule === 'orphaned' && application?.automated === false && application.progress !== 'prune-first'
-  return unseen ? `${application.name} is synced by hand` : null
+  return unseen ? `${application.name} uses manual sync` : null
 }
 
 export const turnOf = (input: TurnInput): Pick<Unit, 'waitsFor' | 'needsPerson' | 'first'> => {

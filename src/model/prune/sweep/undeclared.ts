@@ -50,7 +50,7 @@ export const undeclaredIn = ({ release, action, barred, running, declared, histo
   const nothing = (why: string): Undeclared => ({ candidates: noneOf(), unknown: [{ kind: null, why }] })
   if (action === 'install') return { candidates: noneOf(), unknown: [] }
   if (barred !== null) return nothing(barred)
-  if (!declared.read) return nothing(`what ${release} declares could not be read: ${declared.why}`)
+  if (!declared.read) return nothing(`the declared objects of ${release} could not be read: ${declared.why}`)
   if (!history.read) return nothing(`the history of ${release} could not be read: ${history.why}`)
   if (!running.service.ok) return nothing(`the services of ${release} could not be listed: ${running.service.why}`)
   const of = (kind: ListedKind): RunningObject[] => {
@@ -105,12 +105,12 @@ export const beginWalk = (application: string, candidates: ByKind<readonly Runni
 /** Nothing is left to account for: no older revision is read. True at once where there is no candidate (prune R58). */
 export const isDone = ({ rest }: Walk): boolean => listedKinds.every((kind) => rest[kind].length === 0)
 
-const unmarked = 'it was not made by this controller, but taken over: what it was before is not known'
+const unmarked = 'adopted rather than created by this controller, so its earlier use is unknown'
 
 /** What a claim says of an object that has its name. */
 const asClaimed = (object: RunningObject, claimed: HeldClaim, revision: number | null): Proved | Unexpected => {
   if (claimed.object !== null && claimed.object !== object.id)
-    return { object, why: 'it has the name of something that this release made, and is another object' }
+    return { object, why: 'has the name of an object that this release created, but is a different object' }
   if ((object.kind === 'config' || object.kind === 'secret') && !object.created) return { object, why: unmarked }
   return { object, claim: claimed, revision }
 }
@@ -136,7 +136,10 @@ const take = (
     }
     const over = claim(taken.rest, new Set(ended.filter((one) => one.kind === kind).map((one) => one.name)))
     for (const object of over.claimed)
-      unexpected.push({ object, why: 'what this release made under that name is gone: somebody else made this one' })
+      unexpected.push({
+        object,
+        why: 'the object that this release created no longer exists; this one with the same name was created outside Leasehold',
+      })
     return over.rest
   })
   return { ...walk, rest, proved: [...walk.proved, ...proved], unexpected: [...walk.unexpected, ...unexpected] }
@@ -145,7 +148,10 @@ const take = (
 /** The next older revision. The newest that speaks of a name decides, also when it says that it has ended. */
 export const walk = (state: Walk, revision: WalkRevision): Walk => {
   if (!revision.read)
-    return { ...state, warnings: [...state.warnings, `revision ${revision.number} is not read, and proves nothing: ${revision.why}`] }
+    return {
+      ...state,
+      warnings: [...state.warnings, `revision ${revision.number} is unreadable and cannot prove ownership: ${revision.why}`],
+    }
   if (revision.application !== state.application) return state
   const ended = [...revision.claims, ...revision.carried].filter((one) => !Object.hasOwn(revision.objects, one.id))
   return take(state, standing(revision), ended, revision.number)
@@ -165,7 +171,7 @@ export const endWalk = ({ rest, proved, unexpected, warnings }: Walk): Walked =>
   proved,
   unexpected: [
     ...unexpected,
-    ...listedKinds.flatMap((kind) => rest[kind].map((object) => ({ object, why: 'no revision of this release ever claimed it' }))),
+    ...listedKinds.flatMap((kind) => rest[kind].map((object) => ({ object, why: 'not claimed by any revision of this release' }))),
   ],
   warnings,
 })

@@ -16,7 +16,7 @@ export type PruneRule = (typeof pruneRules)[number]
 
 export const ruleTexts: Readonly<Record<PruneRule, string>> = {
   departed: 'its application left the app set',
-  moved: 'its application runs on another Swarm now',
+  moved: 'its application moved to another Swarm',
   orphaned: 'its application no longer declares this release',
   undeclared: 'the release no longer declares these objects',
 }

@@ -108,16 +108,16 @@ export const against = (facts: StandingFacts, inspected: Inspected | null): Spar
   const { target, claim, external, freshPlan, lastPlans, references, leaving } = facts
   const declaring = [...new Set([freshPlan, lastPlans].flatMap((one) => (one.read ? one.value : [])))]
   if (declaring.length > 0) return spare('declared', `${declaring.join(' and ')} declare it`)
-  if (external.read && external.value) return spare('external', 'this release used it as external: it may be others’ too')
+  if (external.read && external.value) return spare('external', 'this release used it as an external resource, so it may be shared')
   if (inspected !== null) {
     if (inspected.id !== target.id || inspected.name !== target.name)
-      return spare('contradicted', 'another object came than the one that was asked for')
-    if (inspected.uid !== null && inspected.uid !== target.uid) return spare('contradicted', 'it carries the label of another release')
+      return spare('contradicted', 'the lookup returned a different object than requested')
+    if (inspected.uid !== null && inspected.uid !== target.uid) return spare('contradicted', 'it has the label of another release')
     const recorded = claim.read ? (claim.value?.object ?? null) : null
     if (recorded !== null && recorded !== inspected.id)
-      return spare('stranger', 'it has the name of something that this release made, and is another object')
-    if (inspected.uid === null && claim.read && recorded === null) return spare('stranger', 'nothing shows that this release made it')
-    if (marked.has(target.kind) && !inspected.created) return spare('adopted', 'it was there before this release had it')
+      return spare('stranger', 'it has the name of an object that this release created, but is a different object')
+    if (inspected.uid === null && claim.read && recorded === null) return spare('stranger', 'no record shows that this release created it')
+    if (marked.has(target.kind) && !inspected.created) return spare('adopted', 'it existed before this release used it')
   }
   if (claim.read && claim.value === null) return spare('stranger', 'no record of this release claims it')
   const staying = references.read ? references.value.filter((one) => !leaving.has(one.id)) : []
@@ -125,9 +125,9 @@ export const against = (facts: StandingFacts, inspected: Inspected | null): Spar
 }
 
 const leaseText = (lease: ObjectFacts['lease'], nowMs: number): string | null => {
-  if (!lease.read) return `whether this controller may write could not be read: ${lease.why}`
-  if (lease.value === null) return 'this process does not have the lease of its controller'
-  return mayDelete(lease.value.renewedMs, nowMs, lease.value.ttlMs) ? null : 'the lease must be renewed first'
+  if (!lease.read) return `the controller lease could not be read: ${lease.why}`
+  if (lease.value === null) return 'this process does not own the controller lease'
+  return mayDelete(lease.value.renewedMs, nowMs, lease.value.ttlMs) ? null : 'the controller lease must be renewed first'
 }
 
 /** Everything that is not there of the five proofs. */
@@ -138,18 +138,17 @@ const missing = (facts: ObjectFacts): { proof: ProofName; why: string }[] => {
     void (one.read || list.push({ proof, why: `${what} could not be read: ${one.why}` }))
   need('P1', inspected, 'the object')
   need('P2', claim, 'the records of its release')
-  need('P2', external, 'whether its release used it as external')
-  need('P3', freshPlan, 'what is declared now')
-  need('P3', lastPlans, 'what was declared last')
-  need('P4', references, 'what uses it')
+  need('P2', external, 'the external resources of its release')
+  need('P3', freshPlan, 'the current declaration')
+  need('P3', lastPlans, 'the last declaration')
+  need('P4', references, 'the references to it')
   const unleased = leaseText(lease, nowMs)
   if (unleased !== null) list.push({ proof: 'P5', why: unleased })
   need('P5', plan.now, 'the plan')
-  if (plan.now.read && plan.now.value !== plan.shown)
-    list.push({ proof: 'P5', why: 'the plan is another one now than the one that was shown' })
+  if (plan.now.read && plan.now.value !== plan.shown) list.push({ proof: 'P5', why: 'the plan has changed since it was shown' })
   // Of a clock that ran backwards nothing is known.
   if (!(nowMs - inspectedMs >= 0 && nowMs - inspectedMs <= inspectedForMs))
-    list.push({ proof: 'P5', why: 'it was read too long ago, and must be read again' })
+    list.push({ proof: 'P5', why: "the object's state is stale and must be read again" })
   return list
 }
 

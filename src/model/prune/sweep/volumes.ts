@@ -43,33 +43,35 @@ export type VolumeVerdict =
 
 export const volumeVerdict = (facts: VolumeFacts): VolumeVerdict => {
   const { release, uid, name, recorded, labels, services, containers, policy, undeclaredForMs } = facts
-  if (policy.kind === 'off') return { kind: 'spared', code: 'off', why: 'volumes are not taken away unless somebody opts in' }
+  if (policy.kind === 'off') return { kind: 'spared', code: 'off', why: 'volume pruning is not enabled' }
   const unread = [recorded, labels, services, containers].find((one) => !one.read)
   if (services.read && services.value.length > 0)
     return { kind: 'spared', code: 'shared', why: `${name} is in the spec of ${services.value.join(', ')}` }
   if (containers.read) {
     const { mounting, counted } = containers.value
     if (mounting.length > 0 && counted === 0)
-      return { kind: 'report', why: `${mounting.join(', ')} mount ${name}, and the Engine counts nothing that uses it` }
+      return { kind: 'report', why: `${mounting.join(', ')} mount ${name}, although the Engine reports no references to it` }
     if (mounting.length > 0) return { kind: 'spared', code: 'in-use', why: `${mounting.join(', ')} mount ${name}` }
     if (counted !== null && counted > 0)
-      return { kind: 'report', why: `the Engine counts ${counted} containers that use ${name}, and lists none` }
+      return { kind: 'report', why: `the Engine counts ${counted} containers that use ${name}, but lists none` }
   }
-  if (unread !== undefined && !unread.read)
-    return { kind: 'held', why: `what there is to know of ${name} could not be read: ${unread.why}` }
-  if (!recorded.read || !labels.read) return { kind: 'held', why: `what there is to know of ${name} could not be read` }
+  if (unread !== undefined && !unread.read) return { kind: 'held', why: `${name} could not be inspected: ${unread.why}` }
+  if (!recorded.read || !labels.read) return { kind: 'held', why: `${name} could not be inspected` }
   const ours = labels.value.uid === uid
-  if (!ours && labels.value.uid !== null) return { kind: 'spared', code: 'stranger', why: `${name} was made by another release` }
+  if (!ours && labels.value.uid !== null) return { kind: 'spared', code: 'stranger', why: `${name} was created by another release` }
   if (ours && !recorded.value)
-    return { kind: 'report', why: `${name} carries the label of ${release}, and no record says that it mounts it` }
+    return { kind: 'report', why: `${name} has the label of ${release}, but no record shows that the release mounts it` }
   if (!ours && recorded.value)
-    return { kind: 'report', why: `${release} mounts ${name}, which was there before: nothing shows that it made it` }
+    return {
+      kind: 'report',
+      why: `${release} mounts ${name}, but the volume already existed and no record shows that the release created it`,
+    }
   if (!ours) {
     return labels.value.stack === release
-      ? { kind: 'report', why: `${name} carries the name of the stack ${release} alone` }
-      : { kind: 'spared', code: 'stranger', why: `nothing shows that ${release} made ${name}` }
+      ? { kind: 'report', why: `${name} has only the stack label of ${release}, which does not prove ownership` }
+      : { kind: 'spared', code: 'stranger', why: `no record shows that ${release} created ${name}` }
   }
   if (policy.kind === 'after' && !(undeclaredForMs >= policy.minAgeMs))
-    return { kind: 'held', why: `volumes go once the release has been declared by nobody for ${policy.minAgeMs / 1000} s` }
+    return { kind: 'held', why: `volumes are deleted only after the release has been undeclared for ${policy.minAgeMs / 1000} s` }
   return { kind: 'delete' }
 }

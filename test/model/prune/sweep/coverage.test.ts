@@ -102,7 +102,7 @@ describe('the coverage of a removal of volumes', () => {
     const list = rows([node('a'), node('b')], { a: asked(['web_data']), b: asked() }, [], gone)
     expect(said(list)).toEqual({ a: 'done', b: 'nothing', c: 'left' })
     expect(isComplete(list)).toBe(false)
-    expect(text(list)).toContain('not covered: host-c (left: it is in the Swarm no more)')
+    expect(text(list)).toContain('not covered: host-c (left: the node has left the Swarm)')
     // Also where only an earlier row knows of it.
     const before = rows([node('a'), node('c', { state: 'down' })], { a: asked() })
     expect(said(rows([node('a')], {}, before))).toEqual({ a: 'nothing', c: 'left' })
@@ -134,10 +134,10 @@ describe('what is said of volumes', () => {
 
   it('says "every node" only when each id of the Swarm was asked (prune R50, R52)', () => {
     const list = rows(two, { a: asked(['v']), b: asked() })
-    expect(text(list)).toContain('every node was asked for volumes of web: host-a, host-b')
+    expect(text(list)).toContain('all nodes were checked for volumes of web: host-a, host-b')
     for (const other of [text(list, ['a', 'b', 'd']), text(rows(two, { a: asked(['v']) })), text(list, ['a', 'd'])]) {
-      expect(other).not.toContain('every node')
-      expect(other).toContain('may be left')
+      expect(other).not.toContain('all nodes')
+      expect(other).toContain('may remain')
     }
     expect(text(list, ['a', 'b', 'd'])).toContain('not covered: d')
   })
@@ -146,7 +146,7 @@ describe('what is said of volumes', () => {
     const nothing = text(rows(two, { a: asked() }))
     expect(nothing).toMatch(/^warn /)
     expect(nothing).toContain('--filter label=com.docker.stack.namespace=web')
-    expect(nothing).toContain('asked: host-a; not covered: host-b (unreached')
+    expect(nothing).toContain('checked: host-a; not covered: host-b (unreached')
   })
 
   it('of the only node there is are its volumes, or nothing (prune R45)', () => {
@@ -157,14 +157,14 @@ describe('what is said of volumes', () => {
   it('takes nodes that could not be read not for one node (prune R46)', () => {
     const list = rows([node('a')], { a: asked() })
     const [line] = coverageLines('web', list, unread('x'))
-    expect(line).toMatchObject({ level: 'warn', text: expect.stringContaining('which nodes there are could not be read: x') })
+    expect(line).toMatchObject({ level: 'warn', text: expect.stringContaining('nodes could not be listed: x') })
     expect(coverageLines('web', list, known(['a']))).toEqual([])
   })
 
   it('never says "every node" of a row that a person gave up (prune R50; 7.4)', () => {
     const given = acknowledge(rows([node('a')], { a: asked(['v']) }, [], gone), 'c', { by: 'ann', reason: 'burnt' })
     const all = given.ok ? text(given.rows, ['a']) : ''
-    expect(all).toContain('what host-c had of web is given up by ann: burnt')
-    expect(all).not.toContain('every node')
+    expect(all).toContain('volumes of web on host-c skipped by ann: burnt')
+    expect(all).not.toContain('all nodes')
   })
 })

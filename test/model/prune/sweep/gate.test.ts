@@ -61,7 +61,7 @@ describe('the gate of a sweep', () => {
     expect(heldBy(gateOf(snapshot({ applications: [planned('edge'), never] }), 'A'))).toEqual(['never-planned shop'])
     expect(heldBy(gateOf(snapshot({ draining: [{ application: 'old', clusterId: 'A' }] }), 'A'))).toEqual(['draining old'])
     const text = gateText(gateOf(snapshot({ applications: [never], draining: [{ application: 'old', clusterId: null }] }), 'A'), null)
-    expect(text).toMatch(/^held: shop: it has not been planned yet; old: /)
+    expect(text).toMatch(/^blocked: shop: it has not been planned yet; old: /)
   })
 
   it('holds on a plan of another spec, commit or Swarm, and on a commit that this pass could not find out (prune R30)', () => {
