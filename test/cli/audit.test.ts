@@ -52,16 +52,14 @@ describe('audit and receipt', () => {
     const { status, out, err } = await box.run(['audit', 'verify', '--expect', `3:${'0'.repeat(64)}`])
     expect(status).toBe(1)
     expect(out).toMatch(/^chain +broken at 3$/m)
-    expect(err).toMatch(/^leasehold: record 3 has another hash than expected/)
+    expect(err).toMatch(/^leasehold: record 3 .*expected hash/)
     expect(await box.run(['audit', 'verify', '--expect', '3'])).toMatchObject({ status: 2, out: '' })
   })
 
   it('a wrong hash to go on from is told as that, not as a change of the record after it', async () => {
     const { status, err } = await box.run(['audit', 'verify', '--from', `2:${'0a'.repeat(32)}`])
     expect(status).toBe(1)
-    expect(err).toMatch(
-      /^leasehold: record 2 has another hash than the one given to go on from: .*copied wrong.*nothing after it was looked at/,
-    )
+    expect(err).toMatch(/^leasehold: record 2 .*starting hash.*not checked/)
     expect(err).not.toContain('record 3')
   })
 

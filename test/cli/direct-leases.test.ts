@@ -148,13 +148,14 @@ describe('a direct lease', slow, () => {
     const first = await world.warmup('--slug same --keep')
     await world.json(`lease release ${first.id}`)
     await world.warmup('--slug same')
-    for (const command of ['stop', 'claims show']) expect(await world.run(`${command} same`)).toMatchObject(says(2, 'by its id'))
+    for (const command of ['stop', 'claims show']) expect(await world.run(`${command} same`)).toMatchObject(says(2, 'by id'))
     expect(world.machines()).toHaveLength(2)
   })
 
   it("and a coordinator on the same folder leave each other's boxes alone (leases R2, R95)", async () => {
     const world = directWorld()
-    const direct = await world.expired()
+    // A generated slug could equal that of the coordinator's lease.
+    const direct = await world.expired('--slug local-only')
     onTestFinished(killCoordinators)
     const coordinator = await startCoordinator({
       data: world.data,
@@ -184,7 +185,7 @@ describe('claims adopt', slow, () => {
     const world = directWorld()
     const lease = await world.expired()
     const adopt = `claims adopt ${lease.id}`
-    expect(await world.run(`${adopt} --yes`)).toMatchObject(says(2, 'claimed already'))
+    expect(await world.run(`${adopt} --yes`)).toMatchObject(says(2, 'already claimed'))
     rmSync(world.fileOf(lease))
     expect(await world.run(adopt)).toMatchObject(says(2, '--yes'))
     expect(await world.run(adopt, { ask: () => Promise.resolve('') })).toMatchObject(says(1, 'delete it: it has expired'))

@@ -49,8 +49,8 @@ export const directWorld = () => {
     warmup,
     fileOf: (lease: LeaseView) => join(claims.folder, `${lease.id}.json`),
     /** A lease that `cleanup` deletes unless something stands against it. */
-    expired: async () => {
-      const lease = await warmup()
+    expired: async (flags?: string) => {
+      const lease = await warmup(flags)
       cloud.addTags(lease.cloudID, { expires_at: '1' })
       return lease
     },

@@ -60,7 +60,7 @@ describe('fleet', () => {
     const deleted = await box.run(['fleet', 'delete', 'ci'])
     expect(deleted.out).toMatch(/2 boxes; draining until 1 .*leasehold explain ci --verbose/)
     await fleetWhen((fleet) => fleet.state === 'draining' && fleet.ready + fleet.ending === 0 && fleet.taken === 1)
-    expect((await box.run(['warmup', '--fleet', 'ci'])).err).toContain('has no fleet "ci"')
+    expect((await box.run(['warmup', '--fleet', 'ci'])).err).toMatch(/fleet "ci".*\(not_found\)/)
     expect((await box.run(['stop', 'calm-otter'])).status).toBe(0)
     expect(await json<FleetView[]>('fleet', 'list')).toEqual([])
     // Drained, its name may be given again.

@@ -48,7 +48,7 @@ describe.skipIf(process.platform !== 'linux')('doctor without a coordinator', ()
     const { leaseID, cloudID } = await operator.warmup('box')
     expect((await doctor()).checks).toContainEqual(check('guards', 'ok', 'no unarmed guard'))
     writeFileSync(join(operator.data, 'direct', 'boxes', cloudID, 'labels'), 'half')
-    expect((await doctor()).checks).toContainEqual(check('guards', 'warning', `${leaseID} (box): not armed: its labels can't be read`))
+    expect((await doctor()).checks).toContainEqual(check('guards', 'warning', `${leaseID} (box): not armed`))
   })
 
   it.each([

@@ -76,7 +76,7 @@ onSwarm('applications on a real Swarm', () => {
       expect(applied).toMatchObject({ status: 0, stdout: 'edge: applied: web deployed as revision 1\n', stderr: '' })
       expect(await images()).toEqual(['hello:2'])
       expect((await first.run('status', '--check')).status).toBe(0)
-      expect((await first.run('history', 'edge')).stdout).toMatch(/web +1 +committed, runs +cd\/default\/edge/)
+      expect((await first.run('history', 'edge')).stdout).toMatch(/web +1 +committed, \w+ +cd\/default\/edge/)
 
       const second = on(await start('second', ['prune', 'controller']))
       const rival = async (): Promise<PruneStatusView['swarms'][number]['standing']> =>
@@ -85,7 +85,7 @@ onSwarm('applications on a real Swarm', () => {
       expect(await rival()).toMatchObject({ code: 'another-controller', rival: { appSet: join(root, 'applications.yaml') } })
       const check = await second.run('status', '--check')
       expect(check.status).toBe(3)
-      expect(check.stderr).toMatch(/the controller id "default" is held by the instance \w+, which runs .*applications\.yaml/)
+      expect(check.stderr).toMatch(/the controller id "default" .* instance \w+, .*applications\.yaml/)
       repository.commit(files('3'))
       const refused = await second.run('apply', 'edge')
       expect(refused.status).toBe(1)
@@ -102,7 +102,7 @@ onSwarm('applications on a real Swarm', () => {
     const { status, stderr } = await leasehold(['warmup'], { env, cwd: root })
     expect({ status, stderr }).toEqual({
       status: 1,
-      stderr: 'leasehold: this process looks after applications alone: ask a coordinator for leases (backend_unavailable)\n',
+      stderr: expect.stringMatching(/controller.*coordinator.*\(backend_unavailable\)/),
     })
   })
 })

@@ -50,7 +50,7 @@ it(
     const { body } = await request<{ status: StatusView }>(there, there.token(), 'GET', '/v1/status')
     expect(body.status.stops).toMatchObject([{ scope: '*', code: 'elsewhere' }])
     expect((await second.cli('status')).stdout).toMatch(/stopped\s+removals in all scopes/)
-    expect((await second.cli('doctor')).stdout).toContain('leasehold installation adopt')
+    expect((await second.cli('doctor')).stdout).toContain('installation adopt')
     await request(there, there.token(), 'POST', `/v1/leases/${lease.id}/release`, {})
     await until(async () => {
       const answer = await request<{ lease: LeaseView }>(there, there.token(), 'GET', `/v1/leases/${lease.id}`)

@@ -77,7 +77,7 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
     ['keep', lease.keep ? 'yes' : null],
     ['labels', labelsText(lease.labels)],
     ['ended', time(lease.endedAt, now)],
-    ['retained until', time(lease.retainUntil, now)],
+    ['reminder due', time(lease.retainUntil, now)],
     ['failure', lease.failureCode === null ? null : `${lease.failureCode}: ${lease.failureError ?? ''}`],
     ['may exist', lease.provisioningResourceMayExist ? 'yes: the result of the create call is unknown' : null],
     ['access warning', lease.accessWarning],
