@@ -46,6 +46,11 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   maxLeasesPerOwner: { flag: null, text: 'Maximum live leases per owner (token name) in a project.' },
   maxCreatesPerProject: { flag: null, text: 'Maximum concurrent creates per project.' },
   maxCreatesPerOwner: { flag: null, text: 'Maximum concurrent creates per owner in a project.' },
+  leaseCheckSeconds: { flag: null, text: 'How often the machines of active leases are checked, in every sweep mode.' },
+  synchronousFailover: {
+    flag: null,
+    text: 'PostgreSQL replicates synchronously: a failover that kept the last commit of a running coordinator does not stop removals.',
+  },
   fourEyes: { flag: null, text: 'Forbid approving your own plan.' },
   project: { flag: '--project', text: "The project for new leases. Default: the token's project, else `default`." },
   appsetFile: {

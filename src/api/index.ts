@@ -24,6 +24,7 @@ import { freezeRoutes, holdRoutes } from './routes/stops.ts'
 import { auditRoutes } from './routes/audit.ts'
 import { planRoutes } from './routes/plans.ts'
 import { pruneRoutes } from './routes/prune.ts'
+import { findingRoutes } from './routes/findings.ts'
 import { removalRoutes } from './routes/removals.ts'
 import { sweepRoutes } from './routes/sweeps.ts'
 import { tokenRoutes } from './routes/tokens.ts'
@@ -228,6 +229,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     sweepRoutes,
     planRoutes,
     removalRoutes,
+    findingRoutes,
     pruneRoutes,
     auditRoutes,
     serviceRoutes,

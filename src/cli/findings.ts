@@ -2,8 +2,10 @@
 import type { Command } from 'commander'
 import { findingCodes } from '../model/codes.ts'
 import type { FindingView } from '../model/wire/index.ts'
+import { approvalReason } from './approve.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
+import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from './support/report-options.ts'
 import type { Column } from './support/table.ts'
@@ -61,7 +63,11 @@ export const defineFindings = (command: Command, cli: Cli, only?: readonly strin
       [
         { title: 'ID', cell: (one) => one.id },
         { title: 'CODE', cell: (one) => one.code },
-        { title: 'STATE', cell: (one) => one.state, style: (one) => stateStyle(one.state) },
+        {
+          title: 'STATE',
+          cell: (one) => (one.review?.action === 'dismiss' ? 'dismissed' : one.state),
+          style: (one) => stateStyle(one.state),
+        },
         { title: 'TARGET', cell: targetText },
         { title: 'REASON', cell: (one) => one.reason },
         { title: 'FIRST SEEN', cell: (one) => relative(one.firstSeenAt, now) },
@@ -79,4 +85,35 @@ export const defineFindings = (command: Command, cli: Cli, only?: readonly strin
   })
 }
 
-export const define = (command: Command, cli: Cli): void => defineFindings(command, cli)
+const reviews = {
+  resolve: ['Resolved', 'Mark a finding as fixed', 'It opens again if its condition is seen again.'],
+  dismiss: ['Dismissed', 'Hide a known finding', 'It stays hidden until its evidence changes.'],
+} as const
+
+const defineReview = (findings: Command, cli: Cli, action: keyof typeof reviews): void => {
+  const [done, summary, effect] = reviews[action]
+  const command = findings
+    .command(action)
+    .summary(summary)
+    .description(`${summary}. ${effect} This neither deletes nor protects a resource; "leasehold hold add" protects one.`)
+    .argument('<id>', 'finding ID')
+    .option('--reason <text>', 'reason for the audit log (required)')
+  withJson(withConnection(command))
+  examples(command, `findings ${action} fd_0190f3c2a1b47d4c8e5f60718293a4b5 --reason "a clone made by the web team"`)
+  act(command, async (flags, id = '') => {
+    const body = { reason: approvalReason(flags['reason']) }
+    const { client } = await cli.session(flags)
+    const { finding } = (await client.call<{ finding: FindingView }>('POST', `/v1/findings/${segment(id)}/${action}`, { body })).body
+    cli.show(flags, finding, () =>
+      finding.review?.action === action
+        ? `${done} finding ${finding.id} (${finding.code}). ${effect} No resource was deleted or protected.\n`
+        : `Finding ${finding.id} (${finding.code}) was already resolved.\n`,
+    )
+  })
+}
+
+export const define = (command: Command, cli: Cli): void => {
+  defineReview(command, cli, 'resolve')
+  defineReview(command, cli, 'dismiss')
+  defineFindings(command, cli)
+}

@@ -253,10 +253,12 @@ const defineRemove = (command: Command, cli: Cli): void => {
       'Delete a resource immediately, bypassing Leasehold. An attached resource cannot be deleted before the one it is attached to.',
     )
     .argument('<id>')
+    .option('--spot', 'report the deletion as a spot interruption by the provider')
   withPath(command)
-  examples(command, 'admin simulate remove i-00000001')
+  examples(command, 'admin simulate remove i-00000001', 'admin simulate remove i-00000001 --spot')
   act(command, async (flags, id = '') => {
-    const ending = (await withCloud(cli, flags, 'look', (cloud) => cloud.end(id))) ?? (await noAccount(cli, flags))
+    const ending =
+      (await withCloud(cli, flags, 'look', (cloud) => cloud.end(id, { spot: flags['spot'] === true }))) ?? (await noAccount(cli, flags))
     if (ending.kind === 'absent') throw new CliError(`resource ${id} not found in ${await pathOf(cli, flags)}`, exitCodes.notFound)
     if (ending.kind === 'blocked') throw new CliError(`${id} is attached to ${ending.by}, which must be deleted first`)
     cli.show(flags, { id, outcome: ending.kind }, () => (ending.kind === 'ended' ? `Deleted ${id}.\n` : `Started deleting ${id}.\n`))

@@ -14,6 +14,7 @@ import { identifierOf, showLease } from './support/lease-actions.ts'
 import { describeLease, hasEnded } from './support/lease-text.ts'
 import { getLease, removalIsFinal } from './support/leases.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
+import { reviewList, reviewSummary } from './support/review-text.ts'
 import type { Session } from './support/session.ts'
 import { printable, relative } from './support/text.ts'
 
@@ -118,7 +119,9 @@ const locksText = ({ locksOf }: ReplicaView, nowMs: number): string =>
 
 const describeCoordinator = (cli: Cli, url: string, status: StatusView): string => {
   const now = Date.parse(status.now)
-  const head = cli.fields([
+  // An older coordinator sends no review queue.
+  const { review } = status as Partial<StatusView>
+  const fields = cli.fields([
     ['coordinator', `${url === directAddress ? 'none (direct)' : url}, version ${status.version}, installation ${status.installation}`],
     ['database', status.database],
     [
@@ -130,12 +133,7 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
     ['instances', counts(status.counts.instances)],
     ['removals', counts(status.counts.removals)],
     ['open findings', status.counts.findings],
-    [
-      'needs review',
-      status.forPerson.length === 0
-        ? null
-        : `${status.forPerson.map((code) => `${status.findingsByCode[code] ?? 0} ${code}`).join(', ')}: leasehold findings`,
-    ],
+    ['needs review', review ? reviewSummary(review) : status.forPerson.join(', ')],
     ...status.troubles.map((one): [string, string] => [
       one.state === 'gave-up' ? 'retries exhausted' : 'failing',
       printable(troubleText(one, now)),
@@ -155,6 +153,7 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
     ['rate-limited', waitingText(status.waiting)],
     ...status.circuits.map((one): [string, string] => ['circuit', printable(`${one.scope}: ${circuitText(one)}`)]),
   ])
+  const head = fields + (review ? reviewList(review) : '')
   if (url === directAddress) return head
   const replicas = cli.table(
     [

@@ -49,7 +49,7 @@ export const noteAccount = async (tx: Tx, of: OfBackend, reached: string): Promi
     project: of.project,
     scope: accounts[0] ?? null,
     target,
-    message: `the credentials of backend ${of.backend} now reach ${reached}; ${openRefs.length} refs are still open in ${accounts.join(', ')}, and nothing of these is judged or taken back until it has credentials that reach ${accounts.join(', ')} again`,
+    message: `the credentials of backend ${of.backend} now point to ${reached}; ${openRefs.length} refs are still open in ${accounts.join(', ')}. Their resources are not checked or deleted until the credentials point to ${accounts.join(', ')} again`,
     evidence: { reached, openRefs },
     // What ends there meanwhile is no news: only another account is.
     fingerprint: JSON.stringify({ reached, accounts }),

@@ -25,22 +25,22 @@ const forbid = (message: string): never => {
 }
 export const requireOperator = (actor: Actor): void => {
   if (!isOperator(actor))
-    forbid(`this needs the role operator or admin; this token is ${actor.onlyLease ? "a lease's own" : `${actor.role}`}`)
+    forbid(`this request needs the role operator or admin; this token is ${actor.onlyLease ? 'a lease token' : `${actor.role}`}`)
 }
 /** Approves plans that somebody else, or a sweep, made. */
 export const requireApprover = (actor: Actor): void => {
   if (actor.onlyLease !== null || (actor.role !== 'approver' && actor.role !== 'admin'))
-    forbid(`this needs the role approver or admin; this token is ${actor.onlyLease ? "a lease's own" : actor.role}`)
+    forbid(`this request needs the role approver or admin; this token is ${actor.onlyLease ? 'a lease token' : actor.role}`)
 }
 export const requireAdmin = (actor: Actor): void => {
-  if (!isAdmin(actor)) forbid(`this needs the role admin; this token is ${actor.onlyLease ? "a lease's own" : actor.role}`)
+  if (!isAdmin(actor)) forbid(`this request needs the role admin; this token is ${actor.onlyLease ? 'a lease token' : actor.role}`)
 }
 export const requireGlobalAdmin = (actor: Actor): void => {
-  if (!isGlobalAdmin(actor)) forbid('this needs the role admin over every project')
+  if (!isGlobalAdmin(actor)) forbid('this request needs the role admin for all projects')
 }
 /** A lease's own token reads nothing but that lease. */
 export const requireFull = (actor: Actor): void => {
-  if (actor.onlyLease !== null) forbid("a lease's own token may beat and release that lease, nothing else")
+  if (actor.onlyLease !== null) forbid('a lease token can only renew and release its own lease')
 }
 
 /** The one project that a request is about: the token's own, else the one named, else `default`. */

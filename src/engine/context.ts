@@ -39,6 +39,8 @@ export interface EngineContext {
   sweepSettings(provider: string): SweepSettings
   /** How much sweeps may take back without a person (I8). */
   limits: LimitPolicy
+  /** How many orphans a sweep may delete whatever their share. */
+  orphanShareExempt: number
   /** How many leases and creates projects and owners may have. */
   caps: AdmissionCaps
   /** Bars approving one's own plan. */

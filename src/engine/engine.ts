@@ -8,6 +8,7 @@ import { createAwake, type Awake } from './background/awake.ts'
 import type { EngineContext, Log } from './context.ts'
 import { noMeter, type Meter } from './meter.ts'
 import { expirePipeline } from './leases/expire.ts'
+import { createLeaseChecks } from './leases/check.ts'
 import { installationOf } from './installation/index.ts'
 import { createKeyring } from './keyring.ts'
 import { withFeed } from './background/feed.ts'
@@ -22,8 +23,9 @@ import { createRetention, defaultRetain, type RetainPolicy } from './background/
 import { createSealer } from './background/seal.ts'
 import { createSignals } from './signals.ts'
 import { noCaps, type AdmissionCaps } from '../model/admission.ts'
+import { defaultLeaseCheckSeconds } from '../model/lease-check.ts'
 import { defaultEventsTtlSeconds } from '../model/settings/config.ts'
-import { defaultLimits, type LimitPolicy } from '../model/sweep/limits.ts'
+import { defaultLimits, defaultShareExempt, type LimitPolicy } from '../model/sweep/limits.ts'
 import { defaultCallsPerSecond } from '../model/settings/rate.ts'
 import { sweepSettings, type SweepSettings } from '../model/settings/sweep.ts'
 import { createEnrolment } from './sweep/enrol.ts'
@@ -45,6 +47,8 @@ export interface EngineOptions {
   sweepSettings?: (provider: string) => SweepSettings
   /** Default: those of decisions. */
   limits?: LimitPolicy
+  /** The user set `limits.sharePercent`, so it also applies to a few orphans. */
+  shareIsSet?: boolean
   /** Default: none. */
   caps?: AdmissionCaps
   fourEyes?: boolean
@@ -56,6 +60,10 @@ export interface EngineOptions {
   retain?: RetainPolicy
   /** `applications`: no pipeline runs, and no lease is made here; default: all do. */
   work?: EngineContext['work']
+  /** How often the machines of active leases are checked, in ms. */
+  leaseCheckMs?: number
+  /** PostgreSQL replicates synchronously, so a failover that kept this process's last commit does not stop removals. */
+  synchronousFailover?: boolean
   /** Missing: nothing is counted. */
   meter?: Meter
   /** false: no alive marks and no clock watch; for tests that move the database's clock. */
@@ -106,6 +114,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     signals: createSignals(),
     sweepSettings: options.sweepSettings ?? defaultSweepSettings,
     limits: options.limits ?? defaultLimits,
+    orphanShareExempt: options.shareIsSet === true ? 1 : defaultShareExempt,
     caps: options.caps ?? noCaps,
     fourEyes: options.fourEyes ?? false,
     work: options.work ?? 'all',
@@ -125,10 +134,11 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     createPipeline(context, fleetPipeline(context)),
   ]
   const enrolment = createEnrolment(context)
+  const leaseChecks = createLeaseChecks(context, options.leaseCheckMs ?? defaultLeaseCheckSeconds * 1000)
   const retention = createRetention(context, eventsTtlMs, retain)
   const sealer = createSealer(context)
   const newsroom = createNewsroom(store.news, replicaId, context.signals, log)
-  const whereabouts = createWhereabouts(store, installation.installation_id, log, options.watchClocks ?? true)
+  const whereabouts = createWhereabouts(store, installation.installation_id, log, options.watchClocks ?? true, options.synchronousFailover)
   context.signals.onForked(() => void whereabouts.look().catch(() => {}))
   let running = false
   void whereabouts.forked.then(() => (running = false))
@@ -146,6 +156,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
       if (context.work === 'all') {
         await enrolment.start()
         for (const pipeline of pipelines) pipeline.start()
+        leaseChecks.start()
       }
       retention.start()
       sealer.start()
@@ -159,6 +170,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     async stop(graceMs = 10_000) {
       running = false
       enrolment.stop()
+      leaseChecks.stop()
       await retention.stop()
       await Promise.all(pipelines.map((pipeline) => pipeline.stop(graceMs)))
       await sealer.stop()

@@ -57,7 +57,7 @@ export const requireLiving = async (session: Session, { project }: Pick<Actor, '
   if (known?.deleted_at === null) return
   const rows = (await listProjects(session)).filter((row) => project === null || row.name === project)
   const living = rows.filter((row) => row.deleted_at === null).map((row) => row.name)
-  refuse('project', name, known === undefined ? 'no project' : 'no living project', living)
+  refuse('project', name, known === undefined ? 'no project' : 'no active project', living)
 }
 
 /** @throws LeaseholdError bad_request with those that the project has */
@@ -93,7 +93,7 @@ const requireOwner = async (session: Session, actor: Actor, project: string | nu
   if (tokens.includes(name) || (await exists(session, 'leases', 'owner', name, project))) return
   const mine = project === null ? sql`` : sql`where project = ${project}`
   const { rows } = await sql<{ owner: string }>`select distinct owner from leases ${mine}`.execute(session.db)
-  refuse('owner', name, 'nobody of the name', namesOf([...rows.map((row) => row.owner), ...tokens]))
+  refuse('owner', name, 'no owner named', namesOf([...rows.map((row) => row.owner), ...tokens]))
 }
 
 const requireKind = (context: Pick<EngineContext, 'providers'>, name: string): void => {
@@ -136,7 +136,7 @@ export const requireLabel = async (session: Session, project: string | null, tex
   const all = await knownLabels(session, mine)
   const values = all.filter(([key]) => key === label.key).map(([key, value]) => `${key}=${value}`)
   const there = namesOf(values.length > 0 ? values : all.map(([key]) => key))
-  refuse('label', text, 'nothing with the label', there, 'no lease and no finding has a label that anybody gave it')
+  refuse('label', text, 'no resource with the label', there, 'no lease or finding has a user-defined label')
 }
 
 /**

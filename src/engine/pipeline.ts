@@ -100,7 +100,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
         return store.write((tx) => putOffForRate(tx, table, held, error.until))
       })
       .catch((error: unknown) => {
-        log.error({ pipeline: spec.name, id: lock.id, error: errorText(error) }, 'a row could not be processed')
+        log.error({ pipeline: spec.name, id: lock.id, error: errorText(error) }, 'could not process a row')
         thrown?.push(new Error(`the ${spec.name} pipeline failed on ${lock.id}: ${errorText(error)}`, { cause: error }))
       })
       .finally(() => {
@@ -124,7 +124,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
       for (const { row, process } of taken?.left ?? []) work(row, Number.POSITIVE_INFINITY, process)
       return rows
     } catch (error) {
-      log.debug({ pipeline: spec.name, error: errorText(error) }, 'rows could not be worked on together')
+      log.debug({ pipeline: spec.name, error: errorText(error) }, 'could not process rows as a batch')
       return undefined
     }
   }
@@ -221,7 +221,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
         if (ms > 0) await wait(ms)
       } catch (error) {
         failures++
-        log.error({ pipeline: spec.name, error: errorText(error) }, 'the database did not answer; trying again')
+        log.error({ pipeline: spec.name, error: errorText(error) }, 'the database did not respond; retrying')
         await wait(Math.min(5_000, 100 * 2 ** Math.min(failures, 6)))
       }
     }
@@ -244,8 +244,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     start() {
       context.signals.onWake(spec.name, () => rouse())
       renewal = setInterval(
-        () =>
-          void renew().catch((error: unknown) => log.error({ pipeline: spec.name, error: errorText(error) }, 'locks could not be renewed')),
+        () => void renew().catch((error: unknown) => log.error({ pipeline: spec.name, error: errorText(error) }, 'could not renew locks')),
         renewMs,
       )
       loop = run()

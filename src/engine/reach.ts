@@ -48,7 +48,7 @@ export const createReach = (context: Pick<EngineContext, 'store' | 'log'>): Reac
       await tellAccount(context, { project, backend }, reached, scope)
     } catch (error) {
       told.delete(key)
-      context.log.warn({ backend: `${project}/${backend}`, error: errorText(error) }, 'the account of a backend could not be told of')
+      context.log.warn({ backend: `${project}/${backend}`, error: errorText(error) }, 'could not report the account of a backend')
     }
   }
   return async (behind, scope, signal, as = 'remembered') => {
@@ -65,7 +65,7 @@ export const createReach = (context: Pick<EngineContext, 'store' | 'log'>): Reac
       passWaits(error)
       return { kind: 'unknown', error: errorText(error) } as const
     })
-    if (answer.kind === 'unknown') return { why: `the account can't be read: ${answer.error}`, reached: null }
+    if (answer.kind === 'unknown') return { why: `could not read the account: ${answer.error}`, reached: null }
     // Credentials that come back are noticed soon.
     known.set(key, { scope: answer.scope, until: performance.now() + (answer.scope === scope ? rememberMs : outOfReachMs) })
     if (behind.backendMissing !== true) await tell(behind, answer.scope, scope)

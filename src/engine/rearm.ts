@@ -13,8 +13,8 @@ import type { Session } from '../store/store.ts'
 import type { EngineContext } from './context.ts'
 import { stillStands, type Held } from './pipeline.ts'
 
-/** The coordinator comes first: only without one does the box end itself, this much later. */
-export const graceAfterCoordinatorSeconds = 1
+/** How long after its lease's TTL a box ends itself, so that the coordinator's removal comes first. */
+export const backstopSeconds = (provider: Pick<Provider, 'backstopSeconds'>): number => provider.backstopSeconds ?? 300
 
 export interface BoxClock {
   provider: Provider
@@ -54,7 +54,7 @@ const afterLate = async ({ store, signals, log }: EngineContext, { instanceId, i
     await store.write((tx) => lookAgain(tx, instanceId))
     signals.wake('provision')
   } catch (error) {
-    log.debug({ box: identity.nativeId, error: errorText(error) }, 'a clock that was moved late could not be looked at')
+    log.debug({ box: identity.nativeId, error: errorText(error) }, 'could not recheck a box after a late TTL update')
   }
 }
 
@@ -79,7 +79,7 @@ export const rearm = async (context: EngineContext, clock: BoxClock, lifetimeSec
     return 'moved'
   } catch (error) {
     if (!answered) void moving?.catch(() => {}).then(() => afterLate(context, clock))
-    context.log.warn({ box: identity.nativeId, error: errorText(error) }, 'the dead-man clock of a box that stays could not be moved')
+    context.log.warn({ box: identity.nativeId, error: errorText(error) }, 'could not extend the backstop TTL of a box')
     return 'failed'
   }
 }

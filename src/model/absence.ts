@@ -17,4 +17,4 @@ export const absenceCountsFrom = ({ deadlineAt, knownAt }: Made, visibilitySecon
   visibilitySeconds === 0 ? 0 : Math.min(deadlineAt, knownAt ?? deadlineAt) + settleMs(visibilitySeconds)
 
 export const tooYoung = (countsFrom: number): string =>
-  `not found, which proves nothing before ${new Date(countsFrom).toISOString()}: what was made just now may not be shown yet`
+  `not found, but a new resource may be invisible until ${new Date(countsFrom).toISOString()}`

@@ -71,11 +71,15 @@ export const eventCodes = {
     (p) => `Removal failed (${p.failures} in a row), next retry at ${p.retryAt}: ${p.error}`,
   ),
   'removal.scaled': entry<{ until: string }>('warning', (p) => `Scaled to zero; nothing is deleted before ${p.until}`),
+  'removal.disk-waits': entry<{ cloudId: string; until: string; command: string }>(
+    'warning',
+    (p) => `The machine vanished for an unknown cause, so disk ${p.cloudId} is kept until ${p.until}. To keep it longer: ${p.command}`,
+  ),
   'removal.held': entry<{ by: string }>('warning', (p) => `Removal blocked by ${p.by}`),
-  'removal.gone': entry<{ cloudId: string; proof: string }>('info', (p) => `Deletion of ${p.cloudId} verified: ${p.proof}`),
+  'removal.gone': entry<{ cloudId: string; proof: string }>('info', (p) => `Verified that ${p.cloudId} is gone: ${p.proof}`),
   'removal.member-gone': entry<{ cloudId: string; proof: string; left: number }>(
     'info',
-    (p) => `Deletion of ${p.cloudId} verified, ${p.left} left in its group: ${p.proof}`,
+    (p) => `Verified that ${p.cloudId} is gone, ${p.left} left in its group: ${p.proof}`,
   ),
   'removal.continued': entry<{ cause: string }>('info', (p) => `Removal resumed after its retries were exhausted: ${p.cause}`),
   'removal.absence-acknowledged': entry<{ missing: string; reason: string }>(
@@ -110,7 +114,11 @@ export const eventCodes = {
     'warning',
     (p) => `Finding ${p.code} is still open, seen ${p.timesSeen} times: ${p.message}`,
   ),
-  'finding.resolved': entry<{ code: string }>('info', (p) => `Finding ${p.code} resolved`),
+  'finding.resolved': entry<{ code: string; reason?: string }>(
+    'info',
+    (p) => `Finding ${p.code} resolved${p.reason ? `: ${p.reason}` : ''}`,
+  ),
+  'finding.dismissed': entry<{ code: string; reason: string }>('info', (p) => `Finding ${p.code} dismissed: ${p.reason}`),
   'plan.approved': entry<{ removals: number; reason: string }>('warning', (p) => `Plan of ${p.removals} removals approved: ${p.reason}`),
   'plan.dropped': entry<{ pending: number; begun: number; reason: string }>(
     'warning',
@@ -168,6 +176,10 @@ export const eventCodes = {
     'error',
     (p) =>
       `All removals stopped in ${p.scope === '*' ? 'every scope' : p.scope} until an admin confirms which database is authoritative: ${p.why}`,
+  ),
+  'installation.failover-accepted': entry<{ from: number; to: number }>(
+    'warning',
+    (p) => `PostgreSQL failover from timeline ${p.from} to ${p.to} accepted: the last commit of a running coordinator survived it`,
   ),
   'installation.adopted': entry<{ epoch: number; reason: string }>(
     'warning',
@@ -271,8 +283,7 @@ export const findingCodes = {
   stuck: 'An instance has been pending far longer than an attempt may take, or it is unknown whether its attempt created a resource.',
   protected: 'A resource would be an orphan but is protected from deletion.',
   'left-behind': 'A manually closed removal left resources behind. They are not deleted automatically.',
-  'not-seen':
-    'An expected box was absent from a complete inventory. A second inventory and a direct lookup will confirm whether it is missing.',
+  'not-seen': 'An expected box was absent from a complete inventory. Lookups by id will confirm whether it is missing.',
   missing: 'A box no longer exists, and this installation did not delete it.',
   'scope-stranded': 'A backend now points to a different account than the one that contains its boxes.',
   'denied-kind': 'Permission to list a resource kind was denied, so its resources are unknown.',
@@ -282,7 +293,7 @@ export const findingCodes = {
   'fleet-held': 'Consecutive boxes of a fleet ended without being leased. No more are created until the fleet is resumed or scaled.',
   'removal-stuck': 'A removal has been retried for an hour, and the resource still exists or its deletion is unverified. Retries continue.',
   'removal-needs-person': 'A removal cannot finish without manual review.',
-  elsewhere: 'The database was started in a different location and may be a copy. All removals are stopped.',
+  elsewhere: 'The database was started in a different location and may be a copy. Removals of resources created before that are stopped.',
   rewound:
     'A managed resource exists that the database has no record of, so the database may be a restore or a copy. Removals in that scope are stopped.',
   'unexplained-absence':

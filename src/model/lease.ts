@@ -39,10 +39,10 @@ export const decideHeartbeat = (
   now: number,
   idleTimeoutSeconds?: number | null,
 ): HeartbeatDecision => {
-  if (removalOpen && isLive(lease.state)) return refused('cleanup_in_progress', 'its box is being taken back; create a new lease')
+  if (removalOpen && isLive(lease.state)) return refused('cleanup_in_progress', 'its box is being deleted; create a new lease')
   if (!isLive(lease.state)) return refused('lease_ended', `it is ${lease.state}; create a new lease`)
   if (isExpired(lease.expiresAt, now))
-    return refused('lease_expired', 'its time is over, and a heartbeat does not revive it; create a new lease')
+    return refused('lease_expired', 'it has expired, and a heartbeat cannot renew it; create a new lease')
   const override = typeof idleTimeoutSeconds === 'number' && Number.isFinite(idleTimeoutSeconds) && idleTimeoutSeconds > 0
   const idleSeconds = override ? Math.min(capSeconds, Math.max(1, Math.trunc(idleTimeoutSeconds))) : lease.idleSeconds
   const next = expiresAt({ ...lease, idleSeconds, lastTouchedAt: now })
@@ -76,7 +76,7 @@ export const decideRelease = (
   const wanted = remove ?? !lease.keep
   if (removal === 'open') {
     if (wanted || remove === undefined) return isLive(lease.state) && wanted ? { kind: 'remove', endsNow: true } : { kind: 'unchanged' }
-    return refused('cleanup_in_progress', 'its box is being taken back already and can no longer be kept')
+    return refused('cleanup_in_progress', 'its box is already being deleted and can no longer be kept')
   }
   if (lease.state === 'active' && remove === undefined && wanted && fleetTakes) return { kind: 'return' }
   if (isLive(lease.state)) return wanted ? { kind: 'remove', endsNow: true } : { kind: 'retain' }

@@ -74,32 +74,31 @@ export const judgeLookUp = <C extends Candidate>(
 ): LookUp<C> => {
   const mine = found.filter((one) => one.fixedAttemptToken === attemptToken || one.tags.attempt === attemptToken)
   if (mine.length === 0) return { kind: 'none' }
-  if (mine.length > 1) return { kind: 'contradiction', why: `${mine.length} resources carry the token of one attempt` }
+  if (mine.length > 1) return { kind: 'contradiction', why: `${mine.length} resources have the token of the same create attempt` }
   const candidate = mine[0] as C
   if (candidate.fixedAttemptToken !== attemptToken)
-    return { kind: 'contradiction', why: 'a resource carries the tags of this attempt, but nothing fixed at its creation names it' }
+    return { kind: 'contradiction', why: 'a resource has the tags of this attempt, but no immutable attribute matches. It may be a clone' }
   const tagsAgree = candidate.tags.ref === ref && candidate.tags.installation === installation && candidate.tags.attempt === attemptToken
   if (candidate.existence === 'exists' && !tagsAgree)
-    return { kind: 'contradiction', why: 'the resource that this attempt made carries tags that name somebody else' }
+    return { kind: 'contradiction', why: 'the resource that this attempt created has tags that name a different owner' }
   return { kind: 'one', candidate, adoptable: candidate.existence === 'exists' }
 }
 
 /**
- * May the attempt be called absent? Only after two looks that found nothing, the settle time, and when no call can still be under way
- * (decisions, Defaults: absence needs six times `visibilitySeconds` and two complete inventories).
- * @param callerDead the process that called is known to be dead, on this very machine
- * @param now ms: when the last look began
+ * An attempt is absent after two look-ups found nothing, the settle time has passed, and no create can still appear.
+ * @param callEnded the create is known to have ended with its caller; otherwise it may complete until its deadline, and show one visibility window later
+ * @param now when the last look-up began, in ms
  */
 export const provedAbsent = (
   attempt: Pick<AttemptFacts, 'absentSince' | 'absentCount' | 'deadlineAt'>,
   visibilitySeconds: number,
-  callerDead: boolean,
+  callEnded: boolean,
   now: number,
 ): boolean =>
   attempt.absentSince !== null &&
   attempt.absentCount >= 2 &&
   now - attempt.absentSince >= settleMs(visibilitySeconds) &&
-  (callerDead || now >= attempt.deadlineAt)
+  (callEnded || now >= attempt.deadlineAt + visibilitySeconds * 1000)
 
 /** When to look again for an attempt that was not found. */
 export const nextLookMs = (visibilitySeconds: number): number =>

@@ -14,12 +14,16 @@ export interface Stop {
   since?: number
 }
 
-const hint = 'see "leasehold installation"'
+/** No other copy of the database knows a ref that was issued after the stop, so its resources are removed as usual. */
+export const isIssuedAfter = ({ since }: Pick<Stop, 'since'>, issuedAt: number | undefined): boolean =>
+  since !== undefined && issuedAt !== undefined && issuedAt > since
+
+const hint = 'see "leasehold admin installation"'
 
 export const stopText = (code: StopCode, scope: string): string =>
   code === 'elsewhere'
-    ? `a stop of all removals, because this database was started elsewhere (${hint})`
-    : `a stop of removals in ${scope}, because its ledger has forgotten things (${hint})`
+    ? `a stop of removals, because this database may be a copy (${hint})`
+    : `a stop of removals in ${scope}, because this database lacks records of managed resources (${hint})`
 
 const leftTo = 'the fork of this database: it belongs to installation'
 

@@ -159,7 +159,13 @@ export type ReadOutcome = Rated &
   (
     | { kind: 'present'; found: FoundResource; contradictions: Contradiction[] }
     /** An exact not-found for the immutable id; where its account or location is not found, the answer is `unknown` (leases R86). `proof` says how it is known. */
-    | { kind: 'absent'; proof: string; contradictions: Contradiction[] }
+    | {
+        kind: 'absent'
+        proof: string
+        contradictions: Contradiction[]
+        /** The provider still knows the resource and reports it terminated. `reason` is set only if the provider itself ended it, as with spot. */
+        terminated?: { reason: string | null }
+      }
     /** The name is there with another identity: not ours, not touched. */
     | { kind: 'replaced'; why: string }
     | { kind: 'unknown'; error: string }
@@ -262,6 +268,10 @@ export interface Provider {
   readonly visibilitySeconds: number
   /** How long one create call may take; an attempt is in flight for as long. */
   readonly createDeadlineSeconds: number
+  /** A create cannot complete once the process that called it has died. Otherwise an attempt stays open until its deadline. */
+  readonly createEndsWithCaller?: true
+  /** How long after its lease's TTL a box ends itself. Default: 300, so that it does not race the coordinator's removal. */
+  readonly backstopSeconds?: number
   /** Deadline of every other call. */
   readonly callDeadlineSeconds: number
   /** Has it room for a keyed tag of up to 63 characters (a-z, 0-9, -) on all that a create makes? Missing: it has none, and is given none. */
@@ -345,6 +355,9 @@ export interface Provider {
   refreshAccess?(resource: ResourceIdentity, config: Record<string, unknown>, context: CallContext): Promise<{ warning: string | null }>
   doctor(config: Record<string, unknown>, context: CallContext): Promise<DoctorCheck[]>
 }
+
+/** Keys of a backend's configuration that the engine reads and validates. `parseConfig` must ignore them. */
+export const engineConfigKeys: readonly string[] = ['onMissingMember']
 
 export class ConfigError extends Error {
   readonly code = 'backend_config_invalid'

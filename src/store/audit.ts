@@ -29,18 +29,31 @@ export const auditOfRemoval = (session: Session, removalId: string): Promise<Aud
     .orderBy('id')
     .execute()
 
-/** By `wholeKey`: what this removal asked to be removed, with a recorded outcome that took it on: accepted or gone (leases R80). */
-export const answeredMembers = async (session: Session, removalId: string): Promise<Set<string>> => {
-  const records = await auditOfRemoval(session, removalId)
-  const bodies = new Map(records.map((record) => [record.id, JSON.parse(record.body) as { identity?: Itself; kind?: string }]))
-  const taken = records.flatMap((record) => {
-    const kind = bodies.get(record.id)?.kind
-    if (record.kind !== 'outcome' || (kind !== 'accepted' && kind !== 'gone')) return []
-    const identity = bodies.get(record.intent_id ?? '')?.identity
-    return identity === undefined ? [] : [wholeKey(identity)]
-  })
-  return new Set(taken)
+export interface CalledMembers {
+  /** The provider accepted or confirmed a delete call. */
+  answered: Set<string>
+  /** A delete call has no recorded outcome, or an unknown one. */
+  unanswered: Set<string>
 }
+
+/** The members that this removal sent delete calls for, by `wholeKey`. */
+export const calledMembers = async (session: Session, removalId: string): Promise<CalledMembers> => {
+  const records = await auditOfRemoval(session, removalId)
+  const bodyOf = ({ body }: AuditRecord): { identity?: Itself; kind?: string } => JSON.parse(body) as { identity?: Itself; kind?: string }
+  const outcomes = new Map(records.filter(({ kind }) => kind === 'outcome').map((record) => [record.intent_id, bodyOf(record).kind]))
+  const called: CalledMembers = { answered: new Set(), unanswered: new Set() }
+  for (const intent of records.filter(({ kind }) => kind === 'intent')) {
+    const { identity } = bodyOf(intent)
+    const outcome = outcomes.get(intent.id) ?? 'unknown'
+    if (identity === undefined) continue
+    if (outcome === 'accepted' || outcome === 'gone') called.answered.add(wholeKey(identity))
+    else if (outcome === 'unknown') called.unanswered.add(wholeKey(identity))
+  }
+  return called
+}
+
+export const answeredMembers = async (session: Session, removalId: string): Promise<Set<string>> =>
+  (await calledMembers(session, removalId)).answered
 
 /** All that is kept of these removals, proofs included, oldest first. */
 export const recordsOfRemovals = (session: Session, removalIds: readonly string[]): Promise<AuditRecord[]> =>

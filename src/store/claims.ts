@@ -85,7 +85,7 @@ export const openClaims = (data: string): ClaimStore => {
     if (stored.kind === 'bad') throw new ClaimChanged(`the claim of ${leaseID} ${stored.problem}; nothing was changed`)
     if (stored.kind === 'none') return expected === null
     if (expected === null || !sameClaim(stored.claim, expected)) {
-      throw new ClaimChanged(`the claim of ${leaseID} was changed by another process; nothing was changed by this one`)
+      throw new ClaimChanged(`the claim of ${leaseID} was changed by another process; this command changed nothing`)
     }
     return true
   }

@@ -1,5 +1,5 @@
 /** What needs time or a person: durable, and not repeated while it stands (orphans U6). */
-import { sql, type Selectable } from 'kysely'
+import { sql, type RawBuilder, type Selectable } from 'kysely'
 import { forUpdate, rowsIn } from './bulk.ts'
 import type { FindingCode } from '../model/codes.ts'
 import type { FindingsTable } from './schema/sweeps.ts'
@@ -46,6 +46,8 @@ export const unswept: SweepColumns = {
   sweep_id: null,
 }
 
+const unreviewed = { dismissed_at: null, reviewed_by: null, review_reason: null } as const
+
 export type Sighting = { kind: 'appeared' | 'changed' | 'again'; row: FindingRow }
 
 /** @returns false when somebody else has opened the same one at this moment. */
@@ -59,7 +61,7 @@ const insertOpen = async (tx: Tx, row: FindingRow): Promise<boolean> => {
 }
 
 /**
- * Opens the finding, or counts one more sighting of the open one.
+ * Opens the finding, or counts another sighting of the open one. A change ends its dismissal.
  * @param makeId called for a new one
  */
 export const sight = async (tx: Tx, finding: NewFinding, makeId: () => string): Promise<Sighting> => {
@@ -73,6 +75,7 @@ export const sight = async (tx: Tx, finding: NewFinding, makeId: () => string): 
         evidence: JSON.stringify(evidence),
         fingerprint: finding.fingerprint,
         last_seen_at: tx.now,
+        ...(changed ? unreviewed : {}),
         ...sweep,
       }
       await tx.db
@@ -92,6 +95,7 @@ export const sight = async (tx: Tx, finding: NewFinding, makeId: () => string): 
       times_seen: 1,
       reported_at: null,
       resolved_at: null,
+      ...unreviewed,
       ...unswept,
       ...sweep,
     }
@@ -172,6 +176,8 @@ export interface FindingFilter {
   /** The project's accounts: what is of no project and holds for one of these, or for every account, concerns it too. */
   scopes?: ReadonlySet<string>
   state: 'open' | 'resolved' | null
+  /** Filter by the state that users see. */
+  dismissedAsResolved?: boolean
   /** Missing or empty: of every code. */
   codes?: readonly string[]
   backend?: string | null
@@ -193,12 +199,17 @@ const ofProject = (project: string, scopes: ReadonlySet<string> | undefined) => 
   return sql<boolean>`(project = ${project} or (project is null and (scope is null ${theirs})))`
 }
 
+const inState = ({ state, dismissedAsResolved }: FindingFilter): RawBuilder<boolean> => {
+  if (dismissedAsResolved !== true) return sql`state = ${state}`
+  return state === 'open' ? sql`(state = 'open' and dismissed_at is null)` : sql`(state = 'resolved' or dismissed_at is not null)`
+}
+
 export const listFindings = (session: Session, filter: FindingFilter): Promise<FindingRow[]> =>
   session.db
     .selectFrom('findings')
     .selectAll()
     .$if(filter.project !== null, (query) => query.where(ofProject(filter.project as string, filter.scopes)))
-    .$if(filter.state !== null, (query) => query.where('state', '=', filter.state as 'open'))
+    .$if(filter.state !== null, (query) => query.where(inState(filter)))
     .$if((filter.codes ?? []).length > 0, (query) => query.where('code', 'in', filter.codes as string[]))
     .$if(filter.backend != null, (query) => query.where(ofBackend(filter.backend as string)))
     .$if(filter.firstSeenUntil != null, (query) => query.where('first_seen_at', '<=', filter.firstSeenUntil as number))

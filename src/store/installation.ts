@@ -16,7 +16,7 @@ export const leftByFork = (own: Pick<InstallationRow, 'former' | 'held_since'> |
 /** Whoever changes it, or must not see it change, holds its row. */
 export const lockInstallation = async (tx: Tx): Promise<InstallationRow> => {
   const row = await forUpdate(tx, tx.db.selectFrom('installation').selectAll().where('id', '=', 1)).executeTakeFirst()
-  if (!row) throw new Error('the database names no installation')
+  if (!row) throw new Error('the database has no installation record')
   return row
 }
 

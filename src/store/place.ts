@@ -40,7 +40,7 @@ const ask = async <T>(session: Session, text: string): Promise<T | null> => {
 
 const serverPlace = async (session: Session): Promise<ServerPlace> => {
   const oid = await ask<string>(session, 'select oid::text as value from pg_database where datname = current_database()')
-  if (oid === null) throw new Error('PostgreSQL does not say which database this is')
+  if (oid === null) throw new Error('PostgreSQL did not report the current database')
   // The first eight digits of a segment's name are the timeline that is written now; the control file is behind until the next checkpoint.
   const segment = await ask<string>(session, 'select pg_walfile_name(pg_current_wal_lsn()) as value')
   const timeline = segment === null ? null : Number.parseInt(segment.slice(0, 8), 16)

@@ -17,21 +17,37 @@ const newestMade = async (tx: Tx): Promise<number> => {
   return Math.max(tx.now, newest ?? 0)
 }
 
-/** @returns false when that scope is stopped already; then only the newest epoch is kept */
+/** The database was copied or restored again during a stop, so the refs issued since then are in doubt too. */
+export const renewStops = async (tx: Tx, evidence: string): Promise<void> => {
+  await tx.db
+    .updateTable('stops')
+    .set({ since_at: await newestMade(tx) })
+    .execute()
+  await tx.db.updateTable('stops').set({ evidence }).where('scope', '=', everywhere).execute()
+}
+
+/**
+ * A stop in one scope dates from the global stop, if there is one: both are signs of the same copy.
+ * @returns false if the scope is already stopped; then only a newer epoch is recorded
+ */
 export const addStop = async (tx: Tx, row: Omit<StopRow, 'since_at'>): Promise<boolean> => {
-  const standing = await tx.db.selectFrom('stops').select('scope').where('scope', '=', row.scope).executeTakeFirst()
-  const result = await tx.db
-    .insertInto('stops')
-    .values({ ...row, since_at: standing === undefined ? await newestMade(tx) : tx.now })
-    .onConflict((conflict) => conflict.doNothing())
-    .executeTakeFirst()
-  if ((result.numInsertedOrUpdatedRows ?? 0n) > 0n) return true
-  if (row.epoch !== null)
+  const stops = await listStops(tx)
+  const global = stops.find(({ scope }) => scope === everywhere)
+  const since = async (): Promise<number> => global?.since_at ?? (await newestMade(tx))
+  const standing = stops.find(({ scope }) => scope === row.scope)
+  if (standing === undefined) {
+    const result = await tx.db
+      .insertInto('stops')
+      .values({ ...row, since_at: await since() })
+      .onConflict((conflict) => conflict.doNothing())
+      .executeTakeFirst()
+    return (result.numInsertedOrUpdatedRows ?? 0n) > 0n
+  }
+  if (row.epoch !== null && row.epoch > (standing.epoch ?? -1))
     await tx.db
       .updateTable('stops')
-      .set({ epoch: row.epoch })
+      .set({ epoch: row.epoch, since_at: await since() })
       .where('scope', '=', row.scope)
-      .where((where) => where.or([where('epoch', 'is', null), where('epoch', '<', row.epoch)]))
       .execute()
   return false
 }

@@ -42,6 +42,8 @@ const stateOf = (status: StatusView): Registry => {
   gauge('instances', 'Instances by state.', ['state'], by('state', status.counts.instances))
   gauge('removals', 'Removals by state.', ['state'], by('state', status.counts.removals))
   gauge('findings', 'Open findings by code.', ['code'], by('code', status.findingsByCode))
+  single('review_resources', 'Resources that wait for an operator.', status.review.resources)
+  single('review_oldest_age_seconds', 'Age of the oldest finding that waits for an operator.', status.review.oldestAgeSeconds)
   gauge('waiting', 'Work waiting for its account’s rate limit.', ['kind'], by('kind', status.waiting))
   single('expiry_paused', 'Whether expiry is paused because the clock is unreliable.', status.expiryPaused === null ? 0 : 1)
   single('freezes', 'Active freezes.', status.freezes.length)

@@ -213,6 +213,7 @@ export const ReceiptRemoval = component(
     goneAt: timeOrNull(),
     open: Type.Array(text(), { description: 'Facts that are still pending or were never recorded.' }),
     missing: Type.Array(text(), { description: 'Expected audit records that are missing.' }),
+    absences: Type.Array(text(), { description: 'Members that are gone without a confirmed delete call, each with its cause if known.' }),
   },
   'One removal: its basis, its provider calls and how the deletion was verified.',
 )

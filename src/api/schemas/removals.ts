@@ -9,7 +9,7 @@ export const removalQuery = closed({
   limit: limit(),
 })
 export const removalId = closed({ id: text({ minLength: 1 }) })
-const reason = () => text({ minLength: 1, maxLength: 500, description: 'The reason, recorded in the audit log.' })
+export const reason = () => text({ minLength: 1, maxLength: 500, description: 'The reason, recorded in the audit log.' })
 export const acknowledgeBody = closed({
   fingerprint: text({
     minLength: 1,

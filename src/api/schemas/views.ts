@@ -1,6 +1,6 @@
 /** What is read besides leases: the other views of `model/wire/index.ts`. */
 import { Type } from 'typebox'
-import { leaseStates, roles, type ErrorAnswer as ErrorView, type QuarantineView } from '../../model/wire/index.ts'
+import { leaseStates, roles, type ErrorAnswer as ErrorView, type FindingView, type QuarantineView } from '../../model/wire/index.ts'
 import { errorCodes } from '../../model/errors.ts'
 import { Stop } from './installation.ts'
 import { anything, component, flag, may, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, unknowns, whole, texts } from './kinds.ts'
@@ -93,6 +93,13 @@ const Quarantine = Type.Unsafe<QuarantineView | null>({
   properties: { since: time(), timesSeen: whole({ description: 'Complete inventories.' }), lastSeenAt: time(), eligibleAt: time() },
 })
 
+const Review = Type.Unsafe<FindingView['review']>({
+  type: ['object', 'null'],
+  required: ['action', 'by', 'reason'],
+  properties: { action: oneOf(['resolve', 'dismiss']), by: text(), reason: text() },
+  description: 'Set if an operator resolved or dismissed the finding.',
+})
+
 export const Finding = component(
   'Finding',
   {
@@ -111,6 +118,7 @@ export const Finding = component(
     lastSeenAt: time(),
     timesSeen: whole(),
     resolvedAt: timeOrNull(),
+    review: Review,
     unknown: unknowns(),
   },
   'An observed condition that is waiting or needs manual review.',
@@ -298,6 +306,25 @@ const Trouble = component(
   },
   'A removal that is failing or has exhausted its retries.',
 )
+const ReviewItem = Type.Object({
+  findingID: text(),
+  code: text(),
+  target: text(),
+  message: text(),
+  resources: whole({ description: 'A group counts as one; a plan counts each of its entries.' }),
+  since: time(),
+  ageSeconds: whole(),
+  command: text({ description: 'The command that resolves it.' }),
+})
+const ReviewQueue = Type.Object(
+  {
+    findings: whole(),
+    resources: whole(),
+    oldestAgeSeconds: whole(),
+    items: Type.Array(ReviewItem, { description: 'Oldest first, at most 20.' }),
+  },
+  { description: 'What waits for an operator.' },
+)
 export const Status = component(
   'Status',
   {
@@ -316,6 +343,7 @@ export const Status = component(
     troubles: Type.Array(ref(Trouble), { description: 'Latest failure first, at most 20.' }),
     findingsByCode: numbers(),
     forPerson: Type.Array(text(), { description: 'The codes among these that need manual review.' }),
+    review: ReviewQueue,
     replicas: Type.Array(ref(Replica)),
     counts: Type.Object({ leases: numbers(), instances: numbers(), removals: numbers(), findings: whole() }),
   },

@@ -35,7 +35,7 @@ const openRoutes = async ({ context, actor }: Door) => {
 }
 
 /** What may be changed without a claim. None of it makes or removes a box. */
-const switches = /^\/v1\/(backends|holds|freezes|removals|installation)(\/|$)/
+const switches = /^\/v1\/(backends|findings|holds|freezes|removals|installation)(\/|$)/
 const defaultLimit = 100
 
 const list = async (door: Door, options: CallOptions): Promise<LeaseView[]> => {

@@ -158,6 +158,9 @@ const serveOnce = async (
       sharePercent: settings.limitSharePercent.value,
       perDay: settings.limitPerDay.value,
     },
+    shareIsSet: settings.limitSharePercent.origin !== 'default',
+    leaseCheckMs: settings.leaseCheckSeconds.value * 1000,
+    synchronousFailover: settings.synchronousFailover.value,
     caps: {
       leasesPerProject: settings.maxLeasesPerProject.value,
       leasesPerOwner: settings.maxLeasesPerOwner.value,

@@ -98,8 +98,9 @@ const removalLines = (one: ReceiptRemovalView): string[] => [
       : one.calls.flatMap((call, i) => callLines(call, i + 1))),
     ...one.proofs.map(
       (proof) =>
-        `${proof.at}  Verified deletion of ${proof.resource.kind} ${proof.resource.nativeID}: ${proof.proof} ${sealText(proof.record)}`,
+        `${proof.at}  Verified absence of ${proof.resource.kind} ${proof.resource.nativeID}: ${proof.proof} ${sealText(proof.record)}`,
     ),
+    ...one.absences.map((point) => `unconfirmed: ${point}`),
     ...one.missing.map((point) => `MISSING: ${point}`),
     ...one.open.map((point) => `note: ${point}`),
   ]),
@@ -114,12 +115,14 @@ export const receiptText = (receipt: ReceiptView): string[] => [
 
 const results: Record<ReceiptRemovalView['verdict'], string> = {
   deleted: 'Deleted by Leasehold.',
-  gone: 'Deleted, but it is unknown whether a Leasehold call caused it.',
+  gone: 'Gone, but it is unknown whether a Leasehold call caused it.',
   'already-absent': 'Already gone before Leasehold requested a deletion.',
   called: 'Deletion was requested, but is not verified.',
   'not-called': 'Not deleted: no deletion was requested from the provider.',
   unknown: 'Unknown: audit records are missing.',
 }
+
+const partly = 'Gone. Leasehold deleted the resources that are not listed as unconfirmed.'
 
 const mostShown = 3
 
@@ -135,8 +138,12 @@ const removalFields = (one: ReceiptRemovalView): [string, string][] => {
       `${resource.kind} ${resource.nativeID} in ${resource.location}${one.calls.length === 0 || wasCalled(resource) ? '' : ' (no delete call of its own)'}`,
   )
   return [
-    ['Result:', `${results[one.verdict]}${one.goneAt === null || one.verdict === 'unknown' ? '' : ` Verified at ${one.goneAt}.`}`],
+    [
+      'Result:',
+      `${one.verdict === 'deleted' && one.absences.length > 0 ? partly : results[one.verdict]}${one.goneAt === null || one.verdict === 'unknown' ? '' : ` Verified at ${one.goneAt}.`}`,
+    ],
     ...labelled('Resources:', firstFew(resources)),
+    ...labelled('Unconfirmed:', one.absences),
     ['Reason:', `${one.causeText} [${one.cause}]`.trim()],
     ['Requested:', `${one.orderedAt} by ${one.orderedBy ?? 'an unrecorded actor'} (removal ${one.removalID})`],
     ...labelled('Approved:', approval ? [`${approval.approvedAt} by ${approval.approvedBy}: ${approval.reason ?? 'no reason given'}`] : []),

@@ -92,12 +92,13 @@ export const countTroubles = async (
   return { failing: await count('failing'), stuck: await count('stuck'), gaveUp: await count('gave-up') }
 }
 
-/** Open ones, by code. */
+/** Counts the open findings by code, without dismissed ones. */
 export const openFindingsByCode = async (session: Session, project: string | null): Promise<Record<string, number>> => {
   const rows = await session.db
     .selectFrom('findings')
     .select(['code', (select) => select.fn.countAll().as('n')])
     .where('state', '=', 'open')
+    .where('dismissed_at', 'is', null)
     .$if(project !== null, (query) => query.where('project', '=', project))
     .groupBy('code')
     .orderBy('code')

@@ -2,6 +2,7 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import { missingMemberPolicies } from '../../model/removal/missing-member.ts'
 import type { BackendView } from '../../model/wire/index.ts'
 import type { Provider, ScopeOutcome } from '../../providers/contract.ts'
 import { findBackend, insertBackend, listBackends as list, markBackendDeleted, type BackendRow } from '../../store/backends.ts'
@@ -57,9 +58,13 @@ export const providerNamed = (context: EngineContext, name: string): Provider =>
   return provider
 }
 
-const parsedConfig = (provider: Provider, config: unknown): Record<string, unknown> => {
+/** `onMissingMember` is stored only when it is set, because older versions reject the key. */
+const parsedConfig = (provider: Provider, config: Record<string, unknown>): Record<string, unknown> => {
+  const { onMissingMember } = config
+  if (onMissingMember != null && !missingMemberPolicies.some((policy) => policy === onMissingMember))
+    throw new LeaseholdError('bad_request', `config: onMissingMember must be continue or stop, not ${JSON.stringify(onMissingMember)}`)
   try {
-    return provider.parseConfig(config)
+    return { ...provider.parseConfig(config), ...(onMissingMember == null ? {} : { onMissingMember }) }
   } catch (error) {
     throw new LeaseholdError('bad_request', `config: ${errorText(error)}`)
   }

@@ -22,10 +22,10 @@ const quarantineView = (context: EngineContext, row: FindingRow): FindingView['q
   return { since: iso(firstSeenAt), timesSeen, lastSeenAt: iso(lastSeenAt), eligibleAt: iso(eligibleAt(quarantine, grace)) }
 }
 
-const findingView = (context: EngineContext, row: FindingRow): FindingView => ({
+export const findingView = (context: EngineContext, row: FindingRow): FindingView => ({
   id: row.id,
   code: row.code,
-  state: row.state,
+  state: row.dismissed_at === null ? row.state : 'resolved',
   project: row.project,
   backend: row.backend,
   ref: row.ref,
@@ -37,7 +37,11 @@ const findingView = (context: EngineContext, row: FindingRow): FindingView => ({
   firstSeenAt: iso(row.first_seen_at),
   lastSeenAt: iso(row.last_seen_at),
   timesSeen: row.times_seen,
-  resolvedAt: isoOrNull(row.resolved_at),
+  resolvedAt: isoOrNull(row.dismissed_at ?? row.resolved_at),
+  review:
+    row.reviewed_by === null
+      ? null
+      : { action: row.dismissed_at === null ? 'resolve' : 'dismiss', by: row.reviewed_by, reason: row.review_reason ?? '' },
 })
 
 export interface FindingsInput extends ReportFilter {
@@ -75,7 +79,7 @@ export const listFindings = async (context: EngineContext, actor: Actor, input: 
     const project = await requireKnown(context, session, actor, input)
     // What stops every removal of an account is nobody's own, and everybody's there.
     const scopes = project === null ? undefined : await scopesOfProject(session, project)
-    const filter = { project, ...(scopes ? { scopes } : {}), state, codes: code, backend, firstSeenUntil, limit }
+    const filter = { project, ...(scopes ? { scopes } : {}), state, dismissedAsResolved: true, codes: code, backend, firstSeenUntil, limit }
     const plain = input.owner === undefined && input.kind === undefined && input.label === undefined
     if (plain) return (await list(session, filter)).map((row) => findingView(context, row))
     const found = await fitting(session, filter, input)

@@ -17,6 +17,7 @@ import { requireGlobalAdmin, requireOperator, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { adoptFleets } from '../installation/adopt-fleets.ts'
 import { forkWithin } from '../installation/fork.ts'
+import { moveLocalBackends } from '../installation/local-backends.ts'
 import { freshKey } from '../keyring.ts'
 import { event, resolveAbout } from '../record.ts'
 import { iso, isoOrNull } from '../views.ts'
@@ -59,18 +60,18 @@ export const readInstallationView = async (context: EngineContext, actor: Actor)
 
 const reasonOf = (text: string): string => {
   const reason = text.trim()
-  if (reason === '') throw new LeaseholdError('bad_request', 'reason: say why, for those who ask which database was the true one')
+  if (reason === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
   return reason
 }
 
 const notStopped = (what: string): LeaseholdError =>
-  new LeaseholdError('not_stopped', `no removal is stopped, so there is nothing to ${what}: this database is not known to be a copy`)
+  new LeaseholdError('not_stopped', `nothing to ${what}: removals are not stopped, and this database shows no sign of being a copy`)
 
 const unconfirmed = (): LeaseholdError =>
   new LeaseholdError(
     'bad_request',
-    'original: two coordinators with one identity may both delete what the other one holds. Make sure that none runs on the other database any more, ' +
-      'then say so: --original-is-stopped, or "original": "stopped"; if one is to go on there, fork this database instead',
+    'original: two coordinators with the same identity can delete each other’s resources. Make sure that no coordinator uses the other database, ' +
+      'then confirm with --original-is-stopped, or "original": "stopped". To keep using the other database, fork this one instead',
   )
 
 /**
@@ -108,7 +109,16 @@ export const adoptInstallation = async (
     const targets = [installationTarget(row.installation_id)]
     await appendEvents(tx, [event(tx, 'installation.adopted', { epoch, reason }, { project: null, actor: actor.name, targets })])
     const fleets = await adoptFleets(tx, stops)
-    const body = { action: 'installation-adopt', installation: row.installation_id, epoch, reason, stops: stops.map(stopView), fleets }
+    const backends = await moveLocalBackends(tx, Math.max(...stops.map((stop) => stop.since_at)))
+    const body = {
+      action: 'installation-adopt',
+      installation: row.installation_id,
+      epoch,
+      reason,
+      stops: stops.map(stopView),
+      fleets,
+      backends,
+    }
     await auditOperator(
       tx,
       actor,

@@ -23,7 +23,7 @@ export interface LetPassInput {
 export const letCountsPass = async (context: EngineContext, actor: Actor, input: LetPassInput): Promise<void> => {
   requireOperator(actor)
   const reason = input.reason.trim()
-  if (reason === '') throw new LeaseholdError('bad_request', 'letPass: say why, for those who ask what was deleted afterwards')
+  if (reason === '') throw new LeaseholdError('bad_request', 'letPass: give a reason; it is recorded in the audit log')
   const project = projectFor(actor, input.project)
   await context.store.write(async (tx) => {
     const backend = await findBackend(tx, project, input.backend)
@@ -33,7 +33,7 @@ export const letCountsPass = async (context: EngineContext, actor: Actor, input:
     if (!finding)
       throw new LeaseholdError(
         'not_found',
-        `no implausible counts stand on backend "${backend.name}", so there is nothing to let pass; "leasehold sweeps" shows the guard of each sweep`,
+        `backend "${backend.name}" has no failed inventory check to override; "leasehold sweep list" shows recent sweeps`,
       )
     const counts = JSON.parse(finding.evidence) as Expectation
     const pass: LetPass = { by: actor.name, reason, numbers: countsText(counts) }

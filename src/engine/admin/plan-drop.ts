@@ -63,7 +63,7 @@ const settle = async (tx: Tx, actor: Actor, row: PlanRow, untouched: number, rea
 export const dropPlan = async (context: EngineContext, actor: Actor, key: string, reason: string): Promise<PlanView> => {
   requireApprover(actor)
   const why = reason.trim()
-  if (why === '') throw new LeaseholdError('bad_request', 'reason: say why, for those who ask what became of it afterwards')
+  if (why === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
   const { id } = await context.store.read((session) => resolvePlan(session, actor, key))
   const began = await context.store.write(async (tx) => {
     const known = await resolvePlan(tx, actor, id)
@@ -76,13 +76,10 @@ export const dropPlan = async (context: EngineContext, actor: Actor, key: string
     if (row.state === 'begun' && row.project === noProject)
       throw new LeaseholdError(
         'plan_not_waiting',
-        `plan ${id} has begun: "leasehold hold add TARGET" brings back a release of it that is not deleted yet`,
+        `plan ${id} has already started; "leasehold hold add TARGET" restores a release that is not deleted yet`,
       )
     if (isOver && untouched.length === 0)
-      throw new LeaseholdError(
-        'plan_not_waiting',
-        `plan ${id} is ${row.state}, and of nothing of it can the removal be taken back any more`,
-      )
+      throw new LeaseholdError('plan_not_waiting', `plan ${id} is ${row.state}, and none of its removals can be cancelled any more`)
     await settle(tx, actor, row, untouched.length, why)
     return untouched.map((one) => one.id)
   })

@@ -48,7 +48,7 @@ const view = (row: PlanRow): PlanView => ({
 })
 
 export const planNotFound = (key: string): LeaseholdError =>
-  new LeaseholdError('not_found', `no plan "${key}" is visible to this token; "leasehold plans" lists them`)
+  new LeaseholdError('not_found', `no plan "${key}" exists, or this token cannot read it; "leasehold plans" lists them`)
 
 /** By its whole id, or by what it begins with where that names one only. */
 export const resolvePlan = async (session: Session, actor: Actor, key: string): Promise<PlanRow> => {
@@ -57,7 +57,7 @@ export const resolvePlan = async (session: Session, actor: Actor, key: string): 
   if (hash.length < shortestPrefix)
     throw new LeaseholdError('bad_request', `"${key}" is too short: give at least ${shortestPrefix} characters of the plan's hash`)
   const rows = (await plansByPrefix(session, `pl_${hash}`, 3)).filter((row) => seesProject(actor, row.project))
-  if (rows.length > 1) throw new LeaseholdError('bad_request', `"${key}" is the beginning of several plans: give more of the hash`)
+  if (rows.length > 1) throw new LeaseholdError('bad_request', `"${key}" matches several plans: give more characters of the hash`)
   const [row] = rows
   if (!row) throw planNotFound(key)
   return row
@@ -83,7 +83,7 @@ export const makePlans = async (context: EngineContext, actor: Actor, input: Swe
     if (eligible.entries.length > mostApprovable)
       throw new LeaseholdError(
         'bad_request',
-        `backend "${backend.name}": ${eligible.entries.length} groups could be taken back, and a plan is of ${mostApprovable} at most: nobody can look through more`,
+        `backend "${backend.name}": ${eligible.entries.length} groups are eligible for deletion, but a plan can have at most ${mostApprovable}, so that it can be reviewed`,
       )
     const id = planId(eligible.entries satisfies readonly PlanEntry[], sha256)
     return context.store.write(async (tx) => {
@@ -119,12 +119,12 @@ export const getPlan = async (context: EngineContext, actor: Actor, key: string)
 /** Why it may not be approved so; null: it may. */
 const obstacle = (context: EngineContext, actor: Actor, row: PlanRow): string | null => {
   if (row.state !== 'waiting') return `it is ${row.state}${row.approved_by === null ? '' : `, approved by ${row.approved_by}`}`
-  if (context.fourEyes && row.made_by === actor.name) return `${actor.name} made it, and fourEyes bars approving one's own plan`
+  if (context.fourEyes && row.made_by === actor.name) return `${actor.name} created this plan, and fourEyes requires a different approver`
   // Prune has its own opt-ins, and plans only what they allow.
   if (row.project === noProject) return null
   const mode = context.sweepSettings(row.provider).mode
   if (mode.value !== 'delete')
-    return `sweeps of "${row.provider}" are in mode ${mode.value} (${mode.origin}): nothing found is taken back, approved or not; that takes mode delete (LEASEHOLD_ORPHAN_CLEANUP_MODE)`
+    return `sweeps of "${row.provider}" are in mode ${mode.value} (${mode.origin}), so no orphan is deleted, even with approval. Set LEASEHOLD_ORPHAN_CLEANUP_MODE=delete`
   return null
 }
 
@@ -146,11 +146,11 @@ const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string
     return some.length === 0 ? [] : [`${some.length} of ${counted(entriesOf(row).length, 'removal')} ${what} ${which}`]
   }
   const isHold = (one: { stop: string }): boolean => one.stop.startsWith('hold ')
-  const kept = said(by.filter(isHold), 'will be dropped from the plan by the sweep that was asked for, if it still finds')
+  const kept = said(by.filter(isHold), 'will be dropped from the plan if the requested sweep still finds')
   return [
     ...said(
       by.filter((one) => !isHold(one)),
-      'can not go on for now: stopped by',
+      'is currently blocked by',
     ),
     ...kept,
   ].join('; ')
@@ -162,7 +162,7 @@ const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string
  */
 export const approvePlan = async (context: EngineContext, actor: Actor, key: string, reason: string): Promise<PlanView> => {
   requireApprover(actor)
-  if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: say why, for those who ask what was deleted afterwards')
+  if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
   const { id } = await context.store.read((session) => resolvePlan(session, actor, key))
   const approved = await context.store.write(async (tx) => {
     const row = await lockPlan(tx, id)

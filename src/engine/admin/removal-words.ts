@@ -24,13 +24,13 @@ import { seenOf } from '../remove/giveup.ts'
 import { loadRemovals } from '../remove/load.ts'
 import { seeLeft } from '../remove/left.ts'
 import { resolveWaiting } from '../remove/resolve-waiting.ts'
-import { acknowledgedOf, fingerprintOf, leftOf, leftTexts, resourcesOf, stoppedOf } from '../remove/row.ts'
+import { acknowledgedOf, fingerprintOf, isUnreached, leftOf, leftTexts, resourcesOf, stoppedOf } from '../remove/row.ts'
 import { auditOperator } from './operator-audit.ts'
 import { getRemoval, removalNotFound } from './removals.ts'
 
 const reasonOf = (reason: string): string => {
   const said = reason.trim()
-  if (said === '') throw new LeaseholdError('bad_request', 'reason: say why, for those who ask what was deleted afterwards')
+  if (said === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
   return said
 }
 
@@ -66,10 +66,10 @@ const requireSame = (row: RemovalRow, fingerprint: string): void => {
   if (!/^[0-9a-f]{1,64}$/.test(fingerprint) || fingerprint.length < shortestFingerprint)
     throw new LeaseholdError(
       'bad_request',
-      `fingerprint: give at least ${shortestFingerprint} hex digits of what "leasehold removals" shows`,
+      `fingerprint: give at least ${shortestFingerprint} hex digits of the fingerprint from "leasehold admin removals show"`,
     )
   if (!fingerprintOf(row).startsWith(fingerprint))
-    throw new LeaseholdError('removal_changed', `removal ${row.id} is not any more what that fingerprint stands for; look at it again`)
+    throw new LeaseholdError('removal_changed', `removal ${row.id} has changed since that fingerprint was shown; review it again`)
 }
 
 /** Who says what of which removal: asks for role and reason, locks everything, has it written, and shows what has become of it. */
@@ -120,7 +120,7 @@ export const acknowledgeAbsence = (
     if (!asksWhy(stopped) || isOverRemoval(removal.state))
       throw new LeaseholdError(
         'removal_not_stopped',
-        `removal ${id} does not wait for anybody to say why something of it is gone; "leasehold removal show ${id}" says what comes next`,
+        `removal ${id} has no missing resource to acknowledge; "leasehold admin removals show ${id}" shows its next step`,
       )
     same()
     const said = stopped.missing.map((one): Acknowledged => ({ ...one, by: actor.name, reason, at: tx.now }))
@@ -149,17 +149,17 @@ export const acknowledgeAbsence = (
 export const isUntouched = (row: Pick<RemovalRow, 'cause' | 'state' | 'started_at'>): boolean =>
   canWithdraw({ cause: row.cause, state: row.state, startedAt: row.started_at, heldBy: null })
 
-/** May it be given up for good? What is still tried is not: it would go on at the provider. */
+/** A removal that is still being retried cannot be closed, unless its account is out of reach. */
 const requireIdle = async (tx: Tx, row: RemovalRow): Promise<void> => {
   const left = isLeftByFork(row.held_by ?? '')
   const contradicted = (await contradictedRemovals(tx, [row])).has(row.id)
   if (!isOverRemoval(row.state) && isContradicted({ failures: row.failures, contradicted })) return
   if (canWithdraw({ cause: row.cause, state: row.state, startedAt: row.started_at, heldBy: row.held_by })) return
-  if (row.state === 'gave-up' || (!isOverRemoval(row.state) && (row.due_at === null || left))) return
-  const why = isOverRemoval(row.state) ? `is ${row.state}` : 'is still tried by itself'
+  if (row.state === 'gave-up' || isUnreached(row) || (!isOverRemoval(row.state) && (row.due_at === null || left))) return
+  const why = isOverRemoval(row.state) ? `is ${row.state}` : 'is still being retried'
   throw new LeaseholdError(
     'removal_not_stopped',
-    `removal ${row.id} ${why}: only what was given up, is contradicted or waits for a person can be closed, and of what a sweep found also what is held or not called yet`,
+    `removal ${row.id} ${why}. A removal can be closed if its retries are exhausted, its ownership evidence conflicts, its account is unreachable or it needs manual review; a sweep's removal also while it is blocked or has made no call`,
   )
 }
 
@@ -201,7 +201,7 @@ const lookBefore = async (context: EngineContext, actor: Actor, id: string): Pro
 const leftSaid = (removal: RemovalRow, attempt: AttemptRow | undefined): string => {
   const left = leftTexts(removal, attempt)
   if (left.length > 0) return left.join(', ')
-  return stoppedOf(removal)?.seen === undefined ? 'nobody knows what' : 'its provider shows nothing of it'
+  return stoppedOf(removal)?.seen === undefined ? 'unknown' : 'nothing that the provider shows'
 }
 
 const close = async (tx: Tx, actor: Actor, locked: Locked, reason: string, seen: Seen | null): Promise<Said> => {
@@ -272,6 +272,7 @@ export const closeRemoval = async (
  */
 export const withdrawRemoval = (context: EngineContext, actor: Actor, id: string, why: string): Promise<RemovalView> =>
   say(context, actor, { id, reason: why }, async (tx, locked, reason) => {
-    if (!isUntouched(locked.row)) throw new LeaseholdError('removal_not_stopped', `removal ${id} was called already, or is over`)
+    if (!isUntouched(locked.row))
+      throw new LeaseholdError('removal_not_stopped', `removal ${id} has already called the provider, or has finished`)
     return close(tx, actor, locked, reason, null)
   })

@@ -155,7 +155,10 @@ export const listRemovals = async (
 }
 
 export const removalNotFound = (id: string): LeaseholdError =>
-  new LeaseholdError('not_found', `no removal "${id}" is visible to this token; "leasehold removals" lists the open ones`)
+  new LeaseholdError(
+    'not_found',
+    `no removal "${id}" exists, or this token cannot read it; "leasehold admin removals list" shows the open ones`,
+  )
 
 /** @throws LeaseholdError not_found */
 export const getRemoval = async (context: EngineContext, actor: Actor, id: string): Promise<RemovalView> => {

@@ -14,6 +14,7 @@ import { forPerson, openFindingsByCode, sweepModes, troubles, visibleCircuits } 
 import { countWaiting, visibleBudgets } from './budgets.ts'
 import { visibleFreezes } from './freezes.ts'
 import { visibleStops } from './installation.ts'
+import { readReviewQueue } from './review-queue.ts'
 
 const countByState = async (session: Session, table: QueueTable, project: string | null): Promise<Record<string, number>> => {
   const where = project === null ? sql`` : sql`where project = ${project}`
@@ -73,6 +74,7 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
       troubles: await troubles(session, project),
       findingsByCode,
       forPerson: forPerson(findingsByCode).map(([code]) => code),
+      review: await readReviewQueue(session, context, project, now),
       replicas: (await shownReplicas(session, context.replicaId, now)).map((row) => ({
         id: row.id,
         host: row.host,

@@ -34,7 +34,7 @@ const aboutOf = (backend: BackendRow) => ({ project: backend.project, backend: b
 const obstacleOf = (context: EngineContext, backend: BackendRow): string | null => {
   const provider = context.providers.get(backend.provider)
   if (!provider) return `backend "${backend.name}": this coordinator has no provider "${backend.provider}"`
-  if (!provider.list) return `backend "${backend.name}": provider "${backend.provider}" can not list, so nothing is ever found there`
+  if (!provider.list) return `backend "${backend.name}": provider "${backend.provider}" cannot list resources, so it cannot be swept`
   const { mode } = context.sweepSettings(backend.provider)
   return mode.value === 'off' ? `backend "${backend.name}": sweeps of "${backend.provider}" are off (${mode.origin})` : null
 }
@@ -53,12 +53,13 @@ export const backendsFor = async (context: EngineContext, actor: Actor, input: S
     const named = all.filter((one) => one.name === input.backend)
     return named.length > 0 ? named : refuseBackend(project, input.backend, all)
   })
-  if (backends.length === 0) throw new LeaseholdError('not_found', `project "${project}" has no backend; "leasehold backend add" makes one`)
+  if (backends.length === 0)
+    throw new LeaseholdError('not_found', `project "${project}" has no backend; add one with "leasehold backend add"`)
   const able = backends.filter((one) => obstacleOf(context, one) === null)
   if (able.length === 0)
     throw new LeaseholdError(
       'sweep_disabled',
-      `${backends.map((one) => obstacleOf(context, one)).join('; ')}; "leasehold config" shows the settings`,
+      `${backends.map((one) => obstacleOf(context, one)).join('; ')}; "leasehold admin config" shows the settings`,
     )
   return able
 }
@@ -127,7 +128,7 @@ export const requestSweep = async (
 /** @throws LeaseholdError sweep_disabled */
 export const workFor = (context: EngineContext, backend: BackendRow): SweepWork => {
   const work = unenrolledWork(context, backend)
-  if (!work) throw new LeaseholdError('sweep_disabled', obstacleOf(context, backend) ?? `backend "${backend.name}" can not be listed`)
+  if (!work) throw new LeaseholdError('sweep_disabled', obstacleOf(context, backend) ?? `backend "${backend.name}" cannot be listed`)
   return work
 }
 
@@ -199,7 +200,10 @@ export const getSweep = async (context: EngineContext, actor: Actor, id: string)
   return context.store.read(async (session) => {
     const row = await sweepById(session, id)
     if (!row || !seesProject(actor, row.project))
-      throw new LeaseholdError('not_found', `no sweep "${id}" is visible to this token; "leasehold sweeps" lists those that are`)
+      throw new LeaseholdError(
+        'not_found',
+        `no sweep "${id}" exists, or this token cannot read it; "leasehold sweep list" shows recent sweeps`,
+      )
     return sweepRowView(row, (await providersOf(session, [row]))(row))
   })
 }

@@ -110,7 +110,7 @@ export const createAwake = (store: Store, self: Self, log: Log, watch: boolean):
       markedAt = performance.now()
       if (watch)
         timer = setInterval(
-          () => void mark().catch((error: unknown) => log.error({ error: errorText(error) }, 'the alive mark could not be stored')),
+          () => void mark().catch((error: unknown) => log.error({ error: errorText(error) }, 'could not record the replica heartbeat')),
           markEveryMs,
         )
     },
@@ -124,7 +124,7 @@ export const createAwake = (store: Store, self: Self, log: Log, watch: boolean):
     },
     awake: () => (stalled() ? mark() : undefined),
     paused: (now) => {
-      if (stalled()) return 'no alive mark for over 60 s: deadlines are moved first'
+      if (stalled()) return 'no replica heartbeat for over 60 s; extending idle deadlines first'
       if (pausedBecause !== null || !watch || now === undefined) return pausedBecause
       const ahead = aheadMs(now)
       return ahead > jumpMs ? jumpText(ahead) : null

@@ -48,7 +48,7 @@ export const createNewsroom = (news: News | undefined, replicaId: string, signal
     const told: Told = { from: replicaId, wake: [...wake], changed: [...changed] }
     wake.clear()
     changed.clear()
-    news.publish(JSON.stringify(told)).catch((error: unknown) => log.debug({ error: errorText(error) }, 'other replicas could not be told'))
+    news.publish(JSON.stringify(told)).catch((error: unknown) => log.debug({ error: errorText(error) }, 'could not notify other replicas'))
   }
   const soon = (): void => {
     if (unsubscribe !== undefined) timer ??= setTimeout(flush, togetherMs)

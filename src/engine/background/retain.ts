@@ -97,7 +97,7 @@ export const createRetention = (context: EngineContext, ttlMs: number, policy: R
         after = await expireEvents(context, ttlMs, after, () => stopping)
         await compactOld(context, policy, () => stopping)
       } catch (error) {
-        context.log.error({ error: errorText(error) }, 'what is over could not be let go of; trying again within the hour')
+        context.log.error({ error: errorText(error) }, 'could not apply the retention policy; retrying within an hour')
       }
     })
   }

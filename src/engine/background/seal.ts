@@ -73,7 +73,7 @@ export const createSealer = ({ store, replicaId, log }: Pick<EngineContext, 'sto
       failures = 0
     } catch (error) {
       failures++
-      log.error({ error: errorText(error) }, 'audit records could not be sealed; trying again')
+      log.error({ error: errorText(error) }, 'could not seal audit records; retrying')
     }
   }
   const runThenWait = async (): Promise<void> => {
@@ -97,7 +97,7 @@ export const createSealer = ({ store, replicaId, log }: Pick<EngineContext, 'sto
       await running
       if (timer === undefined) return
       await sealAll(store, replicaId).catch((error: unknown) =>
-        log.warn({ error: errorText(error) }, 'the last audit records are sealed by the next start'),
+        log.warn({ error: errorText(error) }, 'the latest audit records will be sealed at the next start'),
       )
     },
   }

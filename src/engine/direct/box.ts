@@ -32,7 +32,7 @@ const present = async ({ context }: Door, { attempt }: LeaseRecord, resource: Re
 
 const lookUp = async (door: Door, record: LeaseRecord, provider: Provider): Promise<Sight> => {
   const { attempt, config } = record
-  const answer = await ask(provider, 'looking the attempt up', (call) => provider.find(attempt.ref, config, call))
+  const answer = await ask(provider, 'looking up the create attempt', (call) => provider.find(attempt.ref, config, call))
   const verdict = judgeLookUp(answer.found ?? [], attempt.token, attempt.ref, door.context.installation.installation_id)
   if (verdict.kind === 'one') return present(door, record, verdict.candidate.resource, verdict.candidate)
   if (verdict.kind === 'contradiction') return { kind: 'not_ours', why: verdict.why }
@@ -68,10 +68,10 @@ export const lookAtBox = (door: Door, record: LeaseRecord): Promise<Sight> =>
   look(door, record).catch((error: unknown) => ({ kind: 'unreadable', why: errorText(error) }))
 
 export const boxEnded = (leaseID: string, why: string): LeaseholdError =>
-  new LeaseholdError('lease_ended', `${leaseID} has ended: ${why}. "leasehold stop ${leaseID}" clears away what is left`)
+  new LeaseholdError('lease_ended', `${leaseID} has ended: ${why}. "leasehold stop ${leaseID}" deletes its remaining resources`)
 
 export const notMoved = (leaseID: string, why: string): LeaseholdError =>
-  new LeaseholdError('backend_unavailable', `the labels of ${leaseID} could not be moved: ${redact(why)}. "leasehold doctor" may say more`)
+  new LeaseholdError('backend_unavailable', `could not update the labels of ${leaseID}: ${redact(why)}. Run "leasehold doctor" for details`)
 
 /**
  * The box first, then the database: the labels are what its guard and `cleanup` go by (leases R98).
@@ -87,7 +87,7 @@ export const moveLabels = async (
   const provider = providerOf(context, lease.provider)
   const identity = identityOf(attempt)
   const relabel = provider.relabel?.bind(provider)
-  if (identity === null || !relabel) throw notMoved(lease.id, 'it has no box whose labels can move')
+  if (identity === null || !relabel) throw notMoved(lease.id, 'it has no box with updatable labels')
   const request = { labels: movingLabels(to), nowMs: nowMs ?? (await context.store.now()) }
   const outcome = await ask(provider, `labelling ${identity.nativeId}`, (call) => relabel(identity, request, config, call)).catch(
     (error: unknown): RelabelOutcome => ({ kind: 'unknown', error: errorText(error) }),

@@ -96,8 +96,8 @@ const outcomeOf = (record: LeaseRecord): Pick<CleanupRow, 'outcome' | 'error'> =
   if (isGone(record)) return { outcome: 'gone', error: null }
   const stopped = record.removals.find((row) => row.held_by !== null || (row.failed_at !== null && row.state !== 'verifying'))
   if (!stopped) return { outcome: 'pending', error: record.removals[0]?.error ?? record.attempt.error }
-  const why = stopped.held_by === null ? (stopped.error ?? 'no reason given') : `held back by ${stopped.held_by}`
-  return { outcome: 'failed', error: `${why}; see "leasehold removal show ${stopped.id}"` }
+  const why = stopped.held_by === null ? (stopped.error ?? 'no reason given') : `blocked by ${stopped.held_by}`
+  return { outcome: 'failed', error: `${why}; see "leasehold admin removals show ${stopped.id}"` }
 }
 
 /** Null: there is nothing to say of it any more. */
@@ -149,7 +149,7 @@ const strangers = async ({ door, listings, claims }: Pass, told: readonly Cleanu
       const verdict =
         record === null
           ? verdictOf('unclaimed', leaseID === null ? 'its labels name no lease' : adoptAdvice(`${leaseID} --provider ${provider.name}`))
-          : verdictOf('not_ours', 'it carries the labels of a lease that did not make it')
+          : verdictOf('not_ours', 'it has the labels of a lease that did not create it')
       rows.push({
         ...blank,
         leaseID,

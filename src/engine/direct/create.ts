@@ -31,7 +31,7 @@ const earlierClaim = async (door: Door, file: LockedClaim): Promise<Claim | null
   const read = file.read()
   if (read.kind === 'none' && (record === null || isGone(record))) return null
   if (record === null)
-    throw new LeaseholdError('claim_refused', `nothing was made: ${file.path} ${read.kind === 'bad' ? read.problem : 'exists already'}`)
+    throw new LeaseholdError('claim_refused', `nothing was created: ${file.path} ${read.kind === 'bad' ? read.problem : 'already exists'}`)
   const claim = requireClaim(file, record)
   const use = claimUse(claim, door.repoRoot, 'use')
   if (use.kind === 'refused') throw new LeaseholdError('claim_refused', claimRefusal(file.leaseID, use.owner))
@@ -44,8 +44,8 @@ const rollBack = async (door: Door, file: LockedClaim, claim: Claim | null, why:
   await orderRollback(door, record, why)
   await resume(door, record)
   const gone = isGone(await finish(door, file, claim, rollbackWaitMs))
-  const left = gone ? 'nothing of it is left' : 'something of it may be left, which "leasehold cleanup" takes back'
-  throw new LeaseholdError('create_failed', `${file.leaseID} could not be made: ${why}; ${left}`)
+  const left = gone ? 'no resources remain' : 'resources may remain; "leasehold cleanup" deletes them'
+  throw new LeaseholdError('create_failed', `could not create ${file.leaseID}: ${why}; ${left}`)
 }
 
 const provision = async (door: Door, file: LockedClaim, earlier: Claim | null, signal: AbortSignal): Promise<void> => {
@@ -64,7 +64,8 @@ const provision = async (door: Door, file: LockedClaim, earlier: Claim | null, s
     if (made) claim = file.write(claim, { ...claim, ...recordedOf(bound) })
     const record = made ? await drive(door, file.leaseID, { waitMs, signal, until: ({ lease }) => lease.state === 'active' }) : bound
     if (signal.aborted) throw new Error('the create was interrupted')
-    if (record.lease.state !== 'active') throw new Error(record.lease.failure_error ?? record.attempt.error ?? 'it was not ready in time')
+    if (record.lease.state !== 'active')
+      throw new Error(record.lease.failure_error ?? record.attempt.error ?? 'the box was not ready in time')
     await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'ready', lastTouchedAt: await store.now() })
     file.write(claim, claimFor(door, record, 'ready', await store.now()))
   } catch (error) {
@@ -80,7 +81,7 @@ const provision = async (door: Door, file: LockedClaim, earlier: Claim | null, s
 export const createDirect = async (door: Door, input: CreateInput, signal: AbortSignal): Promise<DirectCreated> => {
   const { context, actor } = door
   if (input.fleet !== undefined)
-    throw new LeaseholdError('bad_request', 'a fleet needs a coordinator to keep its boxes ready; leave out --fleet, or start one')
+    throw new LeaseholdError('bad_request', 'a fleet needs a coordinator to maintain its warm pool; omit --fleet, or run "leasehold serve"')
   if (input.provider !== undefined && input.backend === undefined) await ensureBackend(door, input.provider)
   const leaseID = input.leaseID ?? `lh_${hex(6)}`
   return underClaim(door, leaseID, async (file) => {

@@ -71,7 +71,7 @@ const claimedHere = async (door: Door, file: LockedClaim, claim: Claim, intent: 
   if (use.kind === 'refused')
     throw new LeaseholdError(
       'claim_refused',
-      `lease ${claim.leaseID} is claimed from ${use.owner}. End it from there, or from here with "leasehold stop ${claim.leaseID} --reclaim"`,
+      `lease ${claim.leaseID} is claimed by ${use.owner}. Stop it from there, or run "leasehold stop ${claim.leaseID} --reclaim"`,
     )
   if (use.kind === 'ours') return claim
   return file.write(claim, { ...claim, repoRoot: door.repoRoot, claimedAt: claimTime(await door.context.store.now()) })
@@ -90,11 +90,14 @@ export const releaseDirect = (door: Door, leaseID: string, input: DirectRelease)
     if ((await file.hasLiveRun()) && remove && input.delete === undefined && record.instance.state === 'busy')
       throw new LeaseholdError(
         'claim_refused',
-        `another run still has a command in ${leaseID}. The box expires once it is idle; "leasehold stop ${leaseID}" ends it now`,
+        `another run is still using ${leaseID}. The box expires once it is idle; "leasehold stop ${leaseID}" deletes it now`,
       )
     if (remove) await reorder(door, record)
     else if (!isReady(claim))
-      throw new LeaseholdError('lease_not_ready', `${leaseID} never became ready, so it can't be kept; "leasehold stop ${leaseID}" ends it`)
+      throw new LeaseholdError(
+        'lease_not_ready',
+        `${leaseID} never became ready, so it can't be kept; "leasehold stop ${leaseID}" deletes it`,
+      )
     else if (record.lease.state === 'active' && record.instance.state === 'busy')
       await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'released', keep: true })
     await resume(door, record)

@@ -55,7 +55,7 @@ export const leaseOfRef = async ({ context }: Door, ref: string | null): Promise
 }
 
 const notFound = (key: string): LeaseholdError =>
-  new LeaseholdError('not_found', `there is no direct lease "${key}" here; "leasehold cleanup --dry-run" shows every direct box`)
+  new LeaseholdError('not_found', `no direct lease "${key}" exists on this machine; "leasehold cleanup --dry-run" shows all direct boxes`)
 
 /** @throws LeaseholdError not_found */
 export const loadRecord = async (door: Door, leaseID: string): Promise<LeaseRecord> => {
@@ -93,7 +93,7 @@ export const claimFor = (door: Door, record: LeaseRecord, state: 'provisioning' 
 /** @throws LeaseholdError claim_refused unless the file and the database agree */
 export const requireClaim = (file: LockedClaim, record: LeaseRecord): Claim => {
   const authority = authorityOf(file.leaseID, file.read(), recordedOf(record))
-  if (authority.kind === 'refused') throw new LeaseholdError('claim_refused', `${file.leaseID} was left alone: ${authority.why}`)
+  if (authority.kind === 'refused') throw new LeaseholdError('claim_refused', `${file.leaseID} was not changed: ${authority.why}`)
   return authority.claim
 }
 
@@ -141,7 +141,7 @@ export const viewDirect = async (door: Door, leaseID: string): Promise<LeaseView
  */
 export const heldBack = async (
   { context }: Door,
-  { lease, attempt }: LeaseRecord,
+  { lease, instance, attempt }: LeaseRecord,
   members: readonly string[] = [],
 ): Promise<string | null> => {
   const now = await context.store.now()
@@ -153,6 +153,7 @@ export const heldBack = async (
     project: lease.project,
     scope: attempt.scope,
     madeAt: attempt.opened_at,
+    issuedAt: instance.created_at,
   }
   return heldBy({ ...target, resourceKeys: [...own, ...members] }, holds, frozenScopes)
 }

@@ -6,6 +6,7 @@ import { enableDeleteMode, outlooks, reportOnly, stamp, step, whileBlocked, type
 import { isLive } from '../../model/lease.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { asksWhy } from '../../model/removal/stopped.ts'
+import { stopText } from '../../model/stop.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { waitsUntil } from '../../store/due.ts'
@@ -13,14 +14,23 @@ import type { CompactedRow } from '../../store/compacted.ts'
 import type { FreezeRow, HoldRow } from '../../store/holds.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { RemovalRow } from '../../store/removals.ts'
+import type { StopRow } from '../../store/stops.ts'
 import { canWithdraw, isFound, isOpenRemoval } from '../../model/removal/index.ts'
-import { identitiesOf, leftTexts, progressOf, stoppedOf } from '../remove/row.ts'
+import { baselineOf, identitiesOf, leftTexts, progressOf, stoppedOf } from '../remove/row.ts'
 import type { Owner } from './owner.ts'
 import { absentText, endOfLife } from './owner-tree.ts'
 import type { Conclusion } from './told.ts'
 
-/** Holds and freezes stop removals, whoever orders them. */
-export const obstacles = (holds: readonly HoldRow[], freezes: readonly FreezeRow[]): HeldBack[] => [
+/** Stops, freezes and holds block every removal, whatever ordered it. */
+export const obstacles = (holds: readonly HoldRow[], freezes: readonly FreezeRow[], stops: readonly StopRow[] = []): HeldBack[] => [
+  ...stops.map((one) => ({
+    what: stopText(one.code, one.scope),
+    until: null,
+    lift: step(
+      'admin installation adopt --original-is-stopped --reason TEXT',
+      'resume deletions, once no coordinator uses the other database',
+    ),
+  })),
   ...freezes.map((one) => ({
     what: `freeze of ${one.scope === '*' ? 'all scopes' : one.scope}: ${one.reason}`,
     until: null,
@@ -167,6 +177,17 @@ export const concludeRemoval = (removal: RemovalRow, stops: readonly HeldBack[],
       heldBack,
       change: `the retry at ${stamp(removal.retry_at)}`,
       outlook: underWay(removal, `Will be deleted if the retry at ${stamp(removal.retry_at)} succeeds.`),
+    }
+  if (removal.retry_at !== null && removal.retry_at === baselineOf(removal)?.vanished?.disksUntil)
+    return {
+      ...base,
+      text: 'The machine vanished for an unknown cause, so its disks wait one grace period.',
+      heldBack: [{ what: 'the grace period of the disks', until: removal.retry_at }],
+      change: 'the end of the grace period, or a hold',
+      outlook: {
+        result: `The remaining resources will be deleted at ${stamp(removal.retry_at)}: ${leftTexts(removal, undefined).join(', ')}.`,
+        next: [step(`hold add ${removal.lease_id ?? removal.instance_id} --reason TEXT`, 'keep them')],
+      },
     }
   if (removal.state === 'verifying') {
     const what = 'verification of the deletion'

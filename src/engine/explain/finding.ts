@@ -162,7 +162,7 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   const owner = row.ref === null ? undefined : await loadOwner(session, row.ref, now)
   const mine = owner?.project === row.project ? owner : undefined
   const rest = mine ? ownerNodes({ ...mine, findings: mine.findings.filter((one) => one.id !== row.id) }) : []
-  const stops = mine ? obstacles(mine.holds, mine.freezes) : []
+  const stops = mine ? obstacles(mine.holds, mine.freezes, mine.stops) : []
   const provider = row.target_type === 'resource' ? providerOfTarget(row.target_id) : ''
   if (row.state === 'resolved') {
     const end = concludeResolved(row, mine, stops, context.sweepSettings(provider).mode.value)

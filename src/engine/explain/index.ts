@@ -66,7 +66,7 @@ const conclude = (named: OfOwner, owner: Owner, context: EngineContext, now: num
   if (owner.leftTo !== null) return concludeLeft(owner.leftTo)
   const provider = owner.instance?.provider ?? owner.lease?.provider ?? ''
   const mode = context.sweepSettings(provider).mode.value
-  const stops = obstacles(owner.holds, owner.freezes)
+  const stops = obstacles(owner.holds, owner.freezes, owner.stops)
   const removal = owner.removals.find((row) => row.id === named.removalId)
   if (removal) return concludeRemoval(removal, stops, mode)
   const attempt = owner.attempts.find((row) => row.id === named.attemptId)

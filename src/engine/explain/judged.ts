@@ -68,7 +68,7 @@ export interface Subject extends Judgement {
   plan: Certificate['plan'] | undefined
 }
 
-/** Adds to each what stands in its way now: holds, freezes, plans, and its own removal. */
+/** Adds what currently blocks each subject: holds, freezes, stops, plans and its own removal. */
 export const standingOf = async (
   session: Session,
   context: EngineContext,
@@ -84,7 +84,7 @@ export const standingOf = async (
         session,
         [...attempts.values()].map((row) => row.instance_id),
       )
-    ).map((row): [string, string | null] => [row.id, row.lease_id]),
+    ).map((row) => [row.id as string, row]),
   )
   const removals = new Map((await openRemovalsOf(session, attemptIds)).map((row): [string, RemovalRow] => [row.attempt_id, row]))
   const { holds, frozenScopes } = await readObstacles(session, now)
@@ -95,7 +95,8 @@ export const standingOf = async (
     const about = {
       resourceKeys: [one.target],
       instanceId,
-      leaseId: instances.get(instanceId) ?? null,
+      leaseId: instances.get(instanceId)?.lease_id ?? null,
+      issuedAt: instances.get(instanceId)?.created_at,
       project: one.project ?? '',
       scope: one.scope ?? '',
       ...(attempt === undefined ? {} : { madeAt: attempt.opened_at }),

@@ -1,6 +1,7 @@
 /** Everything that our own rows say of one ref: its ledger row, instance, attempts, lease, removals, open findings, and who holds it. */
 import type { LeaseId } from '../../model/ids.ts'
 import { resourceKey } from '../../model/removal/index.ts'
+import { isIssuedAfter } from '../../model/stop.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { recordsOfRemovals, type AuditRecord } from '../../store/audit.ts'
 import { rowsIn } from '../../store/bulk.ts'
@@ -13,6 +14,7 @@ import { leftByFork, readInstallation } from '../../store/installation.ts'
 import { leaseById, type LeaseRow } from '../../store/leases.ts'
 import { ledgerByRef, type LedgerRow } from '../../store/ledger.ts'
 import type { RemovalRow } from '../../store/removals.ts'
+import { listStops, type StopRow } from '../../store/stops.ts'
 import type { Session } from '../../store/store.ts'
 
 export interface Owner {
@@ -37,6 +39,8 @@ export interface Owner {
   /** Standing ones, on it or on anything that it belongs to. */
   holds: HoldRow[]
   freezes: FreezeRow[]
+  /** Stops that cover it, because this database may be a copy. */
+  stops: StopRow[]
   /** The installation that a fork of this database left it to; null: it is held here. */
   leftTo: string | null
 }
@@ -119,6 +123,9 @@ export const loadOwner = async (session: Session, ref: string, now: number): Pro
     findings: await openFindings(session, ref, [ledger.owner_id, ...(lease ? [lease.id] : []), ...keys]),
     holds: matching(await standingHolds(session, now), owner, keys, scopes),
     freezes: (await listFreezes(session)).filter((row) => row.scope === everyScope || scopes.includes(row.scope)),
+    stops: (await listStops(session)).filter(
+      ({ scope, since_at: since }) => (scope === everyScope || scopes.includes(scope)) && !isIssuedAfter({ since }, ledger.issued_at),
+    ),
     leftTo: leftByFork(await readInstallation(session), ledger.issued_at),
   }
 }

@@ -12,7 +12,7 @@ import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { Held } from '../pipeline.ts'
 import { clockOf, lifetimeMs, reload, type ProvisionWork } from '../provision/load.ts'
-import { graceAfterCoordinatorSeconds, rearm } from '../rearm.ts'
+import { backstopSeconds, rearm } from '../rearm.ts'
 import { disown, ownAgain } from './disown.ts'
 import { lookAt } from './look.ts'
 import { settle } from './settle.ts'
@@ -74,7 +74,7 @@ const arm = async (
   const leftMs = lifetimeMs(lease, now)
   // Its clock has it: it is taken back.
   if (leftMs <= 0) return settle(context, held, work, { dueIn: null })
-  const seconds = Math.max(1, Math.ceil(leftMs / 1000)) + graceAfterCoordinatorSeconds
+  const seconds = Math.max(1, Math.ceil(leftMs / 1000)) + backstopSeconds(provider)
   const moved = await rearm(context, clockOf(held, work, provider, identity), seconds)
   return settle(context, held, work, moved === 'moved' ? { dueIn: null, dead_at: now + seconds * 1000 } : { dueIn: retryMs })
 }

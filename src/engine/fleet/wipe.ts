@@ -64,6 +64,7 @@ const writeIntent = async (
     leaseId: fresh.instance.lease_id,
     project: fresh.instance.project,
     scope: identity.scope,
+    issuedAt: fresh.instance.created_at,
     ...(fresh.attempt ? { madeAt: fresh.attempt.opened_at } : {}),
   }
   const by = heldBy(target, holds, frozenScopes)

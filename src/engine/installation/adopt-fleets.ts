@@ -15,8 +15,7 @@ import type { StopRow } from '../../store/stops.ts'
 import type { Tx } from '../../store/store.ts'
 import { event, instanceTarget, systemActor } from '../record.ts'
 
-const reason =
-  'this database was adopted, and the other one may have given the box to somebody else since; it ends when no lease of that one can be alive any more'
+const reason = 'this database was adopted, and the other copy may have leased the box since. The hold ends when any such lease has expired'
 
 /**
  * The caller has ended the stops, in this transaction.

@@ -87,7 +87,7 @@ export const forkWithin = async (
   by: string,
 ): Promise<{ from: InstallationId; to: InstallationId }> => {
   const to = letterFirst(8) as InstallationId
-  await endWork(tx, `this database was forked from installation ${row.installation_id}, and this stays with that one`, by)
+  await endWork(tx, `this database was forked from installation ${row.installation_id}, which keeps this resource`, by)
   await updateInstallation(tx, {
     installation_id: to,
     // Tokens of the other one's leases are none of ours.

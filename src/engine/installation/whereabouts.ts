@@ -1,14 +1,14 @@
 /**
- * Does this database still live where it lived (decisions 6)? Asked at each start, before anything is taken back, and every 10 s while it runs. Found elsewhere, all
- * removals stop until a person runs `leasehold installation adopt` or `fork`; everything else goes on.
+ * Checks that the database is still where it was last used: at each start, before any deletion, and every 10 s. If it is not, removals of what it
+ * recorded until then stop until an operator adopts or forks it.
  */
 import { errorText } from '../../lib/redact.ts'
-import { comparePlaces, describePlace, remember, type Place } from '../../model/place.ts'
+import { comparePlaces, describePlace, lostInFailover, remember, survivedFailover, type LastCommit, type Place } from '../../model/place.ts'
 import { appendEvents } from '../../store/events.ts'
 import { lockInstallation, updateInstallation, type InstallationRow } from '../../store/installation.ts'
 import { readMark, writeMark, type Mark } from '../../store/mark.ts'
 import { readPlace } from '../../store/place.ts'
-import { addStop, everywhere, listStops } from '../../store/stops.ts'
+import { addStop, everywhere, listStops, renewStops } from '../../store/stops.ts'
 import type { Store, Tx } from '../../store/store.ts'
 import type { Log } from '../context.ts'
 import { event, reportFinding } from '../record.ts'
@@ -26,15 +26,31 @@ export interface Whereabouts {
 
 export const installationTarget = (id: string) => ({ type: 'installation', id, name: id })
 
-/** Told once; stands until a person decides. */
-const stopEverything = async (tx: Tx, row: InstallationRow, why: string, found: Place): Promise<boolean> => {
+/**
+ * Stops removals, once. If the database moves again during the stop, the stop restarts from now.
+ * @param rewritten the evidence is not a new location, so it is new each time
+ * @returns whether the stop is new
+ */
+const stopEverything = async (tx: Tx, row: InstallationRow, why: string, found: Place, rewritten: boolean): Promise<boolean> => {
   const evidence = { place: JSON.parse(row.place ?? 'null') as Place | null, found }
-  if (!(await addStop(tx, { scope: everywhere, code: 'elsewhere', why, evidence: JSON.stringify(evidence), epoch: null }))) return false
+  const stop = { scope: everywhere, code: 'elsewhere', why, evidence: JSON.stringify(evidence), epoch: null } as const
+  const standing = (await listStops(tx)).find(({ scope }) => scope === everywhere)
+  if (standing) {
+    const before = (JSON.parse(standing.evidence) as { found?: Place }).found
+    if (rewritten || before === undefined || comparePlaces(before, found).kind === 'elsewhere') await renewStops(tx, stop.evidence)
+    return false
+  }
+  await addStop(tx, stop)
   const target = installationTarget(row.installation_id)
-  const message = `All removals are stopped: ${why}. Nothing else is. If this is the database that goes on, and no coordinator runs on the other one any more, "leasehold installation adopt"; if the other one does, "leasehold installation fork"`
+  const message = `Removals of existing resources are stopped: ${why}. Leases created from now on are cleaned up as usual. If no coordinator uses the other database any more, run "leasehold admin installation adopt"; otherwise run "leasehold admin installation fork"`
   await appendEvents(tx, [event(tx, 'installation.stopped', { scope: everywhere, why }, { project: null, targets: [target] })])
   await reportFinding(tx, { code: 'elsewhere', project: null, scope: null, target, message, evidence })
   return true
+}
+
+const acceptFailover = async (tx: Tx, row: InstallationRow, timelines: { from: number; to: number }): Promise<void> => {
+  const targets = [installationTarget(row.installation_id)]
+  await appendEvents(tx, [event(tx, 'installation.failover-accepted', timelines, { project: null, targets })])
 }
 
 /** What stands beside the file is newer than the file, or another database's. */
@@ -43,14 +59,22 @@ const judgeMark = (row: InstallationRow, mark: Mark | null): string | null => {
   if (mark === null || row.place === null) return null
   const former = JSON.parse(row.former) as string[]
   if (mark.installation !== row.installation_id && !former.includes(mark.installation))
-    return 'another database was used last under the name of its file'
-  return mark.mark > row.mark ? 'its file holds an older state than it held when it was used last: a backup was written over it' : null
+    return 'a different database was last used under this file name'
+  return mark.mark > row.mark ? 'the database file is older than when it was last used, so a backup was written over it' : null
 }
 
-export const createWhereabouts = (store: Store, installation: string, log: Log, watch: boolean): Whereabouts => {
+/** @param synchronousFailover accept a PostgreSQL failover that kept this process's last commit */
+export const createWhereabouts = (
+  store: Store,
+  installation: string,
+  log: Log,
+  watch: boolean,
+  synchronousFailover = false,
+): Whereabouts => {
   const forked = Promise.withResolvers<void>()
   let timer: NodeJS.Timeout | undefined
   let looking: Promise<void> | undefined
+  let last: LastCommit | null = null
 
   const lookOnce = async (begin: boolean): Promise<void> => {
     const { place, beside } = await store.read(async (session) => ({ place: await readPlace(session), beside: await readMark(session) }))
@@ -60,24 +84,31 @@ export const createWhereabouts = (store: Store, installation: string, log: Log, 
         forked.resolve()
         return { mark: null, told: null }
       }
+      const isStopped = async (): Promise<boolean> => (await listStops(tx)).some((one) => one.code === 'elsewhere')
       const then = row.place === null ? null : (JSON.parse(row.place) as Place)
-      const verdict = then === null ? { kind: 'same' as const } : comparePlaces(then, place)
-      const why = verdict.kind === 'elsewhere' ? verdict.why : judgeMark(row, begin ? beside : null)
-      const fresh = why !== null && (await stopEverything(tx, row, why, place))
-      const standing = (await listStops(tx)).some((one) => one.code === 'elsewhere')
+      const survived = synchronousFailover && then !== null ? survivedFailover(then, place, last, row.mark) : null
+      const failover = survived !== null && !(await isStopped()) ? survived : null
+      if (failover) await acceptFailover(tx, row, failover)
+      const verdict = then === null || failover ? { kind: 'same' as const } : comparePlaces(then, place)
+      const lost = then !== null && verdict.kind !== 'elsewhere' && !failover && lostInFailover(then, last)
+      const rewritten = lost ? 'a PostgreSQL failover lost a commit of this coordinator' : judgeMark(row, begin ? beside : null)
+      const why = verdict.kind === 'elsewhere' ? verdict.why : rewritten
+      const fresh = why !== null && (await stopEverything(tx, row, why, place, rewritten !== null))
       const values = { mark: row.mark + 1, ...(begin ? { epoch: row.epoch + 1 } : {}) }
-      // What may change where it is, such as the number of a device, is kept up to date; another place only by a person.
-      await updateInstallation(tx, standing ? values : { ...values, place: JSON.stringify(remember(then, place)) })
+      // Details such as the device number are kept up to date. During a stop, only an operator changes the location.
+      const here = { ...remember(then, place), ...(failover ? { failoverMark: row.mark } : {}) }
+      await updateInstallation(tx, (await isStopped()) ? values : { ...values, place: JSON.stringify(here) })
       return { mark: { installation: row.installation_id, mark: values.mark }, told: fresh || begin ? why : null }
     })
     if (told !== null)
-      log.error({ why: told, place: describePlace(place) }, 'all removals are stopped: this database was started elsewhere')
+      log.error({ why: told, place: describePlace(place) }, 'removals of existing resources are stopped: this database may be a copy')
     if (mark === null) return
+    last = { timeline: place.kind === 'server' ? place.timeline : null, mark: mark.mark }
     try {
       await store.read((session) => writeMark(session, mark))
     } catch (error) {
-      // A full disk: the older mark guards less, and stops nothing.
-      log.warn({ error: errorText(error) }, 'the mark beside the database could not be written')
+      // The disk may be full. An older mark detects fewer restores, but stops nothing.
+      log.warn({ error: errorText(error) }, 'could not write the mark file beside the database')
     }
   }
   const look = (begin = false): Promise<void> => {
@@ -94,9 +125,7 @@ export const createWhereabouts = (store: Store, installation: string, log: Log, 
       if (watch)
         timer = setInterval(
           () =>
-            void look().catch((error: unknown) =>
-              log.error({ error: errorText(error) }, 'where the database lives could not be looked at'),
-            ),
+            void look().catch((error: unknown) => log.error({ error: errorText(error) }, 'could not check the location of the database')),
           lookEveryMs,
         )
     },

@@ -39,7 +39,7 @@ const beingRemoved = async (tx: Tx, leases: readonly LeaseRow[], now: number): P
   return new Set(held.map((row) => row.lease_id))
 }
 
-/** leases R21, the order of the checks. */
+/** Checks visibility, permission, provider and state, in that order. The holder of a failed lease is told why it failed. */
 const judge = (
   beat: Beat,
   lease: LeaseRow | undefined,
@@ -48,14 +48,16 @@ const judge = (
 ): LeaseholdError | { idleSeconds: number; expiresAt: number } => {
   if (!lease || !maySeeLease(beat.actor, lease)) return leaseNotFound(beat.id)
   if (!mayManageLease(beat.actor, lease))
-    return new LeaseholdError('forbidden', `${lease.id} belongs to ${lease.owner}: only its owner, an operator or an admin beats it`)
+    return new LeaseholdError('forbidden', `${lease.id} belongs to ${lease.owner}: only its owner, an operator or an admin can renew it`)
   if (beat.expectedProvider !== undefined && beat.expectedProvider !== lease.provider)
     return new LeaseholdError(
       'provider_mismatch',
-      `${lease.id} is of provider ${lease.provider}, not ${beat.expectedProvider}: it was not beaten; name the right one, or none`,
+      `${lease.id} was not renewed: its provider is ${lease.provider}, not ${beat.expectedProvider}. Correct or omit the provider`,
     )
   const decision = decideHeartbeat(leaseFacts(lease), removing, now, beat.idleTimeoutSeconds)
-  return decision.kind === 'refused' ? new LeaseholdError(decision.code, `${lease.id}: ${decision.message}`) : decision
+  if (decision.kind !== 'refused') return decision
+  const failure = lease.failure_error === null ? '' : ` (${lease.failure_error})`
+  return new LeaseholdError(decision.code, `${lease.id}: ${decision.message}${failure}`)
 }
 
 const touchColumns = [

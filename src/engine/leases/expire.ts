@@ -186,7 +186,7 @@ const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean,
       project: row.project,
       scope: instance?.scope ?? null,
       target: leaseTarget(row),
-      message: `retained since ${payload.retainedAt}, past its reminder of ${payload.retainUntil}: "leasehold stop ${row.id}" removes it`,
+      message: `retained since ${payload.retainedAt}, past its reminder time of ${payload.retainUntil}; "leasehold stop ${row.id}" deletes it`,
       evidence: { lease: row.id, owner: row.owner, ...payload },
     })
     const dayOfReminder = Math.floor((tx.now - row.retain_until) / (retainSeconds * 1000))

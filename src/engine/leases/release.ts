@@ -75,7 +75,7 @@ const requireOwn = async (tx: Tx, lease: LeaseRow): Promise<void> => {
   if (!isLive(lease.state) && view?.cleanup.leftTo === null) return
   throw new LeaseholdError(
     'lease_ended',
-    `${lease.id} belongs to installation ${to} since this database was forked: release it at the coordinator of that one`,
+    `${lease.id} belongs to installation ${to} since this database was forked: release it through that installation's coordinator`,
   )
 }
 
@@ -164,7 +164,7 @@ export const releaseLease = async (context: EngineContext, actor: Actor, key: st
     if (input.expectedProvider !== undefined && input.expectedProvider !== lease.provider)
       throw new LeaseholdError(
         'provider_mismatch',
-        `${lease.id} is of provider ${lease.provider}, not ${input.expectedProvider}: nothing was released; name the right one, or none`,
+        `${lease.id} was not released: its provider is ${lease.provider}, not ${input.expectedProvider}. Correct or omit the provider`,
       )
     await release(context, tx, actor, lease, input.delete, 'released')
     return (await leaseViews(tx, [(await leaseById(tx, id)) as LeaseRow]))[0] as LeaseView
@@ -185,7 +185,7 @@ export interface CanceledCreate {
  */
 export const cancelCreate = async (context: EngineContext, actor: Actor, id: string, createAttemptID: string): Promise<CanceledCreate> => {
   requireFull(actor)
-  if (!isLeaseId(id)) throw new LeaseholdError('bad_request', `"${id}" is no lease id: lh_ and 12 lower-case hex digits`)
+  if (!isLeaseId(id)) throw new LeaseholdError('bad_request', `"${id}" is not a lease id: expected lh_ and 12 lower-case hex digits`)
   if (!isRequestKey(createAttemptID)) throw new LeaseholdError('bad_request', 'createAttemptID: must be cat_ and 32 lower-case hex digits')
   const lease = await context.store.write(async (tx) => {
     const project = projectFor(actor, undefined)
@@ -194,12 +194,12 @@ export const cancelCreate = async (context: EngineContext, actor: Actor, id: str
     if (known?.lease_id !== id)
       throw new LeaseholdError(
         'lease_id_conflict',
-        `createAttemptID ${createAttemptID} stands for another lease than ${id}; name the one that it made`,
+        `createAttemptID ${createAttemptID} belongs to a different lease than ${id}; use the id of the lease that it created`,
       )
     const existing = await leaseById(tx, id)
     if (existing && !maySeeLease(actor, existing)) throw leaseNotFound(id)
     if (existing && existing.request_key !== createAttemptID)
-      throw new LeaseholdError('lease_id_conflict', `${id} was made by another create`)
+      throw new LeaseholdError('lease_id_conflict', `${id} was created by a different request`)
     if (existing) {
       const row = await locked(tx, id)
       requireManage(actor, row)

@@ -64,7 +64,7 @@ export const closeUnmade = async (tx: Tx, held: Held, work: ProvisionWork): Prom
   }
   if (fresh.attempt?.outcome === 'open') await updateAttempt(tx, fresh.attempt.id, { outcome: 'absent', ended_at: tx.now })
   await terminate(tx, fresh)
-  await failLease(tx, fresh, 'lease_expired', 'its time was over before it had a box')
+  await failLease(tx, fresh, 'lease_expired', 'the lease expired before its box was created')
 }
 
 /**
@@ -81,7 +81,7 @@ export const applyOutOfReach = async (tx: Tx, held: Held, work: ProvisionWork, w
     .execute()
   const isUnknown = fresh.attempt?.outcome === 'open' && fresh.attempt.called_at !== null
   if (!isUnknown || fresh.wanted.kind !== 'ended' || fresh.lease === null || !isLive(fresh.lease.state)) return
-  const error = `its time was over before anybody could look up what its create made: ${why}`
+  const error = `the lease expired before the result of its create could be looked up: ${why}`
   await failLease(tx, fresh, 'lease_expired', error)
   await tx.db.updateTable('leases').set({ may_exist: 1 }).where('id', '=', fresh.lease.id).execute()
 }

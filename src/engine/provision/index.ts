@@ -17,7 +17,7 @@ import { attemptFacts } from '../facts.ts'
 import { isFleetUpkeep, tendFleetBox } from '../fleet/upkeep.ts'
 import { wakeFleet } from '../fleet/wake.ts'
 import { stillStands, type Held, type PipelineSpec } from '../pipeline.ts'
-import { graceAfterCoordinatorSeconds } from '../rearm.ts'
+import { backstopSeconds } from '../rearm.ts'
 import { createReach, type Reach, type Unreached } from '../reach.ts'
 import { applyOutOfReach, closeUnmade, giveUp, openNextAttempt } from './end.ts'
 import { applyCreated, applyRejected, applyThrottled, applyUncertain, beginCall } from './call.ts'
@@ -60,7 +60,7 @@ const requestOf = (context: EngineContext, work: ProvisionWork, attempt: Attempt
           )
         : {},
     secretEnvironment: lease && !fleet ? { LEASEHOLD_LEASE_TOKEN: leaseToken(context.installation.secret, lease.id) } : {},
-    maximumLifetimeSeconds: Math.max(1, Math.ceil(lifetimeMs(lease, now) / 1000)) + graceAfterCoordinatorSeconds,
+    maximumLifetimeSeconds: Math.max(1, Math.ceil(lifetimeMs(lease, now) / 1000)) + backstopSeconds(providerOf(context, instance.provider)),
     config: work.config,
   }
 }
@@ -94,7 +94,7 @@ const callCreate = async (
         () => {},
       )
       .catch((failure: unknown) =>
-        context.log.error({ instance: instance.id, error: errorText(failure) }, 'a late answer could not be recorded'),
+        context.log.error({ instance: instance.id, error: errorText(failure) }, 'could not record a late create response'),
       )
     return { kind: 'uncertain', message: errorText(error), resource: null }
   }
@@ -102,7 +102,7 @@ const callCreate = async (
 
 const lookUp = async (provider: Provider, work: ProvisionWork, held: Held): Promise<FindOutcome> => {
   try {
-    return await withDeadline('looking the attempt up', provider.callDeadlineSeconds * 1000, held.signal, (signal) =>
+    return await withDeadline('looking up the create attempt', provider.callDeadlineSeconds * 1000, held.signal, (signal) =>
       provider.find(work.instance.ref, work.config, { signal }),
     )
   } catch (error) {
@@ -165,8 +165,8 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
 
   const find = async (held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
     if (!work.attempt) return
-    const caller = work.attempt.called_by
-    const asked = { callerDead: caller !== null && (await store.read((session) => isKnownDead(session, caller))), at: await store.now() }
+    const caller = provider.createEndsWithCaller ? work.attempt.called_by : null
+    const asked = { callEnded: caller !== null && (await store.read((session) => isKnownDead(session, caller))), at: await store.now() }
     const found = await lookUp(provider, work, held)
     const unclear = found.kind === 'incomplete' ? found : null
     const verdict = judgeLookUp(found.found ?? [], work.attempt.token, work.instance.ref, context.installation.installation_id)
@@ -206,7 +206,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     const as = operation === 'create' ? 'now' : 'remembered'
     const unreached = upkeep || operation !== undefined ? await reached(held, work, provider, as) : null
     if (unreached !== null) {
-      context.log.debug({ instance: work.instance.id, why: unreached.why }, 'an instance is out of reach')
+      context.log.debug({ instance: work.instance.id, why: unreached.why }, 'the account of an instance is unreachable')
       await store.write((tx) => applyOutOfReach(tx, held, work, unreached.why))
       if (work.lease) signals.changed(work.lease.id)
       return
@@ -234,7 +234,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
         await store.write((tx) => openNextAttempt(tx, held, work))
         break
       case 'give-up':
-        await store.write((tx) => giveUp(tx, held, work, 'create_interrupted', 'the create was interrupted, and nothing of it exists'))
+        await store.write((tx) => giveUp(tx, held, work, 'create_interrupted', 'the create was interrupted, and no resource was created'))
         break
       default:
         step satisfies never

@@ -33,7 +33,7 @@ const reportUnreadable = (tx: Tx, { instance, attempt }: ProvisionWork, unreadab
     project: instance.project,
     scope: attempt?.scope ?? null,
     target: instanceTarget(instance),
-    message: `the answer to attempt ${attempt?.number} of ${instance.name} was lost, and whether it made anything can't be said: the tags of ${unreadable.join(', ')} can not be read. Let its tags be read again, or end it by hand if it is nobody's; it is looked at again every ${unclearRetryMs / 1000} s`,
+    message: `the response to attempt ${attempt?.number} of ${instance.name} was lost, and its result is unknown because the tags of ${unreadable.join(', ')} cannot be read. Restore access to the tags, or delete the resource manually if it is unused. The lookup is retried every ${unclearRetryMs / 1000} s`,
     evidence: { ref: instance.ref, attempt: attempt?.id ?? null, unreadable },
   })
 
@@ -70,7 +70,7 @@ export const applyContradiction = async (tx: Tx, held: Held, work: ProvisionWork
 export interface Asked {
   /** ms */
   at: number
-  callerDead: boolean
+  callEnded: boolean
 }
 
 export const applyNotFound = async (tx: Tx, held: Held, work: ProvisionWork, provider: Provider, asked: Asked): Promise<void> => {
@@ -80,7 +80,7 @@ export const applyNotFound = async (tx: Tx, held: Held, work: ProvisionWork, pro
   await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
   const sighted = { ...fresh.attempt, absent_since: fresh.attempt.absent_since ?? tx.now, absent_count: fresh.attempt.absent_count + 1 }
   const facts = { absentSince: sighted.absent_since, absentCount: sighted.absent_count, deadlineAt: sighted.deadline_at }
-  const provesAt = (at: number): boolean => provedAbsent(facts, provider.visibilitySeconds, asked.callerDead, at)
+  const provesAt = (at: number): boolean => provedAbsent(facts, provider.visibilitySeconds, asked.callEnded, at)
   const absent = provesAt(asked.at)
   await updateAttempt(tx, fresh.attempt.id, {
     absent_since: sighted.absent_since,
@@ -123,8 +123,8 @@ export const applyFound = async (tx: Tx, held: Held, work: ProvisionWork, found:
     .where('id', '=', instance.id)
     .execute()
   const error = adoptable
-    ? 'the create was interrupted before its answer, and nobody can learn of the box'
-    : 'the box was found, but it was not whole'
+    ? 'the create was interrupted before its response, and the client has no idempotency key to find the box with'
+    : 'the box was found, but it was incomplete'
   await failLease(tx, fresh, 'create_interrupted', error)
   await openRemovals(tx, [{ instance, lease, attempt, cause: 'create-interrupted' }])
 }

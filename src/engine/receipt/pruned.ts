@@ -119,5 +119,6 @@ export const prunedReceipt = async (session: Session, removal: PruneRemoval): Pr
     goneAt: state === 'gone' ? isoOrNull(removal.endedAt) : null,
     open: removal.endedAt === null ? [body.why] : [],
     missing,
+    absences: [],
   }
 }

@@ -1,6 +1,7 @@
 /** One removal in a receipt. */
 import { counted } from '../../lib/counted.ts'
 import { redact } from '../../lib/redact.ts'
+import { unknownCause } from '../../model/removal/missing-member.ts'
 import { proofTexts } from '../../model/sweep/ownership.ts'
 import type { FoundEvidence, PlanApproval, RemovalEvidence } from '../../model/removal/evidence.ts'
 import { verdictReasons, type ReasonOf } from '../../model/sweep/verdict-reasons.ts'
@@ -46,6 +47,7 @@ const causes: Record<Exclude<RemovalCause, ReasonOf<'orphan'>>, string> = {
   cancelled: 'creation was cancelled',
   'create-interrupted': 'creation was interrupted, and the client could no longer receive the result',
   leftover: 'an earlier create attempt left the resource behind',
+  vanished: 'the machine vanished during its lease',
   admin: 'an administrator released the lease',
   'wipe-failed': 'the wipe after its last lease could not be verified',
   'fleet-died': 'the box died while idle in its fleet',
@@ -223,6 +225,13 @@ const subjectsOf = (
   return left.length === 0 ? all : { about: left, byOthers: [] }
 }
 
+const absencesOf = (removal: RemovalRow, calls: readonly ReceiptCallView[], proofs: readonly ReceiptProofView[]): string[] => [
+  ...proofs
+    .filter(({ resource }) => !calls.some((call) => takenOn(call) && isSame(call.resource, resource)))
+    .map(({ resource, proof }) => `${resource.kind} ${resource.nativeID}: ${proof}`),
+  ...(baselineOf(removal)?.absentKinds ?? []).map((kind) => `${kind}: the group had none when the removal began; ${unknownCause}`),
+]
+
 const summaryOf = (
   removal: RemovalRow,
   verdict: ReceiptVerdict,
@@ -231,7 +240,7 @@ const summaryOf = (
   proofs: readonly ReceiptProofView[],
 ): string => {
   const proof = proofs.at(-1)
-  const proved = proof ? `deletion verified at ${proof.at}: ${proof.proof}` : `deletion verified at ${isoOrNull(removal.gone_at)}`
+  const proved = proof ? `absence verified at ${proof.at}: ${proof.proof}` : `absence verified at ${isoOrNull(removal.gone_at)}`
   const asked = `${counted(calls.length, 'call')}, the first at ${calls[0]?.at}`
   switch (verdict) {
     case 'deleted':
@@ -289,7 +298,7 @@ export const receiptOf = (told: Told): ReceiptRemovalView => {
   const { about, byOthers } = subjectsOf(removal, verdict, resources, calls)
   const namesOf = (some: readonly ReceiptResourceView[]): string => some.map((one) => `${one.kind} ${keyOf(removal, one)}`).join(', ')
   const what = resources.length === 0 ? `the box of ${removal.name}` : namesOf(about)
-  const others = byOthers.length === 0 ? '' : `; not deleted by Leasehold: ${namesOf(byOthers)}`
+  const others = byOthers.length === 0 ? '' : `; no confirmed delete call for ${namesOf(byOthers)}`
   return {
     removalID: removal.id,
     state: removal.state,
@@ -320,5 +329,6 @@ export const receiptOf = (told: Told): ReceiptRemovalView => {
     goneAt: isoOrNull(removal.gone_at),
     open: openPoints(told, calls, proofs),
     missing,
+    absences: absencesOf(removal, calls, proofs),
   }
 }

@@ -359,7 +359,7 @@ export const applyFailed = async (tx: Tx, { held, work, error, contradiction }: 
       project: work.removal.project,
       scope: work.removal.scope,
       target: { type: 'instance', id: work.removal.instance_id, name: work.removal.name },
-      message: `its removal has not come to an end since ${new Date(firstFailedAt).toISOString()}: ${error}`,
+      message: `the removal has been failing since ${new Date(firstFailedAt).toISOString()}: ${error}`,
       evidence: { ref: work.removal.ref, removal: work.removal.id },
     })
   if (contradiction === null) return

@@ -9,22 +9,25 @@ import type { Baseline } from '../../model/removal/group.ts'
 import { memberNames, wholeKey } from '../../model/removal/member-key.ts'
 import { goneBefore } from '../../model/removal/gone-before.ts'
 import { isUntagged, maybeInternal, whyNotInternal } from '../../model/removal/internal-member.ts'
-import { isFound, preflight, resourceKey } from '../../model/removal/index.ts'
+import { isFound, preflight, removalKind, resourceKey } from '../../model/removal/index.ts'
+import { unknownCause } from '../../model/removal/missing-member.ts'
 import { isLapsed, missingText, type MissingMember } from '../../model/removal/stopped.ts'
 import { inOrder, oneMember, shapeOf, type Shape, type ShapeMember } from '../../model/removal/topology.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { removalsOfAttempt } from '../../store/removals.ts'
+import { removalsOfAttempt, type RemovalRow } from '../../store/removals.ts'
+import type { Tx } from '../../store/store.ts'
 import type { Held } from '../pipeline.ts'
+import { announceDiskWait, causeOf, policyOf, withCause } from './absence.ts'
 import { applyHeld, type Proved } from './apply.ts'
 import { inspectGroup } from './calls.ts'
 import { applyDropped } from './giveup.ts'
 import { allAbsent, protectionOf, readAll, unseenUntil, type Reads } from './group.ts'
 import { namesOf, type RemovalWork } from './load.ts'
-import { applyBound } from './members.ts'
+import { applyBound, type Binding } from './members.ts'
 import { needsPerson } from './stop.ts'
 import type { RemovalTools } from './tools.ts'
 import { applyUnseen, tooYoungUntil } from './young.ts'
-import { acknowledgedOf, identitiesOf, plannedOf, progressOf } from './row.ts'
+import { acknowledgedOf, identitiesOf, isRecordedMachine, plannedOf, progressOf } from './row.ts'
 
 /** Has what is taken back more than one member, as far as is known before anything is read? */
 export const isGroup = (work: RemovalWork, provider: Provider): boolean =>
@@ -48,8 +51,9 @@ const keysOf = (members: readonly Member[]): Set<string> => new Set(members.map(
 /** What carried no tags got here as the owner's own, and in no other way. */
 const isInternal = ({ found }: Member): boolean => isUntagged(found)
 
-const baselineOf = (members: readonly Member[], before: readonly ResourceIdentity[]): Baseline => {
-  const nameOf = memberNames([...before, ...members.map(({ found }) => found.resource)])
+/** @param gone all members that are already gone; `before` are those among them that earlier removals verified */
+const baselineOf = (members: readonly Member[], before: readonly ResourceIdentity[], gone: readonly ResourceIdentity[]): Baseline => {
+  const nameOf = memberNames([...gone, ...members.map(({ found }) => found.resource)])
   return {
     boundAt: 0,
     ...(before.length === 0 ? {} : { before: before.map(nameOf) }),
@@ -74,7 +78,7 @@ const notOurs = async (
   const maker = adoptedFrom(attempt)
   const installation = maker ?? tools.installation
   // Another account has the same ids (leases R75).
-  if (found.resource.scope !== removal.scope) return `it is of account ${found.resource.scope}, and the removal of ${removal.scope}`
+  if (found.resource.scope !== removal.scope) return `it is in account ${found.resource.scope}, but the removal is for ${removal.scope}`
   const verdict = preflight(
     { resource: found.resource, ref: removal.ref, installation, attemptToken: attempt.token },
     found,
@@ -84,7 +88,7 @@ const notOurs = async (
   const forged = maker === null ? await tools.context.keyring.whyNotOurs(found, attempt.mac_key) : null
   if (forged !== null) return forged
   if (known.has(wholeKey(found.resource)) || found.fixedAttemptToken === attempt.token) return null
-  return 'nothing that was fixed at its creation says that its attempt made it'
+  return 'no immutable attribute links it to the create attempt'
 }
 
 type Seen = { kind: 'all'; members: Member[] } | { kind: 'failed'; error: string; contradiction: string | null }
@@ -100,14 +104,14 @@ const lookAt = async (tools: RemovalTools, held: Held, work: RemovalWork, provid
     held.signal,
   )
   if (inspected?.kind === 'incomplete')
-    return { kind: 'failed', error: `its group could not be read: ${inspected.why}`, contradiction: null }
+    return { kind: 'failed', error: `could not read the resource group: ${inspected.why}`, contradiction: null }
   const members = (inspected?.members ?? present).map(memberOf)
   const shown = keysOf(members)
   const lost = present.find(({ resource }) => !shown.has(wholeKey(resource)))
   if (lost)
     return {
       kind: 'failed',
-      error: `${lost.resource.kind} ${lost.resource.nativeId} was read, and its group does not show it`,
+      error: `${lost.resource.kind} ${lost.resource.nativeId} exists but is missing from its group`,
       contradiction: null,
     }
   const own = new Set(known.map((one) => wholeKey(one.identity)))
@@ -122,21 +126,21 @@ const lookAt = async (tools: RemovalTools, held: Held, work: RemovalWork, provid
     const { kind, nativeId, location } = found.resource
     return {
       kind: 'failed',
-      error: `${kind} ${nativeId} of its group: ${why}`,
+      error: `group member ${kind} ${nativeId}: ${why}`,
       contradiction: resourceKey(work.removal.provider, location, nativeId),
     }
   }
   return { kind: 'all', members }
 }
 
-/** Since the listing something came or went: sweeps judge it afresh. Null: it is exactly what was judged. */
-const differsFromPlan = (planned: readonly ResourceIdentity[], members: readonly Member[]): string | null => {
+/** How the group differs from the one that the sweep planned to delete; null if it does not. */
+const differsFromPlan = (planned: readonly ResourceIdentity[], members: readonly Member[], mayLack: boolean): string | null => {
   const then = new Set(planned.map(wholeKey))
   const now = keysOf(members)
   const added = members.find(({ found }) => !then.has(wholeKey(found.resource)))
-  if (added) return `${added.kind} ${added.nativeId} has come to its group`
-  const lost = planned.find((one) => !now.has(wholeKey(one)))
-  return lost ? `${lost.kind} ${lost.nativeId} of its group is gone` : null
+  if (added) return `${added.kind} ${added.nativeId} was added to the group`
+  const lost = mayLack ? undefined : planned.find((one) => !now.has(wholeKey(one)))
+  return lost ? `group member ${lost.kind} ${lost.nativeId} is gone` : null
 }
 
 /** Does its provider show nothing of its group either? Where it knows no groups, what was read is all there is. */
@@ -170,8 +174,23 @@ const before = async (tools: RemovalTools, { removal }: RemovalWork, members: re
   return goneBefore(earlier).filter((one) => !there.has(wholeKey(one)))
 }
 
+interface Absence extends Proved {
+  cause: string | null
+}
+
+/** The known members that are gone, each with its cause in the proof. */
+const absencesIn = async (tools: RemovalTools, work: RemovalWork, provider: Provider, reads: Reads): Promise<Absence[]> => {
+  const absences: Absence[] = []
+  for (const { identity, judged } of reads.values()) {
+    if (judged.kind !== 'absent') continue
+    const cause = await causeOf(tools.context.store, work, provider, identity, judged)
+    absences.push({ work, identity, proof: withCause(judged.proof, cause), cause })
+  }
+  return absences
+}
+
 type Decision =
-  | { kind: 'bind'; members: Member[]; before: ResourceIdentity[]; absent: Proved[] }
+  | { kind: 'bind'; members: Member[]; before: ResourceIdentity[]; absent: Absence[]; absentKinds: string[] }
   /** It is not bound now, and this gives the row back. */
   | { kind: 'settle'; by: () => Promise<void> }
 
@@ -209,41 +228,43 @@ const decide = async (
   const reads = await readAll(tools, work, provider, known, held.signal)
   const stopped = stoppedByReads(tools, held, work, reads)
   if (stopped !== null) return stopped
-  // Also its companions may not be seen until then.
+  // Companions may be invisible for as long as the machine.
   const young = (await tooYoungUntil(store, work, provider)) !== null
   const seen = await lookAt(tools, held, work, provider, reads)
   if (seen.kind === 'failed') return settleBy(() => tools.failed({ held, work, ...seen }))
   const { members } = seen
   if (members.length === 0 && young && isGroup(work, provider)) {
-    const error = 'nothing of its group is shown, and it is too young for that to prove anything'
+    const error = 'no member of the group is visible, but it is too new for that to prove absence'
     return settleBy(() => tools.failed({ held, work, error, contradiction: null }))
   }
+  const shown = keysOf(members)
+  const absent = (await absencesIn(tools, work, provider, reads)).filter(({ identity }) => !shown.has(wholeKey(identity)))
   if (members.length === 0)
     return settleBy(async () => {
-      // Nothing of it is there, and nothing was called: its absence is all that there is to record (leases R90).
+      // Nothing is left to delete, so only the absences are recorded.
       const empty = allAbsent(held, work, reads)
-      if (empty) await tools.finish(empty)
+      if (empty) await tools.finish({ ...empty, all: absent, proof: absent.at(-1)?.proof ?? empty.proof })
       tools.settle(work)
     })
   const drop = (why: string): Decision => settleBy(() => store.write((tx) => applyDropped(tx, held, work, why)))
-  const differs = found ? differsFromPlan(known, members) : null
+  const continues = policyOf(work) === 'continue'
+  const differs = found ? differsFromPlan(known, members, continues) : null
   if (differs !== null) return drop(differs)
 
   const earlier = await before(tools, work, members)
   const there = members.map(({ found }) => found.resource)
   const said = acknowledgedOf(work.removal).filter((one) => !isLapsed(one, there))
-  const gone = [...said, ...earlier].map(({ kind, nativeId }) => ({ kind, nativeId }))
   const topology = provider.topology?.(work.config)
+  const accounted = [...said, ...earlier, ...(continues ? absent.map(({ identity }) => identity) : [])]
+  // A young group may still gain companions, so it is not bound as incomplete.
+  const lacks = (kind: string): boolean => ![...members, ...accounted].some((one) => one.kind === kind)
+  const absentKinds = continues && !young ? (topology?.companions.filter(lacks) ?? []) : []
+  const gone = [...accounted.map(({ kind, nativeId }) => ({ kind, nativeId })), ...absentKinds.map((kind) => ({ kind, nativeId: null }))]
   const shape: Shape<Member> =
     topology === undefined ? { kind: 'exact', members } : shapeOf(topology, members, { entrance: found ? 'found' : 'ended', gone })
   const missing = missingOf(work, provider, members, shape, reads).filter((one) => !gone.some((other) => other.kind === one.kind))
-  if (shape.kind === 'exact' && missing.length === 0) {
-    const absent = [...reads.values()].flatMap(({ identity, judged }) =>
-      judged.kind === 'absent' ? [{ work, identity, proof: judged.proof }] : [],
-    )
-    return { kind: 'bind', members: shape.members, before: earlier, absent }
-  }
-  const why = shape.kind === 'exact' ? `its group is incomplete: ${missing.map(missingText).join(', ')} is gone` : shape.why
+  if (shape.kind === 'exact' && missing.length === 0) return { kind: 'bind', members: shape.members, before: earlier, absent, absentKinds }
+  const why = shape.kind === 'exact' ? `the group is incomplete: ${missing.map(missingText).join(', ')} is gone` : shape.why
   if (found) return drop(why)
   if (shape.kind === 'refused' || shape.kind === 'blocked') return settleBy(() => store.write((tx) => needsPerson(tx, held, work, why)))
   if (young) return settleBy(() => tools.failed({ held, work, error: why, contradiction: null }))
@@ -255,7 +276,37 @@ const decide = async (
   )
 }
 
-/** @returns the removal as it is bound now; undefined: it is settled otherwise, and the row is given back */
+/** Under `continue`, absent members are bound too, so that a lone survivor is still compared with a baseline before it is deleted. */
+const bindingOf = (work: RemovalWork, decision: Decision & { kind: 'bind' }): Binding => {
+  const { members, before: earlier, absent, absentKinds } = decision
+  const missing = policyOf(work) === 'continue' ? absent.map(({ identity }) => identity) : []
+  const gone = [...new Map([...earlier, ...missing].map((one) => [wholeKey(one), one])).values()]
+  const baseline = { ...baselineOf(members, earlier, gone), ...(absentKinds.length === 0 ? {} : { absentKinds }) }
+  return { members: members.map(({ found }) => found.resource), before: gone, baseline, absent }
+}
+
+/** Someone may have deleted a leased machine to rescue its disks, so they wait one grace period unless the cause is known. */
+const applyBinding = async (
+  tx: Tx,
+  { context }: RemovalTools,
+  held: Held,
+  work: RemovalWork,
+  diskKinds: readonly string[],
+  decision: Decision & { kind: 'bind' },
+): Promise<RemovalRow | undefined> => {
+  const { removal, attempt } = work
+  const binding = bindingOf(work, decision)
+  const machine = decision.absent.find(({ identity }) => isRecordedMachine(attempt, identity))
+  const wasLeased = removalKind({ cause: removal.cause, leaseId: removal.lease_id }) === 'ordered'
+  if (machine === undefined || !wasLeased || policyOf(work) === 'stop') return applyBound(tx, held, work, binding)
+  const disks = machine.cause === unknownCause ? binding.members.filter(({ kind }) => diskKinds.includes(kind)) : []
+  const disksUntil = disks.length === 0 ? null : tx.now + context.sweepSettings(removal.provider).graceMs.value
+  const bound = await applyBound(tx, held, work, { ...binding, baseline: { ...binding.baseline, vanished: { disksUntil } } })
+  if (bound && disksUntil !== null) await announceDiskWait(tx, { ...work, removal: bound }, disks, disksUntil)
+  return bound
+}
+
+/** @returns the removal once it is bound; undefined if this step ended otherwise and released the row */
 export const bindGroup = async (
   tools: RemovalTools,
   held: Held,
@@ -268,11 +319,8 @@ export const bindGroup = async (
     await decision.by()
     return undefined
   }
-  const members = decision.members.map((one) => one.found.resource)
-  const baseline = baselineOf(decision.members, decision.before)
-  const bound = await tools.context.store.write((tx) =>
-    applyBound(tx, held, work, { members, before: decision.before, baseline, absent: decision.absent }),
-  )
-  // By all its names from here on: a hold on any of them stops it in this very pass.
+  const diskKinds = provider.topology?.(work.config).disks ?? []
+  const bound = await tools.context.store.write((tx) => applyBinding(tx, tools, held, work, diskKinds, decision))
+  // From here on, a hold on any member stops the removal, including in this pass.
   return bound && { ...work, removal: bound, target: { ...work.target, resourceKeys: namesOf(bound, work.attempt) } }
 }

@@ -1,6 +1,6 @@
 /** What enters at the removal: whose it is, why it goes, and what that stands on. */
 import type { FleetRemovalCause } from '../../model/fleet.ts'
-import type { DirectEvidence, FoundEvidence, RemovalEvidence } from '../../model/removal/evidence.ts'
+import type { DirectEvidence, FoundEvidence, RemovalEvidence, VanishedEvidence } from '../../model/removal/evidence.ts'
 import type { ReasonOf } from '../../model/sweep/verdict-reasons.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
@@ -15,6 +15,7 @@ export type RemovalCause =
   | 'cancelled'
   | 'create-interrupted'
   | 'leftover'
+  | 'vanished'
   | 'admin'
   | 'wipe-failed'
   | 'fleet-died'
@@ -34,8 +35,14 @@ export interface Ended {
   found?: FoundEvidence
   /** What `cleanup` stood on. */
   direct?: DirectEvidence
+  vanished?: VanishedEvidence
 }
 
 /** Kept with the removal, for its receipt. */
-export const evidenceOf = ({ actor, found, direct }: Pick<Ended, 'actor' | 'found' | 'direct'>): string =>
-  JSON.stringify({ orderedBy: actor ?? systemActor, ...(found ? { found } : {}), ...(direct ? { direct } : {}) } satisfies RemovalEvidence)
+export const evidenceOf = ({ actor, found, direct, vanished }: Pick<Ended, 'actor' | 'found' | 'direct' | 'vanished'>): string =>
+  JSON.stringify({
+    orderedBy: actor ?? systemActor,
+    ...(found ? { found } : {}),
+    ...(direct ? { direct } : {}),
+    ...(vanished ? { vanished } : {}),
+  } satisfies RemovalEvidence)

@@ -23,7 +23,7 @@ import { byHand } from './left.ts'
 import { leftOf, leftText, stoppedOf, unlistedOf } from './row.ts'
 
 /** orphans R90: not a word of failure, because nothing failed. */
-export const notProvedYet = 'the provider accepted the removal, and its absence is not proved yet'
+export const notProvedYet = 'the provider accepted the removal, but the deletion is not verified yet'
 
 export interface GiveUp {
   held: Held
@@ -79,7 +79,7 @@ export const seenOf = (removal: RemovalWork['removal'], seen: Seen | null): { st
 const how = (work: RemovalWork, provider: Provider | undefined, left: readonly ResourceIdentity[]): string =>
   left.length > 0
     ? byHand(left, provider, work.config)
-    : `what carries ref ${work.removal.ref} in ${work.removal.location} of ${work.removal.scope}`
+    : `resources with ref ${work.removal.ref} in ${work.removal.location} of ${work.removal.scope}`
 
 /** The event goes by; that a person is needed stands until its absence is proved. */
 const reportManual = async (
@@ -168,7 +168,7 @@ export const applyLook = async (
     (one) => one.code === 'removal-needs-person' && one.state === 'open',
   )
   if (!standing) return
-  const message = `Instance ${removal.name} (${removal.instance_id}) was given up: ${removal.error ?? 'no reason recorded'}. Still to be terminated manually: ${how(work, provider, left)}`
+  const message = `Retries for instance ${removal.name} (${removal.instance_id}) are exhausted: ${removal.error ?? 'no reason recorded'}. Still to be terminated manually: ${how(work, provider, left)}`
   await reportManual(tx, work, message, removal.error, left)
 }
 
@@ -193,7 +193,7 @@ export const applyDropped = async (tx: Tx, held: Held, work: RemovalWork, why: s
     project: removal.project,
     scope: removal.scope,
     target: { type: 'instance', id: removal.instance_id, name: removal.name },
-    message: `its removal was dropped (${why}), and no sweep can see ${unlisted.map(leftText).join(', ')}, which carries no tags`,
+    message: `the removal was dropped (${why}), and no sweep can find ${unlisted.map(leftText).join(', ')}, which has no tags`,
     evidence: { ref: removal.ref, removal: removal.id, attempt: work.attempt.id, error: why },
   })
 }

@@ -2,7 +2,7 @@
  * One step of a removal of several members: a fresh read of every survivor, a judgement, and then at most one of these: an explained absence is appended to
  * the progress, the next member is called, or the end is recorded (leases R78-R84). Nothing is called in a pass that appended something.
  */
-import { cascadesNow, judgeGroup, type BoundMember, type GroupFacts } from '../../model/removal/group.ts'
+import { cascadesNow, judgeGroup, named, type BoundMember, type GroupFacts } from '../../model/removal/group.ts'
 import { isFound, resourceKey } from '../../model/removal/index.ts'
 import { wholeKey } from '../../model/removal/member-key.ts'
 import { isMissing, missingText, type MissingMember } from '../../model/removal/stopped.ts'
@@ -10,6 +10,7 @@ import type { Contradiction, FoundResource, Provider, ResourceIdentity } from '.
 import { answeredMembers } from '../../store/audit.ts'
 import { stillHeld } from '../../store/due.ts'
 import type { RemovalRow } from '../../store/removals.ts'
+import { applyDiskWait, causeOf, policyOf, withCause } from './absence.ts'
 import { applyHeld, applyPoll } from './apply.ts'
 import { applyDropped } from './giveup.ts'
 import type { Gone } from './gone.ts'
@@ -20,7 +21,7 @@ import { applyCascades, applyProgress, currentMember } from './members.ts'
 import { needsPerson } from './stop.ts'
 import { applyUnseen, readJudged } from './young.ts'
 import type { RemovalTools } from './tools.ts'
-import { acknowledgedOf, boundMembers, identitiesOf, namesIn, progressOf } from './row.ts'
+import { acknowledgedOf, baselineOf, boundMembers, identitiesOf, isRecordedMachine, machineVanished, namesIn, progressOf } from './row.ts'
 import type { Held } from '../pipeline.ts'
 
 /** By `wholeKey`. */
@@ -100,6 +101,7 @@ const factsOf = async (tools: RemovalTools, work: RemovalWork, reads: Reads): Pr
       ),
     ),
     reads: new Map([...reads.values()].map(({ identity, judged }) => [nameOf(identity), memberRead(judged)])),
+    onMissingMember: policyOf(work),
   }
 }
 
@@ -113,9 +115,12 @@ const clear = async (tools: RemovalTools, held: Held, work: RemovalWork, provide
     if (judged.kind === 'unseen') return store.write((tx) => applyUnseen(tx, held, work, judged.until))
     if (judged.kind === 'failed')
       return tools.failed({ held, work, error: `${identity.kind} ${identity.nativeId}: ${judged.error}`, contradiction: null })
-    log.warn({ removal: work.removal.id, member: identity.nativeId }, 'proved gone before, and it is read again: nothing is cleared')
+    log.warn(
+      { removal: work.removal.id, member: identity.nativeId },
+      'a resource that was verified gone has reappeared; the removal stays open',
+    )
     await store.write(async (tx) => (await stillHeld(tx, 'removals', [held])).size > 0 && lapse(tx, work, [identity]))
-    const error = `${identity.kind} ${identity.nativeId} was proved gone, and is there again: nothing is called gone`
+    const error = `${identity.kind} ${identity.nativeId} was verified gone and has reappeared, so the removal stays open`
     return tools.failed({ held, work, error, contradiction: resourceKey(work.removal.provider, identity.location, identity.nativeId) })
   }
   const whole = allAbsent(held, work, reads)
@@ -131,13 +136,20 @@ export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWo
   const { removal } = work
   const progress = new Set(progressOf(removal))
   const nameOf = namesIn(removal)
-  const survivors = identitiesOf(removal).filter((one) => !progress.has(nameOf(one)))
-  const reads = await readAll(tools, work, provider, survivors, held.signal)
+  // A vanished machine is read again before every step, in case it reappears.
+  const isWatched = (one: ResourceIdentity): boolean => isRecordedMachine(work.attempt, one) && machineVanished(removal)
+  const wanted = identitiesOf(removal).filter((one) => !progress.has(nameOf(one)) || isWatched(one))
+  const reads = await readAll(tools, work, provider, wanted, held.signal)
+  for (const { identity, judged } of reads.values())
+    if (judged.kind === 'failed' && isWatched(identity)) {
+      const contradiction = judged.contradiction ? resourceKey(removal.provider, identity.location, identity.nativeId) : null
+      return tools.failed({ held, work, error: `${named(identity)}: ${judged.error}`, contradiction })
+    }
   const unseen = unseenUntil(reads)
   if (unseen !== null) return store.write((tx) => applyUnseen(tx, held, work, unseen))
   const facts = await factsOf(tools, work, reads)
   const cascades = cascadesNow(facts)
-  // Written before anything else is called, and judged by from here on.
+  // Record a cascade that no longer applies before any further call.
   if (cascades.size > 0) {
     await store.write((tx) => applyCascades(tx, held, removal, cascades))
     context.signals.wake('remove')
@@ -149,7 +161,7 @@ export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWo
     if (!one) throw new Error(`removal ${removal.id} has no member ${wholeKey(member)}`)
     return one
   }
-  // A label that protects is waited for, as everywhere; any other change is judged afresh.
+  // A protecting label holds the removal; any other change is evaluated below.
   const by = verdict.kind === 'changed' || verdict.kind === 'next' ? protectionOf(reads) : null
   if (by !== null) return store.write((tx) => applyHeld(tx, held, work, by))
   switch (verdict.kind) {
@@ -158,9 +170,13 @@ export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWo
     case 'lapsed':
       await store.write((tx) => applyLapsed(tx, held, work, verdict.members))
       return context.signals.wake('remove')
-    case 'append': {
-      const { identity } = of(verdict.member)
-      await store.write((tx) => applyProgress(tx, { held, work, identity, proof: verdict.proof }))
+    case 'append':
+    case 'missing': {
+      const { identity, judged } = of(verdict.member)
+      if (judged.kind !== 'absent') throw new Error(`removal ${removal.id}: ${identity.nativeId} was not read as absent`)
+      const proof =
+        verdict.kind === 'append' ? verdict.proof : withCause(judged.proof, await causeOf(store, work, provider, identity, judged))
+      await store.write((tx) => applyProgress(tx, { held, work, identity, proof }))
       context.signals.wake('remove')
       return tools.settle(work)
     }
@@ -172,19 +188,25 @@ export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWo
     case 'changed': {
       if (isFound(removal.cause)) return store.write((tx) => applyDropped(tx, held, work, verdict.why))
       const { location, nativeId } = verdict.member
-      const error = `it is not what was bound: ${verdict.why}`
+      const error = `the group changed after the removal began: ${verdict.why}`
       return tools.failed({ held, work, error, contradiction: resourceKey(removal.provider, location, nativeId) })
     }
     case 'unexplained': {
       const missing = verdict.members.map(missingOf)
-      const error = `${missing.map(missingText).join(', ')} of its group ${missing.length === 1 ? 'is' : 'are'} gone, and nothing of ours explains it: the rest is not touched`
+      const error = `${missing.map(missingText).join(', ')} of the group ${missing.length === 1 ? 'is' : 'are'} gone without a confirmed delete call, so the other members are not deleted`
       return store.write((tx) => needsPerson(tx, held, work, error, { code: 'unexplained-absence', missing }))
     }
     case 'next': {
       const { identity, judged } = of(verdict.member)
       if (judged.kind !== 'present') throw new Error(`removal ${removal.id}: ${identity.nativeId} was not read`)
+      const isDisk = provider.topology?.(work.config).disks?.includes(identity.kind) === true
+      const until = (isDisk ? baselineOf(removal)?.vanished?.disksUntil : null) ?? null
+      if (until !== null && until > (await store.now())) {
+        await store.write((tx) => applyDiskWait(tx, held, work, identity, until))
+        return tools.settle(work)
+      }
       const answer = await tools.take(held, work, provider, identity, judged, undefined, alongWith(reads, judged.found))
-      // Read once more by the next pass, which asks for no second call while it goes.
+      // The next pass verifies the deletion without sending a second call.
       if (answer?.kind === 'gone') {
         await store.write((tx) => applyPoll(tx, held, work, 0))
         context.signals.wake('remove')

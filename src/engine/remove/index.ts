@@ -19,6 +19,7 @@ import type { EngineContext } from '../context.ts'
 import { batch, type Held, type PipelineSpec } from '../pipeline.ts'
 import { outOfReachMs, type Unreached } from '../reach.ts'
 import { rearm } from '../rearm.ts'
+import { causeOf, withCause } from './absence.ts'
 import { applyHeld, applyPoll, applyPutOff } from './apply.ts'
 import { bindGroup, isGroup, nothingLeftOf } from './bind.ts'
 import { applyDropped, applyLook, kindOf } from './giveup.ts'
@@ -30,7 +31,7 @@ import { createTools, stoppedByMode } from './tools.ts'
 import { seeLeft } from './left.ts'
 import { applyUnseen, readJudged, tooYoungUntil } from './young.ts'
 import { applyReached, applyUnreached } from './unreached.ts'
-import { identitiesOf, plannedOf, stoppedOf } from './row.ts'
+import { identitiesOf, machineVanished, plannedOf, stoppedOf } from './row.ts'
 
 /** Another replica, or this one after an upgrade, may be able to read it by then. */
 const unreadableAgainMs = 60_000
@@ -60,7 +61,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     if (recorded) return recorded
     const unseen = await tooYoungUntil(store, work, provider)
     try {
-      const found = await withDeadline('looking the attempt up', provider.callDeadlineSeconds * 1000, signal, (inner) =>
+      const found = await withDeadline('looking up the create attempt', provider.callDeadlineSeconds * 1000, signal, (inner) =>
         provider.find(work.removal.ref, work.config, { signal: inner }),
       )
       if (found.kind === 'incomplete') return { error: found.why, final: false }
@@ -70,7 +71,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
       const verdict = judgeLookUp(found.found, work.attempt.token, work.removal.ref, installation)
       if (verdict.kind === 'none' && unseen !== null) return { unseen }
       if (verdict.kind !== 'one')
-        return { error: verdict.kind === 'none' ? 'no identity was recorded, and its look-up finds nothing' : verdict.why, final: true }
+        return { error: verdict.kind === 'none' ? 'no resource id was recorded, and a lookup found nothing' : verdict.why, final: true }
       await store.write((tx) => updateAttempt(tx, work.attempt.id, identityColumns(verdict.candidate.resource)))
       return verdict.candidate.resource
     } catch (error) {
@@ -83,7 +84,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     context.budgets.admit({ provider: removal.provider, scope: removal.scope }, operation)
 
   const putOff = async (held: Held, work: RemovalWork, why: string): Promise<void> => {
-    log.debug({ removal: work.removal.id, why }, 'a removal is out of reach')
+    log.debug({ removal: work.removal.id, why }, 'the account of a removal is unreachable')
     await store.write(async (tx) => applyPutOff(tx, held, tx.now + outOfReachMs, why))
   }
 
@@ -97,7 +98,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
   }
 
   const leaveUnreached = async (held: Held, work: RemovalWork, reached: string, why: string): Promise<void> => {
-    log.debug({ removal: work.removal.id, why }, 'a removal is out of reach')
+    log.debug({ removal: work.removal.id, why }, 'the account of a removal is unreachable')
     await store.write((tx) => applyUnreached(tx, held, work, { reached, why }))
     tools.settle(work)
   }
@@ -125,7 +126,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     tools.settle(work)
   }
 
-  /** One resource is all there is: its exact not-found is the proof, and needs nobody (leases R80). */
+  /** Removes a group of one resource. Its exact not-found is sufficient proof under either policy. */
   const stepOne = async (held: Held, work: RemovalWork, provider: Provider, identity: ResourceIdentity): Promise<void> => {
     const judged = await readJudged(tools, work, provider, identity, held.signal)
     if (judged.kind === 'unseen') return store.write((tx) => applyUnseen(tx, held, work, judged.until))
@@ -137,13 +138,14 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
         contradiction: judged.contradiction ? resourceKey(work.removal.provider, identity.location, identity.nativeId) : null,
       })
     if (judged.kind === 'absent') {
-      await tools.finish({ held, work, identity, proof: judged.proof, contradictions: judged.contradictions })
+      const cause = work.removal.accepted_at === null ? await causeOf(store, work, provider, identity, judged) : null
+      await tools.finish({ held, work, identity, proof: withCause(judged.proof, cause), contradictions: judged.contradictions })
       return tools.settle(work)
     }
-    // Nothing of it is a member but itself, so whatever goes along is somebody's.
+    // The group has no other member, so a cascade would delete an unrelated resource.
     const [along] = judged.found.takesAlong ?? []
     if (along !== undefined && judged.existence === 'exists') {
-      const why = `${identity.kind} ${identity.nativeId} would take ${along} along, which is not a part of what is taken back`
+      const why = `deleting ${identity.kind} ${identity.nativeId} would also delete ${along}, which is not part of this removal`
       if (isFound(work.removal.cause)) return store.write((tx) => applyDropped(tx, held, work, why))
       return tools.failed({
         held,
@@ -168,7 +170,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     if (unreadable !== null) return store.write((tx) => needsPerson(tx, held, work, unreadable, null, tx.now + unreadableAgainMs))
     if (work.removal.state === 'gave-up') return lookAtGivenUp(held, work)
     if (work.backendMissing && kindOf(work) === 'unheld')
-      return tools.giveUp(held, work, `backend ${work.removal.backend} does not exist any more`)
+      return tools.giveUp(held, work, `backend ${work.removal.backend} no longer exists`)
     const holder = heldBy(work.target, work.holds, work.frozenScopes) ?? stoppedByMode(context, work)
     const provider = context.providers.get(work.removal.provider)
     if (!provider) return putOff(held, work, `this coordinator has no provider "${work.removal.provider}"`)
@@ -179,19 +181,20 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     if (unreached !== null && holder === null) return tools.failed({ held, work, error: unreached.why, contradiction: null })
     if (unreached !== null) return putOff(held, work, unreached.why)
     if (holder !== null) {
-      // "Not this" holds for the box's own clock too.
+      // A hold also extends the box's own TTL.
       const recorded = identityOf(work.attempt)
       const { config, attempt } = work
       const instanceId = attempt.instance_id
       const madeAt = attempt.opened_at
-      if (recorded) await rearm(context, { provider, identity: recorded, config, instanceId, madeAt, held, table: 'removals' })
+      if (recorded && !machineVanished(work.removal))
+        await rearm(context, { provider, identity: recorded, config, instanceId, madeAt, held, table: 'removals' })
       return store.write((tx) => applyHeld(tx, held, work, holder))
     }
     const mismatch = keyMismatch(keyOf(work.removal, work.removal.attempt_id), {
       attempt: keyOf(work.attempt, work.attempt.id),
       members: [...identitiesOf(work.removal), ...plannedOf(work.removal)],
     })
-    if (mismatch !== null) return store.write((tx) => needsPerson(tx, held, work, `nothing was touched: ${mismatch}`))
+    if (mismatch !== null) return store.write((tx) => needsPerson(tx, held, work, `nothing was deleted: ${mismatch}`))
     await admit(work, work.removal.state === 'verifying' ? 'read' : 'delete')
     const members = identitiesOf(work.removal)
     // All of it is gone by its progress: what else its attempt recorded is no member, and is not taken for one.

@@ -9,10 +9,12 @@ import type { RemovalEvidence } from '../../model/removal/evidence.ts'
 import { isFound, preflight } from '../../model/removal/index.ts'
 import type { Contradiction, FoundResource, ReadOutcome, RemoveOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import type { RemovalWork } from './load.ts'
-import { gotTags, isStillUntagged, wasUntagged } from './row.ts'
+import { gotTags, isRecordedMachine, isStillUntagged, machineVanished, wasUntagged } from './row.ts'
+
+export type Absent = Extract<ReadOutcome, { kind: 'absent' }>
 
 export type Judged =
-  | { kind: 'absent'; proof: string; contradictions: Contradiction[] }
+  | Absent
   /** Not found, and too young for that to count before `until`, in ms. */
   | { kind: 'unseen'; until: number }
   | {
@@ -55,9 +57,11 @@ export const judge = (work: RemovalWork, identity: ResourceIdentity, read: ReadO
     case 'unknown':
       return { kind: 'failed', error: `the fresh read failed: ${read.error}`, contradiction: false }
     case 'replaced':
-      return { kind: 'failed', error: `what stands under its name is not what was made: ${read.why}`, contradiction: true }
+      return { kind: 'failed', error: `a different resource now has this name: ${read.why}`, contradiction: true }
     case 'present': {
       const { found } = read
+      if (isRecordedMachine(work.attempt, identity) && machineVanished(work.removal))
+        return { kind: 'failed', error: 'the machine was reported gone and has reappeared, so nothing is deleted', contradiction: true }
       const bound = {
         resource: identity,
         ref: work.removal.ref,
@@ -118,11 +122,11 @@ export const failureOf = (outcome: RemoveOutcome): string | null => {
     case 'blocked':
       return `blocked by ${outcome.by}`
     case 'retryLater':
-      return `the provider asks to try later: ${outcome.why}`
+      return `the provider asked to retry later: ${outcome.why}`
     case 'denied':
       return `permission denied: ${outcome.permission}`
     case 'changed':
-      return `it changed after it was read, and nothing was done: ${outcome.why}`
+      return `the resource changed after it was read, so it was not deleted: ${outcome.why}`
     case 'unknown':
       return outcome.error
   }

@@ -19,7 +19,7 @@ const wordsOf = (lapsed: readonly Acknowledged[]): { missing: string; by: string
 
 export const lapsedText = (lapsed: readonly Acknowledged[]): string => {
   const { missing, by } = wordsOf(lapsed)
-  return `${missing} ${lapsed.length === 1 ? 'is' : 'are'} there, and ${by} had said that ${lapsed.length === 1 ? 'it is' : 'they are'} gone: that counts no more`
+  return `${missing} ${lapsed.length === 1 ? 'exists' : 'exist'} although ${by} acknowledged ${lapsed.length === 1 ? 'its' : 'their'} absence, so the acknowledgement no longer applies`
 }
 
 /** The caller has compared the fence. @returns what was taken out */

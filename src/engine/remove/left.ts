@@ -52,15 +52,16 @@ const readEach = async (provider: Provider, subject: Subject, known: readonly Re
 const ask = async (provider: Provider, subject: Subject, known: readonly ResourceIdentity[], signal: AbortSignal): Promise<Look> => {
   const { removal, attempt, config } = subject
   const account = await provider.scope(config, { signal })
-  if (account.kind === 'unknown') return unread(known, `the account can't be read: ${errorText(account.error)}`)
-  if (account.scope !== removal.scope) return unread(known, `this coordinator reaches ${account.scope}, not ${removal.scope}`)
+  if (account.kind === 'unknown') return unread(known, `could not read the account: ${errorText(account.error)}`)
+  if (account.scope !== removal.scope)
+    return unread(known, `this coordinator's credentials point to ${account.scope}, not ${removal.scope}`)
   const order = provider.topology?.(config).order ?? [provider.ownerKind]
   if (provider.inspect !== undefined) {
     const group = { ref: removal.ref, location: removal.location, attemptToken: attempt.token, known }
     const inspected = await provider.inspect(group, config, { signal })
     if (inspected.kind === 'complete') return found(inspected.members, order)
     const each = await readEach(provider, subject, known, signal)
-    const why = `its group could not be read: ${errorText(inspected.why)}`
+    const why = `could not read the resource group: ${errorText(inspected.why)}`
     return { ...each, unknown: each.unknown === null ? why : `${why}; ${each.unknown}`, stands: each.stands === true ? true : null }
   }
   if (known.length > 0) return readEach(provider, subject, known, signal)
@@ -77,10 +78,12 @@ export const lookAtLeft = async (context: EngineContext, subject: Subject, signa
   const known = leftOf(bare, attempt)
   const provider = context.providers.get(removal.provider)
   if (!provider) return unread(known, `this coordinator has no provider "${removal.provider}"`)
-  if (backendMissing) return unread(known, `backend ${removal.backend} does not exist any more`)
+  if (backendMissing) return unread(known, `backend ${removal.backend} no longer exists`)
   const ms = Math.min(longestMs, provider.callDeadlineSeconds * 1000)
   try {
-    return await withDeadline(`looking at what is left of ${removal.ref}`, ms, signal, (inner) => ask(provider, subject, known, inner))
+    return await withDeadline(`reading the remaining resources of ${removal.ref}`, ms, signal, (inner) =>
+      ask(provider, subject, known, inner),
+    )
   } catch (error) {
     return unread(known, errorText(error))
   }

@@ -49,12 +49,12 @@ export const loadRemovals = async (store: Store, ids: readonly string[]): Promis
       ]),
     )
     const { holds, frozenScopes } = await readObstacles(session, now)
-    // A sweep's removal ends no lease, and a hold on the one that the box was for stops it all the same.
+    // The instance gives the lease of a sweep's removal, whose hold also applies, and the age of the ref during a stop.
     const instances = await instancesByIds(
       session,
-      rows.filter((row) => row.lease_id === null).map((row) => row.instance_id),
+      rows.filter((row) => row.lease_id === null || frozenScopes.length > 0).map((row) => row.instance_id),
     )
-    const leaseOf = new Map(instances.map((row) => [row.id, row.lease_id]))
+    const instanceOf = new Map(instances.map((row) => [row.id, row]))
     return ids.map((id) => {
       const removal = removals.get(id)
       const attempt = removal && byAttempt.get(removal.attempt_id)
@@ -69,10 +69,11 @@ export const loadRemovals = async (store: Store, ids: readonly string[]): Promis
         target: {
           resourceKeys: namesOf(removal, attempt),
           instanceId: removal.instance_id,
-          leaseId: removal.lease_id ?? leaseOf.get(removal.instance_id) ?? null,
+          leaseId: removal.lease_id ?? instanceOf.get(removal.instance_id)?.lease_id ?? null,
           project: removal.project,
           scope: removal.scope,
           madeAt: attempt.opened_at,
+          issuedAt: instanceOf.get(removal.instance_id)?.created_at,
         },
       }
     })

@@ -26,7 +26,7 @@ export const currentMember = (removal: RemovalRow): ResourceIdentity | undefined
 export interface Binding {
   /** What goes, in order. */
   members: readonly ResourceIdentity[]
-  /** What earlier removals of the same attempt proved gone: bound with them, and in the progress from the beginning (leases R80). */
+  /** Already verified gone: bound with the others, and in the progress from the start. */
   before: readonly ResourceIdentity[]
   baseline: Baseline
   /** Proved absent before anything was bound, and by no removal. */
@@ -97,7 +97,7 @@ export const applyProgress = async (tx: Tx, { held, work, identity, proof }: Mem
   if ((await stillHeld(tx, 'removals', [held])).size === 0) return undefined
   const [stored] = await removalsByIds(tx, [held.id])
   if (!stored) return undefined
-  if (stored.identity !== work.removal.identity) throw new Error(`removal ${held.id} is bound to something else by now`)
+  if (stored.identity !== work.removal.identity) throw new Error(`removal ${held.id} is now bound to different resources`)
   const merged = mergeProgress(progressOf(stored), [...progressOf(work.removal), namesIn(stored)(identity)])
   if (merged.kind === 'diverged') throw new Error(`removal ${held.id}: ${merged.why}`)
   const isOrdered = removalKind({ cause: stored.cause, leaseId: stored.lease_id }) === 'ordered'

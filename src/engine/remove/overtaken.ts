@@ -86,7 +86,7 @@ export const closeOvertaken = async (tx: Tx, items: readonly Overtaken[]): Promi
   for (const { work, identity, attempt, progress, lease } of items) {
     const { removal } = work
     const cause = endedCause(work)
-    if (cause === null) throw new Error(`removal ${removal.id} was found by a sweep: what stands beside it has not ended by that`)
+    if (cause === null) throw new Error(`removal ${removal.id} was started by a sweep, so it cannot end other resources`)
     const cloudId = attempt.native_id ?? removal.ref
     await tx.db
       .updateTable('removals')
@@ -97,7 +97,7 @@ export const closeOvertaken = async (tx: Tx, items: readonly Overtaken[]): Promi
         progress: JSON.stringify(progress),
         closed_at: tx.now,
         closed_by: systemActor,
-        closed_reason: `its attempt recorded ${cloudId}, which this removal proves nothing of`,
+        closed_reason: `the create attempt recorded ${cloudId}, which this removal does not cover`,
         retry_at: null,
         held_by: null,
       })
@@ -128,7 +128,7 @@ export const leaveToSweeps = async (tx: Tx, items: readonly Overtaken[]): Promis
         state: 'gave-up',
         identity: removal.identity ?? JSON.stringify([identity]),
         progress: JSON.stringify(progress),
-        error: `what was judged is gone; ${cloudId}, which its attempt recorded, is not proved gone, and is judged by itself`,
+        error: `the orphan is gone, but the deletion of ${cloudId}, which its create attempt recorded, is not verified; sweeps evaluate it separately`,
         accepted_at: null,
         retry_at: null,
         held_by: null,

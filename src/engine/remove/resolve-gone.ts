@@ -18,7 +18,7 @@ interface Gone {
   contradictions: readonly unknown[]
 }
 
-/** Most often nothing stands, which one look shows. */
+/** Resolves the findings about deleted resources. Usually none is open, which takes one query to see. */
 export const resolveGone = async (tx: Tx, gone: readonly Gone[]): Promise<void> => {
   const keysOf = ({ work, identity }: Gone): string[] =>
     [identity, ...identitiesOf(work.removal)].map((one) => resourceKey(work.removal.provider, one.location, one.nativeId))
@@ -29,6 +29,10 @@ export const resolveGone = async (tx: Tx, gone: readonly Gone[]): Promise<void> 
     ...keys.map(about('contradiction', 'resource')),
     ...keys.map(about('orphan', 'resource')),
     ...keys.map(about('protected', 'resource')),
+    ...gone
+      .filter(({ work }) => work.removal.cause === 'vanished')
+      .flatMap(keysOf)
+      .map(about('missing', 'resource')),
     ...leaseIds.map(about('retained-overdue', 'lease')),
     ...instanceIds.map(about('unexplained-absence', 'instance')),
     ...instanceIds.map(about('removal-needs-person', 'instance')),
@@ -41,7 +45,7 @@ export const resolveGone = async (tx: Tx, gone: readonly Gone[]): Promise<void> 
     const { project, scope } = (some[0] as Gone).work.removal
     const clear = some.filter((one) => one.contradictions.length === 0)
     await resolveAbout(tx, 'resource', clear.flatMap(keysOf).filter(stands), 'contradiction', { project, scope })
-    for (const code of ['orphan', 'protected'] as const)
+    for (const code of ['orphan', 'protected', 'missing'] as const)
       await resolveAbout(tx, 'resource', some.flatMap(keysOf).filter(stands), code, { project, scope })
   }
   await resolveAbout(tx, 'lease', leaseIds.filter(stands), 'retained-overdue')

@@ -3,6 +3,7 @@ import { sha256 } from '../../lib/sha256.ts'
 import { isOverRemoval, type Failing } from '../../model/removal/index.ts'
 import { removalFingerprintText, type Baseline, type BoundMember } from '../../model/removal/group.ts'
 import { isUntagged } from '../../model/removal/internal-member.ts'
+import type { RemovalEvidence } from '../../model/removal/evidence.ts'
 import type { Acknowledged, Stopped } from '../../model/removal/stopped.ts'
 import { isMissing, missingKeys } from '../../model/removal/stopped.ts'
 import { isItself, memberNames, type Itself } from '../../model/removal/member-key.ts'
@@ -42,6 +43,13 @@ export const stoppedOf = (removal: Pick<RemovalRow, 'stopped'>): Stopped | null 
 /** Its backend reaches another account than its own (orphans U16). */
 export const isUnreached = (removal: Pick<RemovalRow, 'stopped' | 'state'>): boolean =>
   !isOverRemoval(removal.state) && stoppedOf(removal)?.unreached !== undefined
+/** Who ordered the removal, and on what evidence. */
+export const orderOf = (removal: Pick<RemovalRow, 'evidence'>): RemovalEvidence | null => objectIn<RemovalEvidence>(removal.evidence)
+export const isRecordedMachine = (attempt: AttemptRow, member: Itself): boolean =>
+  member.immutableId === attempt.immutable_id && member.kind === attempt.kind && member.location === attempt.location
+/** The removal continues on the premise that its machine is gone. */
+export const machineVanished = (removal: Pick<RemovalRow, 'cause' | 'baseline'>): boolean =>
+  removal.cause === 'vanished' || baselineOf(removal)?.vanished !== undefined
 export const baselineOf = (removal: Pick<RemovalRow, 'baseline'>): Baseline | null => objectIn<Baseline>(removal.baseline)
 
 /**
@@ -67,7 +75,7 @@ export const leftOf = (
 /** Where it is and what it is called, for people; what could not be read to the end says so. */
 export const leftTexts = (...args: Parameters<typeof leftOf>): string[] => {
   const unknown = args[0].state === 'gone' ? null : (stoppedOf(args[0])?.seen?.unknown ?? null)
-  return [...leftOf(...args).map(leftText), ...(unknown === null ? [] : [`and perhaps more (${unknown})`])]
+  return [...leftOf(...args).map(leftText), ...(unknown === null ? [] : [`and possibly more (${unknown})`])]
 }
 
 /** For people. */
@@ -78,7 +86,7 @@ export const wasUntagged = (removal: Pick<RemovalRow, 'baseline' | 'identity'>, 
   baselineOf(removal)?.untagged?.includes(namesIn(removal)(member)) === true
 
 /** Why it is refused, where its tags are not what they should be. */
-export const gotTags = 'it was taken in without tags, and carries some by now'
+export const gotTags = 'it had no tags when the removal began, and has some now'
 
 /** As it was taken in: tags that it got since are asked what all others are. Of what is on its way out they may be unreadable already. */
 export const isStillUntagged = (removal: Pick<RemovalRow, 'baseline' | 'identity'>, found: FoundResource): boolean =>

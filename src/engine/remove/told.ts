@@ -39,7 +39,7 @@ export const recallTold = async (tx: Tx, work: RemovalWork, error: string, stopp
     project: removal.project,
     scope: removal.scope,
     target: { type: 'instance', id: removal.instance_id, name: removal.name },
-    message: `Instance ${removal.name} (${removal.instance_id}) was given up, and is tried once more: ${gone} is gone, and is not to be ended any more. Left are ${left.map(leftText).join(', ')}; they are taken back once a person answers for what is gone`,
+    message: `The removal of instance ${removal.name} (${removal.instance_id}) was retried: ${gone} is gone and no longer needs manual deletion. Remaining: ${left.map(leftText).join(', ')}. They are deleted once the absence is acknowledged`,
     evidence: {
       ref: removal.ref,
       removal: removal.id,
@@ -49,5 +49,5 @@ export const recallTold = async (tx: Tx, work: RemovalWork, error: string, stopp
       told: known.told,
     },
   })
-  return `${error}; a person was told at ${new Date(known.at).toISOString()} to end ${gone} by hand: if that was done, say so with leasehold removal acknowledge-absence ${removal.id}`
+  return `${error}; manual deletion of ${gone} was requested at ${new Date(known.at).toISOString()}. If that was done, confirm it with leasehold admin removals acknowledge ${removal.id}`
 }

@@ -125,13 +125,13 @@ export const createTools = (context: EngineContext): RemovalTools => {
     if (removal.state === 'verifying' && removal.accepted_at !== null) {
       const now = await store.now()
       if (budgetIsOver(work, now)) return giveBack(giveUp(held, work, notProvedYet))
-      log.debug({ removal: held.id, state: judged.existence }, 'accepted, and not proved gone yet')
+      log.debug({ removal: held.id, state: judged.existence }, 'deletion accepted, not verified yet')
       const stands = judged.existence === 'exists'
       if (now - removal.accepted_at <= (stands ? acceptedButThereMs : goingMs))
         return giveBack(store.write((tx) => applyPoll(tx, held, work)))
       const error = stands
-        ? 'the provider accepted the removal, and the resource still stands'
-        : 'the provider has said for an hour that it is being deleted, and it is still there'
+        ? 'the provider accepted the removal, but the resource still exists'
+        : 'the provider has reported the resource as deleting for an hour, and it still exists'
       return giveBack(failed({ held, work, error, contradiction: null }))
     }
     // It waits for a person, or for the label to go; what is not as it was found is judged afresh.

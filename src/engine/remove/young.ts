@@ -12,23 +12,28 @@ import type { Held } from '../pipeline.ts'
 import { readMember } from './calls.ts'
 import { judge, type Judged } from './judge.ts'
 import type { RemovalWork } from './load.ts'
+import { isRecordedMachine, machineVanished, orderOf } from './row.ts'
 import type { RemovalTools } from './tools.ts'
 import { youngUntil } from '../young.ts'
 
 /** Looked at again so soon, in case that it shows before. */
 const againMs = 15_000
 
-/** `youngUntil` of what a removal takes back. */
+/** Until when a not-found proves nothing for this removal; null once it counts. */
 export const tooYoungUntil = (
   store: Store,
   { attempt, removal }: RemovalWork,
   provider: Pick<Provider, 'visibilitySeconds'>,
 ): Promise<number | null> => {
   const made = { deadlineAt: attempt.deadline_at, knownAt: attempt.native_id === null ? null : removal.opened_at }
-  return youngUntil(store, absenceCountsFrom(made, provider.visibilitySeconds), removal.opened_at)
+  const countsFrom = absenceCountsFrom(made, provider.visibilitySeconds)
+  // A direct cleanup orders the removal after one not-found. The second must come a visibility window later.
+  const confirms = removal.identity === null && orderOf(removal)?.direct !== undefined
+  const confirmedFrom = confirms ? removal.opened_at + provider.visibilitySeconds * 1000 : 0
+  return youngUntil(store, Math.max(countsFrom, confirmedFrom), removal.opened_at)
 }
 
-/** A fresh read, judged. No absence is a not-found that does not count yet, or that is another account's: it is asked for now, and not remembered (orphans U16). */
+/** Reads a member afresh. A not-found counts as absence only in the verified account, and once the resource is old enough to be visible. */
 export const readJudged = async (
   tools: Pick<RemovalTools, 'context' | 'reach' | 'installation'>,
   work: RemovalWork,
@@ -42,7 +47,8 @@ export const readJudged = async (
   if (judged.kind !== 'absent') return judged
   const elsewhere = await tools.reach(work, provider, signal, 'now')
   if (elsewhere !== null) return { kind: 'failed', error: elsewhere.why, contradiction: false }
-  if (until === null) return judged
+  const isConfirmed = judged.terminated !== undefined || (isRecordedMachine(work.attempt, identity) && machineVanished(work.removal))
+  if (until === null || isConfirmed) return judged
   const answered = await store.read((session) => answeredMembers(session, work.removal.id))
   return answered.has(wholeKey(identity)) ? judged : { kind: 'unseen', until }
 }

@@ -51,13 +51,13 @@ const planOf = (planned: Planned | null): Certificate['plan'] => {
   const whatToDo = decision.kind === 'wait' ? decision.whatToDo : null
   const why = decision.kind === 'empty' ? null : decision.why
   if (approved.length > 0) {
-    const said = `${approved.map((one) => shortPlanId(one.id)).join(', ')}: a person approved it`
+    const said = `${approved.map((one) => shortPlanId(one.id)).join(', ')}: approved`
     return {
       kind: 'begin',
       id: approved[0]?.id ?? null,
       removals,
       waiting,
-      why: why === null ? said : `${said}; of the rest: ${why}`,
+      why: why === null ? said : `${said}; the rest: ${why}`,
       whatToDo,
     }
   }
@@ -72,7 +72,7 @@ const guardText = (guard: Guard): string => {
     case 'tripped':
       return `tripped: ${guard.why}`
     case 'let-pass':
-      return `let pass by ${guard.by}: ${guard.why}`
+      return `overridden by ${guard.by}: ${guard.why}`
   }
 }
 

@@ -47,7 +47,7 @@ export const noteDenied = async (tx: Tx, work: SweepWork, inspected: Inspected):
       project,
       scope: inspected.scope,
       target: { type: 'kind', id: key, name: key },
-      message: `${kind} in ${location} may not be listed: ${permission}`,
+      message: `permission to list ${kind} in ${location} was denied: ${permission}`,
       evidence: { permission },
       sweep: { ...unswept, backend: name },
     })

@@ -51,7 +51,7 @@ export const createEnrolment = (context: EngineContext): Enrolment => {
   const run = (): Promise<unknown> =>
     enrolMissing(context).then(
       (fresh) => fresh > 0 && context.signals.wake('sweep'),
-      (error: unknown) => context.log.error({ error: errorText(error) }, 'backends could not be enrolled for sweeps'),
+      (error: unknown) => context.log.error({ error: errorText(error) }, 'could not schedule sweeps for new backends'),
     )
   return {
     async start() {

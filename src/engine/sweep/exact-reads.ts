@@ -5,7 +5,7 @@ import { isUntagged } from '../../model/removal/internal-member.ts'
 import { readsNeeded } from '../../model/sweep/inventory.ts'
 import type { ExactRead } from '../../model/sweep/missing.ts'
 import type { Ref, ScopeId } from '../../model/ids.ts'
-import type { ResourceIdentity } from '../../providers/contract.ts'
+import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import type { Expected, Unseen } from './expected.ts'
 import type { SweepWork } from './load.ts'
 
@@ -16,7 +16,7 @@ const budgetMs = 120_000
 
 export type ExactReads = ReadonlyMap<string, Exclude<ExactRead, null>>
 
-const identityOf = (unseen: Unseen): ResourceIdentity => ({
+export const identityOf = (unseen: Unseen): ResourceIdentity => ({
   scope: unseen.scope as ScopeId,
   location: unseen.location,
   kind: unseen.kind,
@@ -28,7 +28,7 @@ const identityOf = (unseen: Unseen): ResourceIdentity => ({
 export const readExactly = async (work: SweepWork, unseen: Unseen, signal: AbortSignal): Promise<Exclude<ExactRead, null>> => {
   const identity = identityOf(unseen)
   try {
-    const read = await withDeadline('an exact read', work.provider.callDeadlineSeconds * 1000, signal, (inner) =>
+    const read = await withDeadline('a lookup by id', work.provider.callDeadlineSeconds * 1000, signal, (inner) =>
       work.provider.read(identity, work.config, { signal: inner }),
     )
     return read.kind
@@ -45,20 +45,23 @@ export interface LeftOf {
   untagged: string[]
 }
 
-/** What an owner that is gone left: whoever is told that it is missing is told of that too. */
-export const leftBy = async (work: SweepWork, unseen: Unseen, signal: AbortSignal): Promise<LeftOf | { unknown: string }> => {
-  const { provider, config } = work
+/** Lists what a vanished machine left behind, for the finding that reports it. */
+export const leftBy = async (
+  { provider, config }: { provider: Provider; config: Record<string, unknown> },
+  { ref, attemptToken, identity }: { ref: string; attemptToken: string; identity: ResourceIdentity },
+  signal: AbortSignal,
+): Promise<LeftOf | { unknown: string }> => {
   const inspect = provider.inspect?.bind(provider)
   if (inspect === undefined) return { tagged: [], untagged: [] }
-  const group = { ref: unseen.ref as Ref, location: unseen.location, attemptToken: unseen.attemptToken, known: [identityOf(unseen)] }
+  const group = { ref: ref as Ref, location: identity.location, attemptToken, known: [identity] }
   try {
-    const read = await withDeadline('a look at what it left', provider.callDeadlineSeconds * 1000, signal, (inner) =>
+    const read = await withDeadline('reading the remaining resources', provider.callDeadlineSeconds * 1000, signal, (inner) =>
       inspect(group, config, { signal: inner }),
     )
     if (read.kind === 'incomplete') return { unknown: read.why }
     const order = provider.topology?.(config).order ?? []
     const left = read.members
-      .filter((one) => one.fixedAttemptToken === unseen.attemptToken && one.existence !== 'gone')
+      .filter((one) => one.fixedAttemptToken === attemptToken && one.existence !== 'gone')
       .toSorted((a, b) => order.indexOf(a.resource.kind) - order.indexOf(b.resource.kind))
     const names = (some: typeof left): string[] => some.map(({ resource }) => `${resource.kind} ${resource.nativeId}`)
     return { tagged: names(left.filter((one) => !isUntagged(one))), untagged: names(left.filter(isUntagged)) }

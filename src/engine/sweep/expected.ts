@@ -14,6 +14,8 @@ const mostUnseen = 10_000
 export interface Unseen extends BoundResource {
   ref: string
   leaseId: string | null
+  /** Its lease is active: only the lease check may declare it gone. */
+  leased: boolean
   name: string
   attemptId: string
   attemptToken: string
@@ -33,7 +35,9 @@ const detailsOf = async (context: EngineContext, work: SweepWork, refs: readonly
     db
       .selectFrom('instances')
       .leftJoin('attempts', 'attempts.id', 'instances.attempt_id')
+      .leftJoin('leases', 'leases.id', 'instances.lease_id')
       .select([
+        'leases.state as lease_state',
         'instances.id',
         'instances.ref',
         'instances.state',
@@ -65,6 +69,7 @@ type Details = Awaited<ReturnType<typeof detailsOf>>[number]
 const unseenOf = (row: Details, immutableId: string): Unseen => ({
   ref: row.ref,
   leaseId: row.lease_id,
+  leased: row.lease_state === 'active' && row.state === 'busy',
   name: row.name,
   attemptId: row.attempt_id ?? '',
   attemptToken: row.token ?? '',

@@ -156,8 +156,7 @@ const noteOne = async (
 }
 
 /**
- * Whatever stands is told again when its time has come, whatever it is about: what opens the gate for a report must be reported, or the gate stays open.
- * A change or an appearance was told already (orphans R40, R68).
+ * Repeats the event of each open finding that is due and not dismissed. The gate opens for the same findings, and stays open until they are reported.
  */
 export const remindStanding = async (tx: Tx, work: SweepWork): Promise<void> => {
   const open = await tx.db
@@ -166,6 +165,7 @@ export const remindStanding = async (tx: Tx, work: SweepWork): Promise<void> => 
     .where('project', '=', work.backend.project)
     .where('backend', '=', work.backend.name)
     .where('state', '=', 'open')
+    .where('dismissed_at', 'is', null)
     .where('reported_at', '<', tx.now)
     .execute()
   const due = open.filter(

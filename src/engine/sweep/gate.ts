@@ -37,7 +37,7 @@ const activity = sql`
   (select max(created_at) from leases where project = c.project) as leases,
   (select max(owner_closed_at) from ledger where project = c.project) as closed,
   (select count(*) ${open} and code = 'orphan') as orphans,
-  (select min(reported_at) ${open}) as oldest_report,
+  (select min(reported_at) ${open} and dismissed_at is null) as oldest_report,
   (select min(first_seen_at) ${open} and reported_at is null) as unreported,
   case when exists (select 1 ${open} and code = 'protected')
     then (select min(coalesce(removed_at, until_at)) from holds where coalesce(removed_at, until_at) >= c.clean_at) end as hold_ends,

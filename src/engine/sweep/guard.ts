@@ -73,7 +73,7 @@ export const noteGuard = async (tx: Tx, work: SweepWork, inspected: Inspected): 
     project: work.backend.project,
     scope: inspected.scope,
     target,
-    message: `${guard.why}: nothing is concluded from what was not seen`,
+    message: `${guard.why}, so no resource is treated as absent`,
     evidence: { rule: guard.rule, ...counts },
     fingerprint: countsText(counts),
   })

@@ -7,6 +7,7 @@ import { uuidv7Hex } from '../../lib/ids.ts'
 import { mostApprovable } from '../../model/sweep/limits.ts'
 import { afterSweep, nextDue, sweepOutcome, type Ended, type SweepFacts } from '../../model/sweep/index.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
+import { isIssuedAfter } from '../../model/stop.ts'
 import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
 import { unlocked, stillHeld } from '../../store/due.ts'
 import { setBackendScope } from '../../store/backends.ts'
@@ -16,6 +17,7 @@ import type { Tx } from '../../store/store.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { endStranded, noteAccount } from '../account.ts'
 import type { EngineContext } from '../context.ts'
+import { checkMachines } from '../leases/check-machine.ts'
 import type { Held, PipelineSpec } from '../pipeline.ts'
 import { reportFinding, resolveAbout, systemActor } from '../record.ts'
 import { certificateOf, type Occasion } from './certificate.ts'
@@ -33,7 +35,7 @@ import { dropDrained, isDrained, nothingOpen } from './drain.ts'
 import { inspect, type Inspection } from './run.ts'
 import type { Inspected } from './inspected.ts'
 import { probeDenied } from './probe.ts'
-import { isStopped, noteRewound } from './rewound.ts'
+import { noteRewound, stoppedSince } from './rewound.ts'
 import { noteVanished } from './vanished.ts'
 import { noteCells, type Watermarks } from './watermarks.ts'
 
@@ -112,18 +114,23 @@ const keepScope = async (tx: Tx, work: SweepWork, { scope, account }: Inspected)
   await setBackendScope(tx, work.backend.project, work.backend.name, scope as ScopeId)
 }
 
-/** Plans, and begins what is approved or within the limits. */
+/** Plans the deletions, and begins those that are approved or within the limits. During a stop, only refs issued since then are planned. */
 const planOrphans = async (
   tx: Tx,
   work: SweepWork,
   inspected: Inspected,
-  eligible: readonly OrphanEntry[],
+  orphans: readonly OrphanEntry[],
   sweepId: string,
-): Promise<Planned> => {
+): Promise<Planned | null> => {
   const { scope, inventory, oursInScope } = inspected
-  // Backends of one account share its limits: they plan one after the other.
+  const since = await stoppedSince(tx, scope)
+  const eligible = orphans.filter(({ noted }) => since === undefined || isIssuedAfter({ since }, noted.judged.evidence?.ledger?.issuedAt))
+  if (since !== undefined && eligible.length === 0) return null
+  // Backends of one account share its limits, so they plan one at a time.
   await lockScope(tx, scope)
-  const approved = await loadApproved(tx, work)
+  // During a stop, an approved plan that names other orphans waits instead of dropping them.
+  const waiting = new Set(orphans.filter((one) => !eligible.includes(one)).map(({ target }) => target))
+  const approved = (await loadApproved(tx, work)).filter(({ pending }) => !pending.some(({ target }) => waiting.has(target)))
   const counts = countsIn(work, inventory)
   const topology = work.provider.topology?.(work.config)
   const ground = { project: work.backend.project, scope, sweepId, inventory, topology }
@@ -160,8 +167,7 @@ const noteInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, swee
   const newlyDenied = await noteDenied(tx, work, inspected)
   await endStranded(tx, work.cleanup, inspected.scope)
   const eligible = eligibleOrphans(work, inspected.inventory, noted, tx.now)
-  const plans = work.settings.mode.value === 'delete' && !(await isStopped(tx, inspected.scope))
-  const plan = plans ? await planOrphans(tx, work, inspected, eligible, sweepId) : null
+  const plan = work.settings.mode.value === 'delete' ? await planOrphans(tx, work, inspected, eligible, sweepId) : null
   const waiting = plan?.decision.kind === 'wait' ? plan.decision : null
   const planTarget = { type: 'backend', id: `${work.backend.project}/${work.backend.name}`, name: work.backend.name }
   if (waiting)
@@ -170,7 +176,7 @@ const noteInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, swee
       project: work.backend.project,
       scope: inspected.scope,
       target: planTarget,
-      message: `${waiting.why}: nothing was begun; ${waiting.whatToDo}`,
+      message: `${waiting.why}, so nothing was deleted; ${waiting.whatToDo}`,
       evidence: { plan: waiting.id, targets: waiting.entries.map((entry) => entry.target) },
     })
   else await resolveAbout(tx, 'backend', [planTarget.id], 'plan-waiting')
@@ -202,7 +208,10 @@ const apply = async (
     const certified =
       circuitUntil === null
         ? ended
-        : { ...ended, why: [...ended.why, `the circuit of ${work.backend.scope} is open until ${new Date(circuitUntil).toISOString()}`] }
+        : {
+            ...ended,
+            why: [...ended.why, `the circuit breaker of ${work.backend.scope} is open until ${new Date(circuitUntil).toISOString()}`],
+          }
     const startedAt = inspection.kind === 'inspected' ? inspection.listing.startedAt : inspection.startedAt
     const before = {
       cleanAt: work.cleanup.clean_at,
@@ -269,7 +278,7 @@ const applyOrFail = async (...given: Parameters<typeof apply>): Promise<Ended | 
   try {
     return await apply(...given)
   } catch (error) {
-    context.log.error({ backend: held.id, error: errorText(error) }, 'what a sweep found could not be written down')
+    context.log.error({ backend: held.id, error: errorText(error) }, 'could not record the results of a sweep')
     const failures = work.cleanup.failures + 1
     const listed = inspection.kind === 'inspected' ? inspection.listing.startedAt : inspection.startedAt
     await context.store.write(async (tx) => {
@@ -310,7 +319,11 @@ export const sweepPipeline = (context: EngineContext): PipelineSpec => ({
     const inspection = await inspect(context, work, held.signal)
     if (inspection.kind === 'raised') context.log.warn({ backend: held.id, error: inspection.error }, 'a sweep failed')
     const ended = await applyOrFail(context, held, work, inspection, occasion)
-    if (ended !== null && inspection.kind === 'inspected') logJudged(context, work, inspection)
+    if (ended !== null && inspection.kind === 'inspected') {
+      logJudged(context, work, inspection)
+      const unlisted = inspection.vanished.flatMap(({ unseen, absence }) => (absence !== null && unseen.leased ? [unseen.ref] : []))
+      await checkMachines(context, work, unlisted, held.signal)
+    }
     context.log.info({ backend: held.id, outcome: ended?.outcome ?? 'lost its lock', why: ended?.why ?? [] }, 'sweep ended')
     context.signals.wake('remove')
     context.signals.changed(`sweep:${held.id}`)

@@ -32,7 +32,7 @@ export const sweepWork = (context: EngineContext, cleanup: CleanupRow, backend: 
     provider,
     config: JSON.parse(backend.config) as Record<string, unknown>,
     settings: context.sweepSettings(backend.provider),
-    limits: context.limits,
+    limits: { ...context.limits, shareExempt: context.orphanShareExempt },
     marginMs: marginMs(backend.provider, provider.visibilitySeconds),
   }
 }

@@ -52,11 +52,11 @@ export const probeDenied = async (context: EngineContext, work: SweepWork, signa
   )
   if (denied.length === 0) return new Map()
   try {
-    return await withDeadline('the probe of what was denied', work.provider.callDeadlineSeconds * 1000, signal, (inner) =>
+    return await withDeadline('rechecking denied permissions', work.provider.callDeadlineSeconds * 1000, signal, (inner) =>
       mayListNow(work, denied, inner),
     )
   } catch (error) {
-    context.log.debug({ backend: work.cleanup.id, error: errorText(error) }, 'what was denied could not be asked for')
+    context.log.debug({ backend: work.cleanup.id, error: errorText(error) }, 'could not recheck a denied permission')
     return new Map()
   }
 }

@@ -27,7 +27,7 @@ const labelsLost = (row: FindingRow, { group }: Judged, { facts }: Verdict): Ver
   return conclude('protected.labels-unreadable', [
     ...facts.slice(0, 1),
     fact('listing', row.last_seen_at, `${row.message} (finding ${row.id})`),
-    fact('listing', row.last_seen_at, `${kind} ${nativeId} had labels then, and shows not one now`),
+    fact('listing', row.last_seen_at, `${kind} ${nativeId} had labels before and has none now`),
   ])
 }
 

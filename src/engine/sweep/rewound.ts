@@ -3,7 +3,7 @@ import { counted } from '../../lib/counted.ts'
 import type { Rewind } from '../../model/sweep/own.ts'
 import { appendEvents } from '../../store/events.ts'
 import { addStop, everywhere, listStops } from '../../store/stops.ts'
-import type { Tx } from '../../store/store.ts'
+import type { Session, Tx } from '../../store/store.ts'
 import { event, reportFinding } from '../record.ts'
 import type { Inspected } from './inspected.ts'
 
@@ -14,8 +14,8 @@ const whyOf = (rewinds: readonly Rewind[]): string => {
   const unknown = rewinds.filter((one) => one.reason === 'contradiction.unknown-ref-of-ours').length
   const newer = rewinds.length - unknown
   return [
-    ...(unknown === 0 ? [] : [`${counted(unknown, 'resource')} of ours with a ref that no project here knows`]),
-    ...(newer === 0 ? [] : [`${counted(newer, 'resource')} of ours made after the newest start that this database knows of`]),
+    ...(unknown === 0 ? [] : [`${counted(unknown, 'managed resource')} with a ref that no project knows`]),
+    ...(newer === 0 ? [] : [`${counted(newer, 'managed resource')} created after the latest start that this database records`]),
   ].join(', ')
 }
 
@@ -35,11 +35,13 @@ export const noteRewound = async (tx: Tx, { judged, scope }: Inspected): Promise
     project: null,
     scope,
     target,
-    message: `Removals in ${scope} are stopped: ${why}. If this is the database that goes on, and no coordinator runs on the other one any more, "leasehold installation adopt"; if another one does, "leasehold installation fork"`,
+    message: `Removals of existing resources in ${scope} are stopped: ${why}. If no coordinator uses the other database any more, run "leasehold admin installation adopt"; otherwise run "leasehold admin installation fork"`,
     evidence,
   })
 }
 
-/** Would removals be ordered in vain? */
-export const isStopped = async (tx: Tx, scope: string): Promise<boolean> =>
-  (await listStops(tx)).some((one) => one.scope === everywhere || one.scope === scope)
+/** The start of the latest stop that covers this scope, in ms; undefined if there is none. */
+export const stoppedSince = async (session: Session, scope: string): Promise<number | undefined> => {
+  const stops = (await listStops(session)).filter((one) => one.scope === everywhere || one.scope === scope)
+  return stops.length === 0 ? undefined : Math.max(...stops.map((one) => one.since_at))
+}

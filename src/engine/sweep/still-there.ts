@@ -72,19 +72,19 @@ const readOne = async (
   const { location = '', kind = '', nativeId = '', immutableId, facts = {} } = member
   const identity = { scope: scope as ScopeId, location, kind, nativeId, immutableId, facts }
   const unknown = (error: string): StillThere => ({
-    why: `${nameOf(member)} is not listed as ours any more, and whether it is there can not be read: ${error}`,
+    why: `${nameOf(member)} is no longer listed as managed, and a lookup by id failed: ${error}`,
     hidden: true,
     members: [member],
   })
   try {
-    const read = await withDeadline('an exact read', work.provider.callDeadlineSeconds * 1000, signal, (inner) =>
+    const read = await withDeadline('a lookup by id', work.provider.callDeadlineSeconds * 1000, signal, (inner) =>
       work.provider.read(identity, work.config, { signal: inner }),
     )
     if (read.kind === 'unknown') return unknown(read.error)
     if (read.kind !== 'present' || read.found.existence === 'gone') return null
     const shown = read.found.tags.ref
     const tag = shown === ref ? 'with its own ref' : shown === null ? 'without its ref tag' : `with the ref ${shown}, which is not its own`
-    const why = `${nameOf(member)} is not listed as ours any more; an exact read finds it ${tag}`
+    const why = `${nameOf(member)} is no longer listed as managed, but a lookup by id finds it ${tag}`
     return { why, hidden: shown === ref, members: [member] }
   } catch (error) {
     passWaits(error)
@@ -140,7 +140,7 @@ export const judgeStillThere = async (
       const listed = targets.has(row.target_id)
       if (reads + members.length > mostReads) {
         // Nobody knows of these: as if they were hidden.
-        if (listed) told.set(row.id, { why: `${members.map(nameOf).join(', ')} was not asked for yet`, hidden: true, members })
+        if (listed) told.set(row.id, { why: `${members.map(nameOf).join(', ')} has not been looked up yet`, hidden: true, members })
         continue
       }
       reads += members.length

@@ -46,6 +46,12 @@ export interface DirectEvidence {
   at: number
 }
 
+/** The machine of an active lease was found to be gone. */
+export interface VanishedEvidence {
+  /** The provider's reason for terminating it, if it gave one. */
+  reason: string | null
+}
+
 /** Who acts where no person does; nobody else can be called so. */
 export const systemActor = 'system'
 
@@ -54,4 +60,5 @@ export interface RemovalEvidence {
   orderedBy: string
   found?: FoundEvidence
   direct?: DirectEvidence
+  vanished?: VanishedEvidence
 }

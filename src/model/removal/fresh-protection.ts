@@ -27,7 +27,7 @@ export interface SeenThen {
 
 /** Why it may not be taken back now; null: nothing stands against it. */
 export const protectedNow = (found: FreshlyRead): string | null => {
-  if (found.labels === null) return 'its labels can not be read, and one of them may protect it'
+  if (found.labels === null) return 'its labels cannot be read, and one of them may protect it'
   const label = found.labels === undefined ? null : keepLabel(found.labels)
   if (label !== null) return `label ${label}=${found.labels?.[label] ?? ''}`
   return found.reportOnly ?? null

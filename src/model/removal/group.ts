@@ -4,6 +4,7 @@
  */
 import { memberNames } from './member-key.ts'
 import type { Identity } from './index.ts'
+import type { MissingMemberPolicy } from './missing-member.ts'
 import { progressIn } from './record.ts'
 
 /** A member as it was when it was bound, right before the first deletion; hashes where people wrote. */
@@ -25,6 +26,10 @@ export interface Baseline {
   before?: readonly string[]
   /** Names of those that were taken in without tags: they stay so, or get what their group carries (leases R85). Missing: none. */
   untagged?: readonly string[]
+  /** The machine was gone before the group was bound. `disksUntil`: the end of its disks' grace period in ms, if they have one. */
+  vanished?: { disksUntil: number | null }
+  /** Kinds that a complete group has and this one lacked when it was bound. */
+  absentKinds?: readonly string[]
   /** `immutableId` is its name here too. */
   members: readonly Pick<BoundMember, 'immutableId' | 'labelsHash' | 'attachedTo' | 'takesAlong'>[]
 }
@@ -57,6 +62,7 @@ export interface GroupFacts {
   underWay?: string
   /** Of every survivor. */
   reads: ReadonlyMap<string, MemberRead>
+  onMissingMember: MissingMemberPolicy
 }
 
 export type GroupJudgement =
@@ -67,7 +73,9 @@ export type GroupJudgement =
   | { kind: 'failed'; member: BoundMember; error: string; contradiction: boolean }
   /** It is not any more what was bound. */
   | { kind: 'changed'; member: BoundMember; why: string }
-  /** leases R80: gone, and nothing of ours explains it. */
+  /** Verified absent without a confirmed delete call. It is appended with its cause, and the removal continues. */
+  | { kind: 'missing'; member: BoundMember }
+  /** The same under `onMissingMember: stop`: the removal waits for an acknowledgement. */
   | { kind: 'unexplained'; members: BoundMember[] }
   | { kind: 'next'; member: BoundMember }
   /** Every member is in the progress. */
@@ -126,7 +134,7 @@ const explained = (facts: GroupFacts, member: BoundMember, proof: string): strin
   const who = facts.acknowledged.get(nameOf(member))
   if (who !== undefined) return `${proof}; its absence was acknowledged by ${who}`
   const taker = takersOf(facts, member).find((other) => facts.progress.includes(nameOf(other)) || isGoing(facts, other))
-  return taker === undefined ? null : `${proof}; it went with ${named(taker)}`
+  return taker === undefined ? null : `${proof}; deleted by cascade from ${named(taker)}`
 }
 
 /** What was bound without tags may get its own late: exactly those that another member was bound with, and not one label more (leases R85). */
@@ -159,7 +167,7 @@ export const memberChange = (
   return null
 }
 
-/** One step of a removal. The first that holds: an explained absence is kept, a doubt stops, and only then the next member goes (leases R78-R80). */
+/** Decides one step of a removal. In order: record an explained absence, stop on a doubt, handle other absences, delete the next member. */
 export const judgeGroup = (facts: GroupFacts): GroupJudgement => {
   const nameOf = nameIn(facts)
   const survivors = facts.members.filter((member) => !facts.progress.includes(nameOf(member)))
@@ -182,13 +190,10 @@ export const judgeGroup = (facts: GroupFacts): GroupJudgement => {
     if (read.kind === 'contradiction') return { kind: 'failed', member, error: `${named(member)}: ${read.why}`, contradiction: true }
     if (read.kind === 'unknown') return { kind: 'failed', member, error: `${named(member)}: ${read.error}`, contradiction: false }
   }
-  // A one-member group: an exact not-found for the bound id is all the proof there is to have.
-  if (missing.length > 0 && facts.members.length === 1 && missing[0]) {
-    const [only] = missing
-    const read = facts.reads.get(nameOf(only))
-    return { kind: 'append', member: only, proof: read?.kind === 'absent' ? read.proof : '' }
+  if (missing[0]) {
+    const stops = facts.onMissingMember === 'stop' && facts.members.length > 1
+    return stops ? { kind: 'unexplained', members: missing } : { kind: 'missing', member: missing[0] }
   }
-  if (missing.length > 0) return { kind: 'unexplained', members: missing }
   for (const { member, read } of seen) {
     const why = read.kind === 'present' ? memberChange(member, read, facts) : null
     if (why !== null) return { kind: 'changed', member, why }

@@ -1,6 +1,6 @@
 /** When a removal is tried again, and what a fresh read or an answer means for it. */
 import { holdAmong, type HoldFacts } from './holds-index.ts'
-import type { Stop } from '../stop.ts'
+import { isIssuedAfter, type Stop } from '../stop.ts'
 import type { SweepMode } from '../settings/sweep.ts'
 import type { RemovalState } from './state.ts'
 
@@ -141,13 +141,13 @@ export const preflight = (bound: Bound, fresh: FreshRead, tagsReadable: boolean)
   if (!sameResource(bound.resource, fresh.resource))
     return {
       kind: 'contradiction',
-      why: `what is there now has another identity (${fresh.resource.immutableId}) than what was made (${bound.resource.immutableId})`,
+      why: `the resource now has a different identity (${fresh.resource.immutableId}) than the one created (${bound.resource.immutableId})`,
     }
   if (!tagsReadable) return { kind: 'go' }
   const wrong = (['ref', 'installation', 'attempt'] as const).filter(
     (tag) => fresh.tags[tag] !== { ref: bound.ref, installation: bound.installation, attempt: bound.attemptToken }[tag],
   )
-  if (wrong.length > 0) return { kind: 'contradiction', why: `its ${wrong.join(', ')} tag no longer says that it is ours` }
+  if (wrong.length > 0) return { kind: 'contradiction', why: `its ${wrong.join(', ')} tag no longer matches the recorded value` }
   return { kind: 'go' }
 }
 
@@ -160,6 +160,8 @@ export interface RemovalTarget {
   scope: string
   /** ms, when its attempt was opened; missing: not known. */
   madeAt?: number
+  /** When this database issued its ref, in ms; missing for prune, which waits under every stop. */
+  issuedAt?: number | undefined
 }
 
 /** `provider/location/native-id`, as people and holds name a resource. */
@@ -168,7 +170,7 @@ export const resourceKey = (provider: string, location: string, nativeId: string
 const stops = (one: string | Stop, target: RemovalTarget): boolean => {
   if (typeof one === 'string') return false
   if (one.madeBefore !== undefined && target.madeAt !== undefined && target.madeAt >= one.madeBefore) return false
-  return one.scope === '*' || one.scope === target.scope
+  return !isIssuedAfter(one, target.issuedAt) && (one.scope === '*' || one.scope === target.scope)
 }
 
 /**

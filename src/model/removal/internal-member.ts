@@ -27,11 +27,9 @@ export const maybeInternal = (topology: Topology | undefined, one: MaybeInternal
  */
 export const whyNotInternal = (one: MaybeInternal, owners: readonly MaybeInternal[], attemptToken: string): string | null => {
   const [owner] = owners
-  if (owner?.existence !== 'exists') return 'it carries no tags, and no living machine of its group says whose it is'
+  if (owner?.existence !== 'exists') return 'it has no tags, and its group has no running machine that proves ownership'
   const on = one.attachedTo ?? []
   if (on.length !== 1 || on[0] !== owner.resource.nativeId)
-    return `it carries no tags, and it is not attached to ${owner.resource.kind} ${owner.resource.nativeId} alone`
-  return one.fixedAttemptToken === attemptToken
-    ? null
-    : 'it carries no tags, and nothing fixed at its creation says that its attempt made it'
+    return `it has no tags, and it is not attached only to ${owner.resource.kind} ${owner.resource.nativeId}`
+  return one.fixedAttemptToken === attemptToken ? null : 'it has no tags, and no immutable attribute links it to the create attempt'
 }

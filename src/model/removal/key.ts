@@ -18,9 +18,10 @@ export interface KeyFacts {
 export const keyMismatch = (removal: RemovalKey, { attempt, members }: KeyFacts): string | null => {
   const words = { attemptId: 'id', instanceId: 'instance', ref: 'ref', scope: 'account' } as const
   for (const key of ['attemptId', 'instanceId', 'ref', 'scope'] as const)
-    if (attempt[key] !== removal[key]) return `its attempt has another ${words[key]} (${attempt[key]}) than the removal (${removal[key]})`
+    if (attempt[key] !== removal[key])
+      return `the create attempt has a different ${words[key]} (${attempt[key]}) than the removal (${removal[key]})`
   const stranger = members.find((member) => member.scope !== removal.scope)
   return stranger === undefined
     ? null
-    : `${stranger.kind} ${stranger.nativeId} is of account ${stranger.scope}, and the removal of ${removal.scope}`
+    : `${stranger.kind} ${stranger.nativeId} is in account ${stranger.scope}, but the removal is for ${removal.scope}`
 }

@@ -50,31 +50,30 @@ export const isContradicted = (one: Pick<RemovalStanding, 'failures' | 'contradi
   one.contradicted && one.failures >= stuckAfter
 
 export const nextStep = (one: RemovalStanding, mode: SweepMode): string => {
-  const close = `leasehold removal close ${one.id} --reason R`
+  const close = `leasehold admin removals close ${one.id} --reason TEXT`
   // Whatever this database says of it, it may be in use there.
-  if (one.state === 'closed' && one.leftTo !== null) return `nothing here: it is left to installation ${one.leftTo}; do not end it by hand`
+  if (one.state === 'closed' && one.leftTo !== null) return `none: installation ${one.leftTo} manages it; do not delete it manually`
   if (isOverRemoval(one.state)) return 'none'
   if (one.leftTo !== null)
-    return `nothing here: installation ${one.leftTo} has it since this database was forked; do not end it by hand. ${close} takes it off this list`
+    return `none: installation ${one.leftTo} manages it since this database was forked; do not delete it manually. ${close} removes it from this list`
   if (one.missing)
-    return `find out why it is gone; then leasehold removal acknowledge-absence ${one.id} --fingerprint ${one.fingerprint.slice(0, 12)} --reason R`
-  if (one.unreached !== null) return `${credentialsAgain(one.unreached)}: it goes on by itself then`
-  const ended = `end it by hand${one.byHand === '' ? '' : ` (${one.byHand})`}`
+    return `find out why the resource is missing, then run leasehold admin removals acknowledge ${one.id} --fingerprint ${one.fingerprint.slice(0, 12)} --reason TEXT`
+  if (one.unreached !== null) return `${credentialsAgain(one.unreached)}, and the removal resumes; or ${close}`
+  const ended = `delete it manually${one.byHand === '' ? '' : ` (${one.byHand})`}`
   if (one.state === 'gave-up')
     return mode === 'delete' && !one.unlisted
-      ? `a sweep that finds it goes on with it, after its quarantine; or ${ended}, then ${close}`
-      : `${ended}: its absence is found by itself; or ${close}`
-  if (one.dueAt === null)
-    return `look at the reason; leasehold stop tries it once more where a lease ordered it; ${close} gives it up for good`
+      ? `wait for a sweep to resume it after the quarantine; or ${ended}, then ${close}`
+      : `${ended}, which is detected automatically; or ${close}`
+  if (one.dueAt === null) return `check the reason; leasehold stop retries a lease's removal, and ${close} abandons it`
   const withdraw = canWithdraw(one) ? `; or ${close}` : ''
-  if (one.heldBy !== null) return `the end of what holds it: ${one.heldBy}${withdraw}`
-  if (isFound(one.cause) && mode !== 'delete') return `mode delete: in mode ${mode} nothing found is taken back${withdraw}`
+  if (one.heldBy !== null) return `lift what blocks it: ${one.heldBy}${withdraw}`
+  if (isFound(one.cause) && mode !== 'delete') return `switch to mode delete: no orphan is deleted in mode ${mode}${withdraw}`
   if (one.waitsUntil !== null) return `none: it ${waitText(one.waitsUntil)}`
   if (one.retryAt !== null && isContradicted(one))
-    return `what contradicts it is cleared up, for it is tried again at ${new Date(one.retryAt).toISOString()}; or ${close}`
-  const orByHand = failsOn(one) ? `; or ${ended}, which is found by itself` : ''
-  if (one.retryAt !== null) return `the next try at ${new Date(one.retryAt).toISOString()}${orByHand}`
-  if (one.state !== 'verifying') return `none: it is being worked on${orByHand}`
-  const again = failsOn(one) ? ', and it is asked for once more where that does not come' : ''
-  return `the proof of its absence: it is looked for${again}${orByHand}`
+    return `fix the ownership conflict before the retry at ${new Date(one.retryAt).toISOString()}; or ${close}`
+  const orByHand = failsOn(one) ? `; or ${ended}, which is detected automatically` : ''
+  if (one.retryAt !== null) return `wait for the retry at ${new Date(one.retryAt).toISOString()}${orByHand}`
+  if (one.state !== 'verifying') return `none: the removal is in progress${orByHand}`
+  const again = failsOn(one) ? ', and the call is repeated if the resource remains' : ''
+  return `wait: the deletion is being verified${again}${orByHand}`
 }

@@ -59,7 +59,7 @@ export interface RemovalRecord {
 
 /** Null: it can be. */
 export const whyUnreadable = ({ version, identity, planned, progress, baseline, stopped = null }: RemovalRecord): string | null => {
-  if (!knownVersions.has(Number(version))) return `a removal of version ${version} is not known here: nothing was touched`
+  if (!knownVersions.has(Number(version))) return `removal record version ${version} is not supported, so nothing was deleted`
   const broken = [
     membersIn(identity) === null ? 'identity' : '',
     membersIn(planned) === null ? 'plan' : '',
@@ -67,5 +67,5 @@ export const whyUnreadable = ({ version, identity, planned, progress, baseline, 
     baseline !== null && objectIn(baseline) === null ? 'baseline' : '',
     stopped !== null && objectIn(stopped) === null ? 'stop' : '',
   ].filter((one) => one !== '')
-  return broken.length === 0 ? null : `the removal's record can't be read (${broken.join(', ')}): nothing was touched`
+  return broken.length === 0 ? null : `the removal record can't be read (${broken.join(', ')}), so nothing was deleted`
 }

@@ -12,6 +12,8 @@ export interface Topology {
   edges?: readonly (readonly [member: string, target: string])[]
   /** Kinds that a provider makes inside an owner and may leave without tags (a system disk). What it says of one is judged by `whyNotInternal` (leases R85). */
   internal?: readonly string[]
+  /** Kinds that hold data. They wait one grace period if their machine vanished for an unknown cause, so put them last in `order`. */
+  disks?: readonly string[]
 }
 
 /** Of a provider whose removal of a whole group is one idempotent call. */
@@ -72,18 +74,18 @@ const against = (topology: Topology, member: ShapeMember, members: readonly Shap
   const owner = topology.order[0]
   const ids = new Set(members.map((one) => one.nativeId))
   const gone = new Set(question.gone.flatMap((one) => one.nativeId ?? []))
-  if (!topology.order.includes(member.kind)) return `${named(member)} is of a kind that no group has`
+  if (!topology.order.includes(member.kind)) return `${named(member)} is not a kind that a group can contain`
   const along = member.takesAlong.find((id) => !ids.has(id) && !gone.has(id))
-  if (along !== undefined) return `deleting ${named(member)} deletes ${along}, which is not of its group (cascade option)`
+  if (along !== undefined) return `deleting ${named(member)} also deletes ${along}, which is outside its group (cascade option)`
   if (question.entrance === 'found' && member.reportOnly !== null) return `${named(member)}: ${member.reportOnly}`
   // What its holder gave up goes from under whatever somebody put it on; its companions are not taken from under somebody else.
   const outside = member.attachedTo.find((id) => !ids.has(id) && !gone.has(id))
   if (outside !== undefined && (question.entrance === 'found' || member.kind !== owner))
-    return `${named(member)} is attached to ${outside}, which is not of its group`
+    return `${named(member)} is attached to ${outside}, which is outside its group`
   if (topology.edges === undefined) return null
   const allowed = topology.edges
   const odd = targetsOf(member, members).find((target) => !allowed.some(([from, to]) => from === member.kind && to === target.kind))
-  return odd === undefined ? null : `${named(member)} is attached to ${named(odd)}, as no group of this provider is`
+  return odd === undefined ? null : `${named(member)} is attached to ${named(odd)}, which this provider's groups do not allow`
 }
 
 /**
@@ -97,7 +99,7 @@ export const shapeOf = <M extends ShapeMember>(topology: Topology, members: read
   }
   for (const kind of topology.companions.length === 0 ? [] : topology.order) {
     const [first, second] = members.filter((member) => member.kind === kind)
-    if (first && second) return { kind: 'refused', why: `it has a second ${kind}: ${named(first)} and ${named(second)}` }
+    if (first && second) return { kind: 'refused', why: `the group has a second ${kind}: ${named(first)} and ${named(second)}` }
   }
   const { sorted, ring } = inOrder(topology, members)
   if (ring.length > 0) {
@@ -107,6 +109,6 @@ export const shapeOf = <M extends ShapeMember>(topology: Topology, members: read
   const missing = topology.companions.filter(
     (kind) => !members.some((member) => member.kind === kind) && !question.gone.some((one) => one.kind === kind),
   )
-  if (missing.length > 0) return { kind: 'incomplete', why: `its group is incomplete: there is no ${missing.join(', no ')} of it`, missing }
+  if (missing.length > 0) return { kind: 'incomplete', why: `the group is incomplete: it has no ${missing.join(', no ')}`, missing }
   return { kind: 'exact', members: sorted }
 }

@@ -3,6 +3,7 @@
  * Precedence is flag, environment, file, default. An empty environment variable counts as unset, but for a token's.
  */
 import { parseDuration } from '../../lib/duration.ts'
+import { defaultLeaseCheckSeconds } from '../lease-check.ts'
 import { defaultLimits } from '../sweep/limits.ts'
 import { controllerIdProblem, controllerNameProblem, defaultControllerId } from '../prune/owner.ts'
 import { parseSwarms } from '../prune/swarm-settings.ts'
@@ -189,6 +190,13 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
   maxLeasesPerOwner: cap('LEASEHOLD_MAX_LEASES_PER_OWNER'),
   maxCreatesPerProject: cap('LEASEHOLD_MAX_CREATES_PER_PROJECT'),
   maxCreatesPerOwner: cap('LEASEHOLD_MAX_CREATES_PER_OWNER'),
+  leaseCheckSeconds: {
+    environment: 'LEASEHOLD_LEASE_CHECK_SECONDS',
+    flag: null,
+    read: readWhole(1, 86_400),
+    fallback: () => defaultLeaseCheckSeconds,
+  },
+  synchronousFailover: { environment: 'LEASEHOLD_SYNCHRONOUS_FAILOVER', flag: null, read: readSwitch, fallback: () => false },
   fourEyes: { environment: 'LEASEHOLD_FOUR_EYES', flag: null, read: readSwitch, fallback: () => false },
   project: {
     environment: 'LEASEHOLD_PROJECT',

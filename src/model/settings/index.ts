@@ -41,6 +41,10 @@ export interface Settings {
   /** How many creates may be under way at once. */
   maxCreatesPerProject: Setting<number | null>
   maxCreatesPerOwner: Setting<number | null>
+  /** How often the machines of active leases are checked. */
+  leaseCheckSeconds: Setting<number>
+  /** PostgreSQL replicates synchronously, so a failover that kept the last commit does not stop removals. */
+  synchronousFailover: Setting<boolean>
   /** Bars approving one's own plan. */
   fourEyes: Setting<boolean>
   /** Project of new leases where none is named; null: the one of the token. */

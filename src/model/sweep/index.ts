@@ -111,16 +111,16 @@ export const sweepOutcome = (facts: SweepFacts): Ended => {
   if (failed.length > 0) return { outcome: 'failed', why: failed }
   const why: string[] = []
   const count = (number: number, one: string, many: string): void => void (number > 0 && why.push(counted(number, one, many)))
-  if (facts.listing === 'stranded') why.push('the account is not the one of the ledger')
+  if (facts.listing === 'stranded') why.push('the credentials point to a different account than the recorded one')
   if (facts.inventory) {
     count(
       cellsNot(facts.inventory, 'complete').filter((cell) => cell.state.kind === 'partial').length,
-      'cell was not listed completely',
-      'cells were not listed completely',
+      'location and kind was not listed completely',
+      'locations and kinds were not listed completely',
     )
-    if (facts.inventory.guard.kind === 'tripped') why.push(`the counts are implausible: ${facts.inventory.guard.why}`)
+    if (facts.inventory.guard.kind === 'tripped') why.push(`the inventory sanity check failed: ${facts.inventory.guard.why}`)
   }
-  count(facts.newlyDenied, 'kind may not be listed', 'kinds may not be listed')
+  count(facts.newlyDenied, 'kind was denied for listing', 'kinds were denied for listing')
   const skipped = Object.entries(facts.verdicts).filter(([reason]) => !reasonOf(reason as VerdictReason).settled)
   count(
     skipped.reduce((sum, [, number]) => sum + number, 0),
@@ -131,15 +131,15 @@ export const sweepOutcome = (facts: SweepFacts): Ended => {
   count(facts.deletionsToBegin ?? 0, 'deletion would begin', 'deletions would begin')
   // Also in report mode: as clean, the gate would close before the second inventory (orphans R77).
   count(facts.inQuarantine, 'orphan is in quarantine', 'orphans are in quarantine')
-  count(facts.awaitingApproval, 'orphan waits for an approval', 'orphans wait for an approval')
-  count(facts.awaitingLimit, 'orphan waits for a limit', 'orphans wait for a limit')
+  count(facts.awaitingApproval, 'orphan needs approval', 'orphans need approval')
+  count(facts.awaitingLimit, 'orphan waits for earlier deletions', 'orphans wait for earlier deletions')
   count(facts.changed, 'orphan changed and was dropped', 'orphans changed and were dropped')
   count(
     facts.hidden ?? 0,
-    'resource that was told of is not listed, and no read says that it is gone',
-    'resources that were told of are not listed, and no read says that they are gone',
+    'reported resource is no longer listed, and its absence is not verified',
+    'reported resources are no longer listed, and their absence is not verified',
   )
-  count(facts.notSeen ?? 0, 'box was not seen, and a second look decides', 'boxes were not seen, and a second look decides')
+  count(facts.notSeen ?? 0, 'box was not listed and will be checked again', 'boxes were not listed and will be checked again')
   return { outcome: why.length > 0 ? 'unsettled' : 'clean', why }
 }
 
@@ -219,11 +219,7 @@ export const circuitOpenUntil = (circuit: Pick<Circuit, 'openUntil'> | null | un
  * @param openUntil when it is left alone until (ISO 8601); null: it is not, or not any more
  */
 export const circuitText = (circuit: { failures: number; openUntil: string | null; error: string }): string =>
-  `${counted(circuit.failures, 'listing')} in a row failed: ${circuit.error}; ${
-    circuit.openUntil === null
-      ? 'it is listed again by the next sweep that is due'
-      : `no sweep of it begins by itself until ${circuit.openUntil}`
-  }`
+  `${counted(circuit.failures, 'listing')} in a row failed: ${circuit.error}; ${circuit.openUntil === null ? 'the next scheduled sweep retries' : `scheduled sweeps are paused until ${circuit.openUntil}`}`
 
 /** orphans R68: when an open finding is to be reported again. Never reported: at once; 0: at every cleanup. */
 export const reportDueAt = (finding: { firstSeenAt: number; reportedAt: number | null }, reportEveryMs: number): number =>

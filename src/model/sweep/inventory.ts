@@ -103,11 +103,11 @@ export const judgeCounts = (counts: Expectation): Guard => {
   const accounted = counts.seen + counts.explained
   const implausible: { rule: 'refs' | 'tags'; why: string } | null =
     counts.expected >= guardedFrom && accounted * 5 < counts.expected * 4
-      ? { rule: 'refs', why: `of ${counts.expected} refs that the ledger says exist only ${accounted} were seen or proved absent` }
+      ? { rule: 'refs', why: `only ${accounted} of the ${counts.expected} refs in the ledger were listed or verified absent` }
       : counts.unreadable * 5 > counts.hadTags
         ? {
             rule: 'tags',
-            why: `the tags of ${counts.unreadable} of ${counts.hadTags} resources that had readable ones can not be read now`,
+            why: `the tags of ${counts.unreadable} of ${counts.hadTags} resources are no longer readable`,
           }
         : null
   if (implausible === null) return { kind: 'passed' }
@@ -120,7 +120,7 @@ const worse: Record<CellState['kind'], number> = { complete: 0, partial: 1, deni
 /** A provider that says "complete" without a page has been answered nothing. */
 const plausible = (report: CoverageReport): CellState =>
   report.state.kind === 'complete' && !(report.pages >= 1)
-    ? { kind: 'partial', why: 'called complete without a single page having been read' }
+    ? { kind: 'partial', why: 'reported complete although no page was read' }
     : report.state
 
 /** Closes a listing. Of several reports about one cell the worst counts; a cell nobody reported is partial. */
@@ -141,7 +141,7 @@ export const sealInventory = (listing: ListingReport): Inventory => {
         cells.set(key, {
           location,
           kind,
-          state: { kind: 'partial', why: 'the listing said nothing about it' },
+          state: { kind: 'partial', why: 'the listing did not cover it' },
           pages: 0,
           resources: listing.resources.get(key) ?? 0,
         })

@@ -23,9 +23,14 @@ export interface LimitPolicy {
   perSweep: number
   sharePercent: number
   perDay: number
+  /** This many deletions in a sweep pass whatever their share. Default: 1. */
+  shareExempt?: number
 }
 /** decisions, Defaults. */
 export const defaultLimits: LimitPolicy = { perSweep: 10, sharePercent: 5, perDay: 100 }
+
+/** Unless the user has set a share, a sweep may delete this many orphans whatever their share. Prune has no such exemption. */
+export const defaultShareExempt = 10
 
 /** How far trust in one (provider, kind, rule) has grown. */
 export interface Canary {
@@ -121,7 +126,7 @@ export const mostApprovable = 2000
 
 /** Never less than 1, or a small scope could never be cleaned at all. */
 export const allowedPerSweep = (oursInScope: number, policy: LimitPolicy): number =>
-  Math.max(1, Math.min(policy.perSweep, Math.floor((oursInScope * policy.sharePercent) / 100)))
+  Math.max(1, Math.min(policy.perSweep, Math.max(policy.shareExempt ?? 1, Math.floor((oursInScope * policy.sharePercent) / 100))))
 
 const beyond = (
   count: number,
@@ -131,11 +136,11 @@ const beyond = (
   const allowed = allowedPerSweep(context.oursInScope, policy)
   if (count > allowed) {
     if (count > Math.max(1, policy.perSweep))
-      return { limit: 'sweep', allowed, why: `it removes ${count} groups; one sweep may remove ${allowed}` }
+      return { limit: 'sweep', allowed, why: `the plan deletes ${count} groups, and the limit per sweep is ${allowed}` }
     return {
       limit: 'share',
       allowed,
-      why: `it removes ${count} of ${context.oursInScope} groups; one sweep may remove ${policy.sharePercent} %, here ${allowed}`,
+      why: `the plan deletes ${count} of ${context.oursInScope} groups, and the limit per sweep is ${policy.sharePercent} %, here ${allowed}`,
     }
   }
   const left = Math.max(0, policy.perDay - context.begunInLastDay)
@@ -143,7 +148,7 @@ const beyond = (
     return {
       limit: 'day',
       allowed: left,
-      why: `it removes ${count} groups; ${context.begunInLastDay} of ${policy.perDay} removals a day were begun in the last 24 h`,
+      why: `the plan deletes ${count} groups, and ${context.begunInLastDay} of the ${policy.perDay} removals allowed per day were started in the last 24 h`,
     }
   return null
 }
@@ -167,9 +172,9 @@ const staged = <E extends PlanEntry>(entries: readonly E[], canaries: ReadonlyMa
   return { now, later }
 }
 
-const tooMany = 'that is more than a person can look through: find out why so much is orphaned, and hold what must stay'
+const tooMany = 'that is too many to review: find out why so much is orphaned, and put a hold on what must stay'
 const lookAndApprove = (id: string): string =>
-  `look through it with "leasehold plans ${shortPlanId(id)}", then "leasehold approve ${shortPlanId(id)} --reason TEXT" begins it`
+  `review it with "leasehold plans ${shortPlanId(id)}", then run "leasehold plans approve ${shortPlanId(id)} --reason TEXT"`
 
 /** @param eligible orphans whose quarantine has ended, in `delete` mode */
 export const planRemovals = <E extends PlanEntry>(
@@ -182,7 +187,7 @@ export const planRemovals = <E extends PlanEntry>(
   const id = planId(entries, context.hash)
   const limit = beyond(entries.length, context, policy)
   if (limit) {
-    const wait = limit.limit === 'day' ? ', or wait until fewer were begun in the last 24 h' : ''
+    const wait = limit.limit === 'day' ? ', or wait until the daily limit has room' : ''
     return {
       kind: 'wait',
       id,
@@ -192,6 +197,6 @@ export const planRemovals = <E extends PlanEntry>(
     }
   }
   const { now, later } = staged(entries, context.canaries)
-  const why = later.length === 0 ? null : `${later.length} wait until the first of their kind and rule are proved gone`
+  const why = later.length === 0 ? null : `${later.length} wait until the first deletions of their kind and rule are verified`
   return { kind: 'begin', id, entries: now, later, why }
 }

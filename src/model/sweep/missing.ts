@@ -59,18 +59,18 @@ export type MissingDecision =
 
 export const missing = (bound: BoundResource, absence: Absence | null, read: ExactRead, policy: AbsencePolicy): MissingDecision => {
   if (!isActive(bound.instance)) return { kind: 'nothing', why: `its instance is ${bound.instance.state}` }
-  if (absence === null) return { kind: 'nothing', why: 'it was seen, or no complete inventory has missed it yet' }
+  if (absence === null) return { kind: 'nothing', why: 'it was listed, or no complete inventory has lacked it yet' }
   if (absence.count < 2 || absence.lastAt - absence.firstAt < policy.visibilityMs)
-    return { kind: 'nothing', why: 'two complete inventories far enough apart must have missed it' }
+    return { kind: 'nothing', why: 'it must be absent from two complete inventories, one visibility window apart' }
   switch (read) {
     case null:
       return { kind: 'read' }
     case 'present':
-      return { kind: 'nothing', why: 'an exact read found it: the listing lags' }
+      return { kind: 'nothing', why: 'a lookup by id found it, so the listing is stale' }
     case 'unknown':
-      return { kind: 'nothing', why: 'the exact read had no answer' }
+      return { kind: 'nothing', why: 'the lookup by id failed' }
     case 'replaced':
-      return { kind: 'nothing', why: 'something else bears its name: a person decides' }
+      return { kind: 'nothing', why: 'a different resource has its name, which needs manual review' }
     case 'absent': {
       const facts: Fact[] = [
         {
@@ -79,8 +79,8 @@ export const missing = (bound: BoundResource, absence: Absence | null, read: Exa
           at: bound.boundAt,
         },
         { fact: `a complete inventory of ${bound.kind} in ${bound.location} did not show it`, source: 'listing', at: absence.firstAt },
-        { fact: 'another one did not either', source: 'listing', at: absence.lastAt },
-        { fact: 'an exact read by its recorded identity did not find it', source: 'listing', at: absence.lastAt },
+        { fact: 'a second complete inventory did not show it', source: 'listing', at: absence.lastAt },
+        { fact: 'a lookup by its recorded id did not find it', source: 'listing', at: absence.lastAt },
       ]
       return { kind: 'missing', verdict: { kind: 'missing', reason: 'missing.proved', facts, until: null } }
     }

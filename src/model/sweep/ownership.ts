@@ -94,8 +94,8 @@ export const proveGroup = (group: Group, evidence: RefEvidence, policy: SweepPol
 
 /** What each proof says, after the tags that agree with it. */
 export const proofTexts: Record<Proof['by'], string> = {
-  'recorded-id': 'its tags, and the immutable id that the attempt recorded at its creation',
-  'fixed-token': 'its tags, and the token of the attempt that was fixed at its creation',
-  'bound-by-removal': 'its tags, and the immutable id that an earlier removal had bound',
-  'made-with-its-owner': 'its tags, and its making together with an owner that is proved itself',
+  'recorded-id': 'its tags, and the immutable id recorded at creation',
+  'fixed-token': 'its tags, and the immutable token of the create attempt',
+  'bound-by-removal': 'its tags, and the immutable id that an earlier removal recorded',
+  'made-with-its-owner': 'its tags, and its creation together with a verified machine',
 }

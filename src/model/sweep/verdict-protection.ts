@@ -76,7 +76,7 @@ const judgeShape = (one: Case): Verdict | null => {
     listed,
     fact('removal', at, `removal ${removal.id} was closed by ${by}: ${reason}`),
     shape,
-    fact('listing', clock.listingStartedAt, `to end by hand: ${left}`),
+    fact('listing', clock.listingStartedAt, `delete manually: ${left}`),
   ])
 }
 
@@ -95,7 +95,7 @@ const judgeExpiry = ({ group, clock, listed }: Case): Verdict | null => {
     if (word === null) continue
     const { label, until } = word
     const text = `${resource.kind} ${resource.nativeId}: label ${label}=${labels?.[label] ?? ''}`
-    const how = until === null ? ', and nobody can read until when that is' : ''
+    const how = until === null ? ', which is not a readable time' : ''
     return conclude('protected.expiry', [listed, fact('listing', clock.listingStartedAt, text + how)], until)
   }
   return null
@@ -118,7 +118,6 @@ export const judgeProtection = (one: Case): Verdict | null => {
   if (expiry !== null) return expiry
   // On a fleet's box nothing of a lease is written: what its holder said is in our own records alone.
   const { lease, readAt } = one.evidence
-  if (lease?.keep != null)
-    return conclude('protected.keep', [listed, fact('lease', readAt, `lease ${lease.id}, whose box it is, says "${lease.keep}"`)])
+  if (lease?.keep != null) return conclude('protected.keep', [listed, fact('lease', readAt, `its lease ${lease.id} has "${lease.keep}"`)])
   return judgeRecords(one) ?? judgeShape(one)
 }

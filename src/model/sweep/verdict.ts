@@ -93,14 +93,18 @@ const judgeEpoch = (group: Group, clock: SweepClock, { own }: SweepPolicy): Verd
   for (const member of group.members) {
     const mac = own.judgeMac(member.tags, member.resource.scope)
     if (mac.kind !== 'valid' || mac.epoch <= own.epoch) continue
-    const told = fact('listing', clock.listingStartedAt, `its keyed tag names epoch ${mac.epoch}; the newest here is ${own.epoch}`)
+    const told = fact(
+      'listing',
+      clock.listingStartedAt,
+      `its signed tag names epoch ${mac.epoch}; the latest in this database is ${own.epoch}`,
+    )
     return conclude('contradiction.newer-epoch', [shown(group, clock), told])
   }
   return null
 }
 
 const describeInstance = (instance: InstanceEvidence, readAt: number): Fact =>
-  fact('instance', readAt, `instance ${instance.id} is ${instance.state}${instance.gaveUpAt === null ? '' : ', given up'}`)
+  fact('instance', readAt, `instance ${instance.id} is ${instance.state}${instance.gaveUpAt === null ? '' : ', retries exhausted'}`)
 
 const describeBound = (attempt: AttemptEvidence, readAt: number): Fact =>
   fact(
@@ -148,8 +152,8 @@ const judgeActive = (one: Case, instance: InstanceEvidence): Verdict | null => {
 
 /** Nobody is at work on what is stopped half way, and it may stay so for ever: what is left of it is told. */
 const heldFacts = ({ id, stoppedBy, bound, progress = [] }: RemovalEvidence, readAt: number): Fact[] => [
-  fact('removal', readAt, `removal ${id} began, and its rest is held by ${stoppedBy}`),
-  ...(progress.length === 0 ? [] : [fact('removal', readAt, `${progress.length} of ${bound.length} that it binds are proved gone`)]),
+  fact('removal', readAt, `removal ${id} started and is now blocked by ${stoppedBy}`),
+  ...(progress.length === 0 ? [] : [fact('removal', readAt, `${progress.length} of its ${bound.length} members are verified gone`)]),
 ]
 
 /** orphans R52-R54, R87: somebody is at work. */
@@ -191,12 +195,12 @@ const changesOf = (one: Case): Change[] => {
   const add = (what: string, source: FactSource, at: number | null | undefined): void => {
     if (at !== null && at !== undefined) changes.push({ what, source, at })
   }
-  add('its owner was closed', 'ledger', ledger.ownerClosedAt)
+  add('its instance ended', 'ledger', ledger.ownerClosedAt)
   // A row that was deleted by hand left no time of its end: its issue is all that is known (orphans U4).
   if (instance === null && ledger.ownerClosedAt === null) add('its ref was issued', 'ledger', ledger.issuedAt)
   add('its instance changed', 'instance', instance?.changedAt)
   add('its instance was terminated', 'instance', instance?.terminatedAt)
-  add('taking it back was given up', 'instance', instance?.gaveUpAt)
+  add('its removal exhausted its retries', 'instance', instance?.gaveUpAt)
   for (const attempt of evidence.attempts) {
     add(`attempt ${attempt.number} was opened`, 'attempt', attempt.openedAt)
     add(`attempt ${attempt.number} ended`, 'attempt', attempt.endedAt)
@@ -234,7 +238,11 @@ const judgeCandidate = (one: Case): Verdict => {
   const holder = instance && isActive(instance) ? null : holderOf(evidence)
   // A lease whose clock ran out is live by its row until its removal succeeds: where that keeps failing nothing contradicts anything.
   if (holder === 'held.live-lease' && bound && isBoundGroup(group, bound) && isEnding(evidence, bound))
-    return conclude('inFlight.terminating', [listed, state, fact('removal', evidence.readAt, 'its removal was ordered, and is tried on')])
+    return conclude('inFlight.terminating', [
+      listed,
+      state,
+      fact('removal', evidence.readAt, 'its removal was requested and is being retried'),
+    ])
   if (holder !== null && bound && isBoundGroup(group, bound))
     return conclude(holder, [listed, state, fact('lease', evidence.readAt, `lease ${evidence.lease?.id} is ${evidence.lease?.state}`)])
   const underWay = judgeUnderWay(one)
@@ -244,7 +252,7 @@ const judgeCandidate = (one: Case): Verdict => {
   if (group.owner === null && completeCell(inventory, group.location, policy.ownerKind) === null)
     return conclude('unseen.owner-kind', [
       listed,
-      fact('coverage', inventory.endedAt, `${policy.ownerKind} in ${group.location} is not complete`),
+      fact('coverage', inventory.endedAt, `the listing of ${policy.ownerKind} in ${group.location} is incomplete`),
     ])
   const margin = judgeMargin(one)
   if (margin) return margin
@@ -255,7 +263,11 @@ const judgeCandidate = (one: Case): Verdict => {
   const proofs = proveGroup(group, evidence, policy)
   if (!Array.isArray(proofs)) {
     const { kind, nativeId } = proofs.member.resource
-    return conclude(proofs.reason, [listed, state, fact('listing', clock.listingStartedAt, `${kind} ${nativeId} is not proved ours`)])
+    return conclude(proofs.reason, [
+      listed,
+      state,
+      fact('listing', clock.listingStartedAt, `ownership of ${kind} ${nativeId} is not verified`),
+    ])
   }
   if (policy.writesLabels && group.members.some(({ labels }) => labels !== null && lostOurLabels(labels)))
     return conclude('protected.labels-unreadable', [listed, state])
@@ -264,7 +276,7 @@ const judgeCandidate = (one: Case): Verdict => {
   const facts = [listed, state]
   if (bound) facts.push(describeBound(bound, evidence.readAt))
   for (const proof of proofs)
-    facts.push(fact('attempt', evidence.readAt, `${proof.kind} ${proof.immutableId} is ours by two facts: ${proofTexts[proof.by]}`))
+    facts.push(fact('attempt', evidence.readAt, `ownership of ${proof.kind} ${proof.immutableId} is verified by ${proofTexts[proof.by]}`))
   return { kind: 'orphan', reason: orphanReason(instance, bound, policy), facts, until: null, proofs }
 }
 

@@ -165,6 +165,8 @@ export interface ReceiptRemovalView {
   open: string[]
   /** Records that must have been there and are not. */
   missing: string[]
+  /** Members that are gone without a confirmed delete call, each with what is known about the cause. */
+  absences: string[]
 }
 export interface ReceiptView {
   key: string

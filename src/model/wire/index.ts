@@ -236,6 +236,8 @@ export interface FindingView {
   lastSeenAt: string
   timesSeen: number
   resolvedAt: string | null
+  /** Set if an operator resolved or dismissed it. */
+  review: { action: 'resolve' | 'dismiss'; by: string; reason: string } | null
   /** As on a lease. */
   unknown?: string[]
 }

@@ -71,6 +71,27 @@ export interface ReplicaView {
   /** Of the pipelines that it holds rows of. */
   locksOf: { pipeline: 'provision' | 'expire' | 'remove' | 'sweep' | 'fleet'; count: number; oldestRenewedAt: string }[]
 }
+export interface ReviewItemView {
+  findingID: string
+  code: string
+  target: string
+  message: string
+  /** A group counts as one; a plan counts each of its entries. */
+  resources: number
+  since: string
+  ageSeconds: number
+  /** The command that resolves it. */
+  command: string
+}
+/** What waits for an operator. */
+export interface ReviewQueueView {
+  findings: number
+  resources: number
+  /** 0 if nothing waits. */
+  oldestAgeSeconds: number
+  /** Oldest first, at most 20. */
+  items: ReviewItemView[]
+}
 export interface StatusView {
   version: string
   installation: string
@@ -95,6 +116,7 @@ export interface StatusView {
   findingsByCode: Record<string, number>
   /** Which of these codes only a person makes better. */
   forPerson: string[]
+  review: ReviewQueueView
   replicas: ReplicaView[]
   counts: { leases: Record<string, number>; instances: Record<string, number>; removals: Record<string, number>; findings: number }
 }

@@ -1,6 +1,6 @@
 import { isAbsolute, normalize } from 'node:path/posix'
 import { AddressError, defaultHost, type EngineAddress, parseAddress } from '../../lib/docker/address.ts'
-import { ConfigError } from '../contract.ts'
+import { ConfigError, engineConfigKeys } from '../contract.ts'
 
 export interface DockerConfig {
   /** As it is given; `address` is what it means. */
@@ -89,7 +89,7 @@ export const parseDockerConfig = (config: unknown): DockerConfig => {
   if (config !== undefined && config !== null && (typeof config !== 'object' || Array.isArray(config)))
     throw new ConfigError('the configuration of a docker backend must be a mapping')
   const given = (config ?? {}) as Given
-  const surplus = Object.keys(given).find((key) => !keys.some((known) => known === key))
+  const surplus = Object.keys(given).find((key) => ![...keys, ...engineConfigKeys].includes(key))
   if (surplus !== undefined) throw new ConfigError(`unknown key '${surplus}'; valid keys for a docker backend: ${keys.join(', ')}`)
   const parsed: DockerConfig = {
     host: textOr(given, 'host', defaultHost(process.env)),

@@ -71,6 +71,8 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
     ownerKind,
     visibilitySeconds: 10,
     createDeadlineSeconds: 60,
+    // The container only exits by itself, which cannot disturb a removal.
+    backstopSeconds: 1,
     callDeadlineSeconds: 30,
     locations: [engineLocation],
     kinds: [ownerKind],

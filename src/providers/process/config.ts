@@ -1,4 +1,4 @@
-import { ConfigError } from '../contract.ts'
+import { ConfigError, engineConfigKeys } from '../contract.ts'
 import type { BoxMode } from './words.ts'
 
 export interface ProcessConfig {
@@ -18,7 +18,7 @@ export const parseProcessConfig = (config: unknown): ProcessConfig => {
     throw new ConfigError('the configuration of a process backend must be a mapping')
   }
   const { mode: givenMode, graceSeconds: givenGrace, ...unknown } = (config ?? {}) as Record<string, unknown>
-  const [surplus] = Object.keys(unknown)
+  const surplus = Object.keys(unknown).find((key) => !engineConfigKeys.includes(key))
   if (surplus !== undefined) throw new ConfigError(`unknown key '${surplus}'; valid keys for a process backend: mode, graceSeconds`)
   const mode = modes.find((known) => known === (givenMode ?? process.env['LEASEHOLD_PROCESS_MODE'] ?? 'auto'))
   if (mode === undefined) throw new ConfigError(`mode must be one of ${modes.join(', ')}`)

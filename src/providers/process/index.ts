@@ -68,6 +68,10 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
     ownerKind,
     visibilitySeconds: 0,
     createDeadlineSeconds: 60,
+    // The caller writes the box's folder before it starts anything.
+    createEndsWithCaller: true,
+    // The box is one resource, so its own end cannot disturb a removal.
+    backstopSeconds: 1,
     callDeadlineSeconds: 30,
     locations: [localLocation],
     kinds: [ownerKind],

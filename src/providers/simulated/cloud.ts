@@ -97,7 +97,10 @@ export interface Cloud {
   locations(): string[]
   /** The same again under an id of its own: tags are copied, what was fixed at creation is not. @throws NotFoundError */
   copy(id: string): Resource
-  end(id: string, how?: { delayMs?: number; durationMs?: number; version?: string }): Ending
+  /** @param how.spot the cloud itself reclaims the resource, and reports that for an hour */
+  end(id: string, how?: { delayMs?: number; durationMs?: number; version?: string; spot?: boolean }): Ending
+  /** Why the cloud itself ended a machine; null if it did not. */
+  endReason(id: string): string | null
   /** A request id for what was accepted and will not happen. */
   requestId(): string
   attach(edge: Attach): void
@@ -287,7 +290,7 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
         const seq = insert({ kind, location, name, tags: tags === null ? null : (JSON.parse(tags) as Record<string, string>) }, at)
         return describe(row(seq) as Row, at)
       }),
-    end: (id, { delayMs = 0, durationMs = 0, version } = {}) =>
+    end: (id, { delayMs = 0, durationMs = 0, version, spot = false } = {}) =>
       call((at) => {
         const found = byId(id, at)
         if (found === undefined || hasEnded(found, at)) return { kind: 'absent' }
@@ -295,10 +298,21 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
         if (version !== undefined && version !== String(found.version)) return { kind: 'changed', version: found.version }
         const by = blocker(found, at)
         if (by !== null) return { kind: 'blocked', by }
+        if (spot) {
+          database.run('insert into preempted (machine) values (?)', found.seq)
+          database.run('update resources set linger_ms = max(linger_ms, 3600000) where seq = ?', found.seq)
+        }
         const ended = at + delayMs + durationMs
         database.run('update resources set ending_at = ?, ended_at = ?, due_at = ? where seq = ?', at + delayMs, ended, ended, found.seq)
         settle(database, at)
         return { kind: durationMs === 0 ? 'ended' : 'accepted', requestId: requestId() }
+      }),
+    endReason: (id) =>
+      call((at) => {
+        const found = byId(id, at)
+        if (found === undefined || found.ended_at === null) return null
+        if (found.ended_at === found.deadline_at) return "the box's own TTL"
+        return database.one('select 1 from preempted where machine = ?', found.seq) ? 'spot interruption' : null
       }),
     requestId: () => call(requestId),
     attach: ({ member, target, onEnd }) =>

@@ -1,5 +1,5 @@
 import { isAbsolute, join, resolve } from 'node:path'
-import { ConfigError } from '../contract.ts'
+import { ConfigError, engineConfigKeys } from '../contract.ts'
 import { defaultLocations } from './words.ts'
 
 export interface SimulatedConfig {
@@ -88,7 +88,7 @@ export const parseSimulatedConfig = (config: unknown, dataFolder: string): Simul
     terminatedSeconds: seconds('terminatedSeconds', given['terminatedSeconds'], 0),
     atDeadline: oneOf('atDeadline', given['atDeadline'], ['terminate', 'stop']),
   }
-  const surplus = Object.keys(given).find((key) => !(key in parsed))
+  const surplus = Object.keys(given).find((key) => !(key in parsed) && !engineConfigKeys.includes(key))
   if (surplus !== undefined)
     throw new ConfigError(`unknown key '${surplus}'; valid keys for a simulated backend: ${Object.keys(parsed).join(', ')}`)
   return parsed

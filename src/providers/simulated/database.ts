@@ -87,6 +87,7 @@ export class Database {
 
   /** What holders leave on machines, and where the account's time is counted from; an account from before there was any gets the table. */
   #addContents(): void {
+    this.#handle.exec('create table if not exists preempted (machine integer primary key)')
     this.#handle.exec('create table if not exists clock (boot text not null, wall integer not null, steady integer not null)')
     this.#handle.exec(
       'create table if not exists contents (machine integer not null, item text not null, primary key (machine, item)) without rowid',

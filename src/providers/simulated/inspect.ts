@@ -12,7 +12,7 @@ import { type Kind, isKind, kinds, ownerKind, states } from './words.ts'
 /** machine, nic, ip, disk: what stands on something goes after it. Of machines alone whatever is there is whole. */
 export const topologyOf = ({ group }: SimulatedConfig): Topology => {
   const order = ['machine', 'nic', 'ip', 'disk'] satisfies Kind[]
-  if (group === 'machine') return { order, companions: [] }
+  if (group === 'machine') return { order, companions: [], disks: ['disk'] }
   return {
     order,
     companions: ['nic', 'ip', 'disk'],
@@ -22,6 +22,7 @@ export const topologyOf = ({ group }: SimulatedConfig): Topology => {
       ['ip', 'nic'],
     ],
     internal: ['disk'],
+    disks: ['disk'],
   }
 }
 

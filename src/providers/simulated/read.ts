@@ -49,7 +49,10 @@ export const readResource = async (
         const why = differs(resource, now)
         if (why !== null) return { kind: 'replaced', why }
         // It is still listed for a while; it never comes back, and its id is never used again.
-        if (states[now.state] === 'gone') return { kind: 'absent', proof: `${target.id} is ${now.state}`, contradictions: [] }
+        if (states[now.state] === 'gone') {
+          const terminated = { reason: client.cloud.endReason(target.id) }
+          return { kind: 'absent', proof: `${target.id} is ${now.state}`, contradictions: [], terminated }
+        }
         return { kind: 'present', found: readOf(look, scope), contradictions: [] }
       },
     )

@@ -24,6 +24,7 @@ import { returned } from './0019-returned.ts'
 import { owned } from './0020-owned.ts'
 import { settings } from './0021-settings.ts'
 import { age } from './0022-age.ts'
+import { review } from './0023-review.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -49,4 +50,5 @@ export const migrations: readonly Migration[] = [
   owned,
   settings,
   age,
+  review,
 ]

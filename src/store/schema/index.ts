@@ -93,6 +93,8 @@ export interface BackendsTable {
   created_at: number
   /** Deleted: it drains, and takes no new work (orphans R34, U7). */
   deleted_at: number | null
+  /** When the machines of its active leases are next checked; null before the first check. */
+  check_at: Generated<number | null>
 }
 export interface ScopesTable {
   name: ScopeId
@@ -129,6 +131,8 @@ export interface InstancesTable extends Due {
   wiping_since: Generated<number | null>
   /** How many leases it has had. */
   served: Generated<number>
+  /** When an exact read first failed to find the machine of its active lease; null once it is seen again. */
+  not_found_since: Generated<number | null>
 }
 export interface LeasesTable extends Due {
   id: LeaseId

@@ -128,6 +128,10 @@ export interface FindingsTable {
   times_seen: number
   reported_at: number | null
   resolved_at: number | null
+  /** An operator dismissed it. The engine still tracks it as open, but users see it as resolved until it changes. */
+  dismissed_at: Generated<number | null>
+  reviewed_by: Generated<string | null>
+  review_reason: Generated<string | null>
   // Of findings that sweeps make:
   backend: string | null
   ref: Ref | null

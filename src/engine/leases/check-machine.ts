@@ -1,0 +1,104 @@
+/** Reads the machines of active leases by id, and fails the leases whose machine is gone. */
+import { withDeadline } from '../../lib/deadline.ts'
+import { errorText, redact } from '../../lib/redact.ts'
+import { absenceCountsFrom } from '../../model/absence.ts'
+import { confirmAfterMs, decideCheck, type MachineRead } from '../../model/lease-check.ts'
+import { backendPolicy } from '../../model/removal/missing-member.ts'
+import type { CallContext, Provider, ResourceIdentity } from '../../providers/contract.ts'
+import { attemptById, identityOf } from '../../store/attempts.ts'
+import type { BackendRow } from '../../store/backends.ts'
+import { findInstance, lockInstances } from '../../store/instances.ts'
+import { checkBy } from '../../store/lease-checks.ts'
+import { lockLeases } from '../../store/leases.ts'
+import { passWaits, WaitsForBudget } from '../budget/waits.ts'
+import type { EngineContext } from '../context.ts'
+import { leftBy } from '../sweep/exact-reads.ts'
+import { applyLost } from './lost.ts'
+
+const concurrentReads = 8
+
+export interface Checked {
+  backend: BackendRow
+  provider: Provider
+  config: Record<string, unknown>
+}
+
+/** The account is verified after a not-found: in another account it would prove nothing. */
+const readMachine = async (
+  { provider, config }: Checked,
+  identity: ResourceIdentity,
+  signal: AbortSignal,
+): Promise<{ read: MachineRead; reason: string | null }> => {
+  const ask = <T>(call: (context: CallContext) => Promise<T>): Promise<T> =>
+    withDeadline(`checking ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) => call({ signal: inner }))
+  try {
+    const answer = await ask((call) => provider.read(identity, config, call))
+    if (answer.kind !== 'absent') return { read: answer.kind === 'present' ? 'present' : 'unknown', reason: null }
+    const account = await ask((call) => provider.scope(config, call))
+    if (account.kind !== 'known' || account.scope !== identity.scope) return { read: 'unknown', reason: null }
+    const reason = answer.terminated?.reason ?? null
+    return { read: answer.terminated ? 'terminated' : 'not-found', reason: reason === null ? null : redact(reason) }
+  } catch (error) {
+    passWaits(error)
+    return { read: 'unknown', reason: null }
+  }
+}
+
+const checkMachine = async (context: EngineContext, checked: Checked, ref: string, signal: AbortSignal): Promise<void> => {
+  const { store, signals } = context
+  const { backend, provider, config } = checked
+  const known = await store.read((session) => findInstance(session, ref))
+  const attempt = known && (await store.read((session) => attemptById(session, known.attempt_id ?? '')))
+  const identity = attempt && identityOf(attempt)
+  if (!known?.lease_id || !attempt || !identity) return
+  const leaseId = known.lease_id
+  await context.budgets.admit({ provider: provider.name, scope: identity.scope }, 'read')
+  const askedAt = await store.now()
+  const { read, reason } = await readMachine(checked, identity, signal)
+  const { visibilitySeconds } = provider
+  const countsFrom = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: known.changed_at }, visibilitySeconds)
+  const decision = decideCheck(read, { askedAt, countsFrom, notFoundSince: known.not_found_since, visibilitySeconds })
+  if (decision === 'unchanged' || (decision === 'present' && known.not_found_since === null)) return
+  const stops = decision === 'lost' && backendPolicy(config) === 'stop'
+  const left = stops ? await leftBy(checked, { ref, attemptToken: attempt.token, identity }, signal) : null
+  const lost = await store.write(async (tx) => {
+    const [lease] = await lockLeases(tx, [leaseId])
+    const [instance] = await lockInstances(tx, [known.id])
+    // Another check or a release may have come first.
+    const isSame = instance?.state === 'busy' && instance.lease_id === leaseId && instance.not_found_since === known.not_found_since
+    if (lease?.state !== 'active' || !isSame) return false
+    if (decision === 'lost') {
+      await applyLost(tx, { lease, instance, attempt, reason }, left && { left, mode: context.sweepSettings(provider.name).mode.value })
+      return true
+    }
+    const since = decision === 'present' ? null : (instance.not_found_since ?? tx.now)
+    await tx.db.updateTable('instances').set({ not_found_since: since }).where('id', '=', instance.id).execute()
+    if (since !== null) await checkBy(tx, backend, since + confirmAfterMs(visibilitySeconds))
+    return false
+  })
+  if (!lost) return
+  signals.changed(leaseId)
+  signals.wake('remove')
+}
+
+/** Checks these refs, a few at a time. When the account's rate budget runs out, the rest wait for the next check. */
+export const checkMachines = async (
+  context: EngineContext,
+  checked: Checked,
+  refs: readonly string[],
+  signal: AbortSignal,
+): Promise<void> => {
+  const queue = refs.values()
+  const work = async (): Promise<void> => {
+    for (const ref of queue) {
+      if (signal.aborted) return
+      try {
+        await checkMachine(context, checked, ref, signal)
+      } catch (error) {
+        if (error instanceof WaitsForBudget) return context.store.write((tx) => checkBy(tx, checked.backend, error.until))
+        context.log.warn({ ref, error: errorText(error) }, 'could not check the machine of a lease')
+      }
+    }
+  }
+  await Promise.all(Array.from({ length: Math.min(concurrentReads, refs.length) }, work))
+}

@@ -1,0 +1,105 @@
+/**
+ * The periodic check of active leases, independent of sweeps. One listing per location clears most machines; only those that it does not show are
+ * read by id. A listing therefore never fails a lease, and a failed one only costs more reads.
+ */
+import { withDeadline } from '../../lib/deadline.ts'
+import { errorText } from '../../lib/redact.ts'
+import { giveWay } from '../../lib/turns.ts'
+import type { BackendRow } from '../../store/backends.ts'
+import { backendsToCheck, claimCheck, leasedMachines, type LeasedMachine } from '../../store/lease-checks.ts'
+import { passWaits, WaitsForBudget } from '../budget/waits.ts'
+import type { EngineContext } from '../context.ts'
+import { createReach } from '../reach.ts'
+import { checkMachines, type Checked } from './check-machine.ts'
+
+const pageSize = 1_000
+const listingDeadlineMs = 600_000
+const concurrentBackends = 8
+
+/** The immutable ids of the machines listed in one location. The listing is abandoned once the machines are covered. */
+const listMachines = async ({ provider, config }: Checked, location: string, signal: AbortSignal): Promise<Set<string>> => {
+  const listed = new Set<string>()
+  await withDeadline('listing machines', listingDeadlineMs, signal, async (inner) => {
+    for await (const item of provider.list?.([location], config, { signal: inner }) ?? []) {
+      if (item.type === 'coverage' && item.coverage.kind === provider.ownerKind) return
+      if (item.type !== 'page' || item.kind !== provider.ownerKind) continue
+      for (const { resource, existence } of item.resources) if (existence !== 'gone') listed.add(resource.immutableId)
+    }
+  }).catch(passWaits)
+  return listed
+}
+
+/** Machines that were not found before come first. The others start at a random place, so that a tight rate budget starves none. */
+const machinesToRead = async ({ store }: EngineContext, checked: Checked, signal: AbortSignal): Promise<string[]> => {
+  const listings = new Map<string, Set<string>>()
+  const suspects: string[] = []
+  const unlisted: string[] = []
+  for (let after: string | undefined = ''; after !== undefined; await giveWay()) {
+    const from: string = after
+    const page: LeasedMachine[] = await store.read((session) => leasedMachines(session, checked.backend, from, pageSize))
+    for (const { ref, location, immutable_id: id, not_found_since: since } of page) {
+      const listed = listings.get(location) ?? (await listMachines(checked, location, signal))
+      listings.set(location, listed)
+      if (since !== null) suspects.push(ref)
+      else if (!listed.has(id ?? '')) unlisted.push(ref)
+    }
+    after = page[pageSize - 1]?.ref
+  }
+  const start = Math.floor(Math.random() * unlisted.length)
+  return [...suspects, ...unlisted.slice(start), ...unlisted.slice(0, start)]
+}
+
+export interface LeaseChecks {
+  /** Checks the backends that are due. */
+  run(): Promise<void>
+  start(): void
+  stop(): void
+}
+
+export const createLeaseChecks = (context: EngineContext, intervalMs: number): LeaseChecks => {
+  const { store, log } = context
+  const reach = createReach(context)
+  const stopping = new AbortController()
+  const { signal } = stopping
+  const inProgress = new Set<string>()
+  let timer: NodeJS.Timeout | undefined
+
+  const check = async (backend: BackendRow): Promise<void> => {
+    const provider = context.providers.get(backend.provider)
+    const { project, name, scope } = backend
+    if (!provider || scope === null) return
+    const checked = { backend, provider, config: JSON.parse(backend.config) as Record<string, unknown> }
+    // A replica that cannot reach the account leaves the check to one that can.
+    if ((await reach({ ...checked, project, backend: name }, scope, signal)) !== null) return
+    await context.budgets.admit({ provider: provider.name, scope }, 'read')
+    if (await store.write((tx) => claimCheck(tx, backend, intervalMs)))
+      await checkMachines(context, checked, await machinesToRead(context, checked, signal), signal)
+  }
+  const report = (error: unknown): void => {
+    if (!signal.aborted && !(error instanceof WaitsForBudget)) log.warn({ error: errorText(error) }, 'could not check active leases')
+  }
+  const run = async (): Promise<void> => {
+    const now = await store.now()
+    const due = (await store.read((session) => backendsToCheck(session, now))).values()
+    const work = async (): Promise<void> => {
+      for (const backend of due) {
+        const id = `${backend.project}/${backend.name}`
+        if (signal.aborted || inProgress.has(id)) continue
+        inProgress.add(id)
+        await check(backend).catch(report)
+        inProgress.delete(id)
+      }
+    }
+    await Promise.all(Array.from({ length: concurrentBackends }, work))
+  }
+  return {
+    run,
+    start() {
+      timer = setInterval(() => void run().catch(report), Math.min(30_000, intervalMs / 4))
+    },
+    stop() {
+      clearInterval(timer)
+      stopping.abort()
+    },
+  }
+}

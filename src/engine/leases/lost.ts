@@ -1,0 +1,89 @@
+/** Records that a machine is gone although Leasehold did not delete it, and fails its lease. */
+import { isLive } from '../../model/lease.ts'
+import { resourceKey } from '../../model/removal/index.ts'
+import { absenceCause } from '../../model/removal/missing-member.ts'
+import type { SweepMode } from '../../model/settings/sweep.ts'
+import { updateAttempt, type AttemptRow } from '../../store/attempts.ts'
+import { appendEvents } from '../../store/events.ts'
+import { unswept } from '../../store/findings.ts'
+import type { InstanceRow } from '../../store/instances.ts'
+import { closeOwners } from '../../store/ledger.ts'
+import type { LeaseRow } from '../../store/leases.ts'
+import type { Tx } from '../../store/store.ts'
+import { event, instanceTarget, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
+import { openRemovals } from '../remove/open.ts'
+import type { LeftOf } from '../sweep/exact-reads.ts'
+
+export interface Lost {
+  lease: LeaseRow | null
+  instance: InstanceRow
+  attempt: AttemptRow
+  /** The provider's reason for terminating the machine, if it gave one. */
+  reason: string | null
+}
+
+/** What the machine left behind, where no removal is ordered for it. */
+export interface LeftToSweeps {
+  left: LeftOf | { unknown: string }
+  mode: SweepMode
+}
+
+const leftText = ({ left, mode }: LeftToSweeps): string => {
+  if ('unknown' in left) return `; its remaining resources could not be read: ${left.unknown}`
+  const { tagged, untagged } = left
+  const fate = mode === 'delete' ? 'which sweeps will delete' : `which sweeps only report in mode ${mode}`
+  return [
+    tagged.length === 0 ? '' : `; it left ${tagged.join(', ')}, ${fate}`,
+    untagged.length === 0 ? '' : `; it left untagged resources that must be deleted manually: ${untagged.join(', ')}`,
+  ].join('')
+}
+
+const terminate = async (tx: Tx, { instance, attempt }: Lost): Promise<void> => {
+  await tx.db
+    .updateTable('instances')
+    .set({ state: 'terminated', changed_at: tx.now, terminated_at: tx.now, due_at: null })
+    .where('id', '=', instance.id)
+    .execute()
+  await updateAttempt(tx, attempt.id, { outcome: 'absent', ended_at: tx.now })
+  await closeOwners(tx, [instance.ref])
+}
+
+/**
+ * The caller holds the locks of the lease and the instance.
+ * @param toSweeps null orders a removal of the leftovers, as for any ended lease; its finding resolves when they are gone
+ */
+export const applyLost = async (tx: Tx, lost: Lost, toSweeps: LeftToSweeps | null): Promise<void> => {
+  const { lease, instance, attempt, reason } = lost
+  const cause = absenceCause({ providerReason: reason, unanswered: false, ttlFiredAt: null })
+  const message = `${attempt.kind} ${attempt.native_id} is gone, and Leasehold did not delete it: ${cause}`
+  const targets = [...(lease ? [leaseTarget(lease)] : []), instanceTarget(instance)]
+  const fails = lease !== null && isLive(lease.state)
+  if (lease && (fails || lease.release_deletes === 0))
+    await tx.db
+      .updateTable('leases')
+      .set({
+        ...(fails ? { state: 'failed', failure_code: 'resource_missing', failure_error: message, ended_at: tx.now } : {}),
+        release_deletes: lease.release_deletes === 0 ? 1 : lease.release_deletes,
+        updated_at: tx.now,
+        due_at: null,
+      })
+      .where('id', '=', lease.id)
+      .execute()
+  if (fails)
+    await appendEvents(tx, [event(tx, 'lease.failed', { code: 'resource_missing', error: message }, { project: lease.project, targets })])
+  if (toSweeps === null) await openRemovals(tx, [{ instance, lease, attempt, cause: 'vanished', vanished: { reason } }])
+  else await terminate(tx, lost)
+  await resolveAbout(tx, 'instance', [instance.id], 'not-seen')
+  const left = toSweeps === null || 'unknown' in toSweeps.left ? {} : { left: toSweeps.left.tagged, untagged: toSweeps.left.untagged }
+  await reportFinding(tx, {
+    code: 'missing',
+    project: instance.project,
+    scope: attempt.scope,
+    target: { type: 'resource', id: resourceKey(instance.provider, attempt.location, attempt.native_id ?? ''), name: instance.name },
+    alsoTargets: targets,
+    message: toSweeps === null ? message : message + leftText(toSweeps),
+    evidence: { ref: instance.ref, instance: instance.id, lease: instance.lease_id, ...left },
+    // Without a backend, so that no later listing resolves it.
+    sweep: { ...unswept, ref: instance.ref, attempt_id: attempt.id },
+  })
+}

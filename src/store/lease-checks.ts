@@ -1,0 +1,71 @@
+/** Queries of the periodic check that the machines of active leases still exist. */
+import { sql } from 'kysely'
+import type { BackendRow } from './backends.ts'
+import type { Session, Tx } from './store.ts'
+
+/** A literal, so that the partial index is used. */
+const isBusy = sql<boolean>`instances.state = 'busy'`
+
+/** Backends that are due for a check and have a busy instance. */
+export const backendsToCheck = ({ db }: Session, now: number): Promise<BackendRow[]> =>
+  db
+    .selectFrom('backends')
+    .selectAll()
+    .where((where) => where.or([where('check_at', 'is', null), where('check_at', '<=', now)]))
+    .where((where) =>
+      where.exists(
+        where
+          .selectFrom('instances')
+          .select('instances.id')
+          .whereRef('instances.project', '=', 'backends.project')
+          .whereRef('instances.backend', '=', 'backends.name')
+          .where(isBusy),
+      ),
+    )
+    .execute()
+
+/** Takes a due check for this replica by scheduling the next one. @returns false if another replica was first */
+export const claimCheck = async (tx: Tx, { project, name }: BackendRow, intervalMs: number): Promise<boolean> => {
+  const { numUpdatedRows } = await tx.db
+    .updateTable('backends')
+    .set({ check_at: tx.now + intervalMs })
+    .where('project', '=', project)
+    .where('name', '=', name)
+    .where((where) => where.or([where('check_at', 'is', null), where('check_at', '<=', tx.now)]))
+    .executeTakeFirst()
+  return numUpdatedRows > 0n
+}
+
+/** Brings the next check forward to `at`. */
+export const checkBy = async (tx: Tx, { project, name }: BackendRow, at: number): Promise<void> => {
+  await tx.db
+    .updateTable('backends')
+    .set({ check_at: at })
+    .where('project', '=', project)
+    .where('name', '=', name)
+    .where('check_at', '>', at)
+    .execute()
+}
+
+export interface LeasedMachine {
+  ref: string
+  location: string
+  immutable_id: string | null
+  not_found_since: number | null
+}
+
+/** One page of the machines of a backend's active leases, ordered by ref. */
+export const leasedMachines = ({ db }: Session, { project, name }: BackendRow, after: string, limit: number): Promise<LeasedMachine[]> =>
+  db
+    .selectFrom('instances')
+    .innerJoin('attempts', 'attempts.id', 'instances.attempt_id')
+    .innerJoin('leases', 'leases.id', 'instances.lease_id')
+    .select(['instances.ref', 'attempts.location', 'attempts.immutable_id', 'instances.not_found_since'])
+    .where('instances.project', '=', project)
+    .where('instances.backend', '=', name)
+    .where(isBusy)
+    .where('instances.ref', '>', after as never)
+    .where('leases.state', '=', 'active')
+    .orderBy('instances.ref')
+    .limit(limit)
+    .execute()

@@ -1,0 +1,16 @@
+import type { Migration } from './migration.ts'
+
+/** Periodic checks of leased machines, and findings that an operator resolved or dismissed. */
+export const review: Migration = {
+  number: 23,
+  name: 'review',
+  mark: 'expand',
+  statements: [
+    'alter table backends add column check_at bigint',
+    'alter table instances add column not_found_since bigint',
+    "create index instances_busy on instances (project, backend, ref) where state = 'busy'",
+    'alter table findings add column dismissed_at bigint',
+    'alter table findings add column reviewed_by text',
+    'alter table findings add column review_reason text',
+  ],
+}
