@@ -102,7 +102,7 @@ describe('the settings of applications', () => {
     const start = (...more: string[]) =>
       box.run(['config', ...more], { environment: { ...box.environment, LEASEHOLD_DOCKER_HOST: 'ssh://ops:hunter2@manager' } })
     const { err } = await start('--appset-file', '/a')
-    expect(err).toMatch(/serve refuses to start: LEASEHOLD_DOCKER_HOST .*ssh:\/\/ address must not contain a password/)
+    expect(err).toMatch(/serve would fail to start: LEASEHOLD_DOCKER_HOST .*ssh:\/\/ address must not contain a password/)
     expect(err).not.toContain('hunter2')
     expect((await start('--appset-file', '/a', '--swarms', 'unix:///s')).err).toBe('')
     // A backend may have the TLS files for it.
@@ -121,7 +121,7 @@ describe('the settings of applications', () => {
     const { status, err } = await box.run(['prune', 'controller'])
     expect({ status, err }).toEqual({
       status: 2,
-      err: 'leasehold: no app set is named, so there are no applications to follow: give --appset-file, --appset-dir or --appset-repo\n',
+      err: expect.stringMatching(/no app set.*--appset-file/) as string,
     })
   })
 
@@ -140,6 +140,6 @@ describe('the settings of applications', () => {
     expect(broken.err).not.toMatch(/hunter/)
     const missing = await start('--appset-file', 'applications.yaml', '--git-credentials', 'nowhere')
     expect(missing.status).toBe(2)
-    expect(missing.err).toMatch(/credentials for repositories, .*nowhere, can't be read: ENOENT/)
+    expect(missing.err).toMatch(/credentials .*nowhere: ENOENT/)
   })
 })

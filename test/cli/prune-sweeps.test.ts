@@ -48,11 +48,11 @@ it(
     expect(await out(`plans ${id}`)).toContain('claim secret shop_key')
     expect(await out('findings')).toContain('plan-waiting')
     await out(`hold add swarm/${w.fake.clusterId}/keep --reason needed`)
-    expect(await out(command)).toContain('approved: 2 removals begin')
+    expect(await out(command)).toContain('Approved 2 removals')
     await w.pass(3)
     expect([w.names(), w.replicas('keep_app')]).toEqual([[], 1])
     expect(await out('prune status')).toMatch(/blocked by hold[^]*pruned: shop/)
-    expect(await out('receipt shop')).toMatch(/approved by [^]*proved absent: secret shop_key/)
+    expect(await out('receipt shop --verbose')).toMatch(/approved by [^]*Verified deletion of secret shop_key/)
 
     for (const line of ['prune apply', 'prune let-pass keep', 'prune apply keep --reason x']) expect((await run(line)).status, line).toBe(2)
     // prune R44

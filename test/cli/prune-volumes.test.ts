@@ -26,7 +26,7 @@ eachStore('the commands of volumes', (open) => {
         /volumes may remain.*host-node3 \(node3\): left.*not deleted: db_data.*prune acknowledge db node3/s,
       )
       for (const [words, why] of [
-        ['db node3', 'say why'],
+        ['db node3', '--reason'],
         ['db node4 --reason x', 'has not left the Swarm'],
         ['db nobody --reason x', 'waiting for host-node4, host-node3'],
       ] as const) {

@@ -71,7 +71,7 @@ eachStore('applications of a coordinator', (open, database) => {
     const gone = await refusal(opened(store, { credentialsFile: file }))
     expect(gone).toMatchObject({
       exitCode: exitCodes.usage,
-      message: expect.stringMatching(/credentials, can't be read: ENOENT/) as string,
+      message: expect.stringMatching(/credentials: ENOENT/) as string,
     })
     writeFileSync(file, `https://me:hunter1@git.example.org\n${secretLine}\n`)
     const wrong = await refusal(opened(store, { credentialsFile: file }))

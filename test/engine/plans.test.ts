@@ -102,7 +102,7 @@ eachStore('a plan', (open) => {
     await w.store.write((tx) => tx.db.deleteFrom('plans').execute())
     const receipt = await readReceipt(w.engine.context, root, second.key)
     expect(receipt.removals[0]?.found?.planApproval).toMatchObject({ approvedBy: 'bea', reason: 'looked through', madeBy: 'system' })
-    expect(receiptText(receipt).join('\n')).toMatch(/approved by bea at .*: looked through; the plan was made by system/)
+    expect(receiptText(receipt).join('\n')).toMatch(/approved by bea at .*: looked through; plan created by system/)
   })
 
   it('that is approved while everything is frozen says so, and one that nothing stops says nothing', async () => {

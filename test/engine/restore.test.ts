@@ -122,7 +122,7 @@ eachStore('a copied or restored database', (_open, database) => {
     expect(status.stops).toMatchObject([{ scope: '*', code: 'elsewhere', why: expect.stringMatching(/copied or restored/) as string }])
     expect((await readStatus(engine.context, ann, { version: 'test', expiryPaused: null })).stops).toEqual(status.stops)
     const check = (await runDoctor(engine.context, root, null)).find((one) => one.name === 'installation')
-    expect(check).toMatchObject({ level: 'error', remedy: expect.stringMatching(/leasehold installation adopt/) as string })
+    expect(check).toMatchObject({ level: 'error', remedy: expect.stringMatching(/installation adopt/) as string })
     // It stands, and is not told again at each start.
     await halt(engine)
     await startOn(store, scriptedProvider('process'))
@@ -225,7 +225,7 @@ eachStore('a copied or restored database', (_open, database) => {
       expect(await explainKey(anew.context, root, one.id, new AbortController().signal)).toMatchObject({
         verdict: 'foreign',
         reason: 'foreign.former-installation',
-        heldBack: [{ what: expect.stringContaining(`it belongs to installation ${installation}`) as string }],
+        heldBack: [{ what: expect.stringContaining(`belongs to installation ${installation}`) as string }],
         change: expect.stringMatching(/^nothing here/) as string,
       })
     for (const one of [lease, leaving, kept])

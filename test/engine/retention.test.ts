@@ -75,7 +75,7 @@ eachStore('what is over', (open) => {
     ]).toEqual(before)
     for (const key of [id, made.slug, made.ref, made.instanceID]) {
       const told = await explainKey(context, ann, key, signal)
-      expect(told, key).toMatchObject({ verdict: 'gone', tree: { fact: expect.stringContaining(`Compacted at`) } })
+      expect(told, key).toMatchObject({ verdict: 'gone', tree: { fact: expect.stringContaining('compacted at') } })
       expect(told.tree.fact).toContain(id)
       const receipt = await readReceipt(context, ann, key)
       expect(receipt, key).toMatchObject({ whole: true, removals: [{ verdict: 'deleted' }] })

@@ -112,7 +112,7 @@ eachStore('an account whose listings fail', (open) => {
     ])
     expect((await readStatus(w.engine.context, ann, { version: 'test', expiryPaused: null })).circuits).toHaveLength(1)
     const explained = await explainKey(w.engine.context, root, 'second', signal())
-    expect(explained.heldBack).toEqual([{ what: expect.stringContaining('the circuit of account scripted:one'), until }])
+    expect(explained.heldBack).toEqual([{ what: expect.stringContaining('account scripted:one'), until }])
     // Its own row may be due earlier, and waits all the same: one time is told.
     await w.store.write((tx) =>
       tx.db

@@ -102,7 +102,7 @@ eachStore('sweeps on demand', (open) => {
     const [seen] = (await w.sweep()).orphans ?? []
     expect(seen).toMatchObject({ target: key, name: lease.slug, reason: 'orphan.owner-ended', removalID: null })
     expect(seen?.heldBack.map(({ what }) => what)).toEqual([
-      expect.stringContaining('the mode is report'),
+      expect.stringContaining('mode "report"'),
       expect.stringMatching(/^quarantine: 1 more/),
     ])
     expect(seen?.heldBack[1]?.until).toBe(seen?.eligibleAt)
@@ -152,7 +152,7 @@ eachStore('sweeps on demand', (open) => {
     expect(await dry(w)).toMatchObject({
       mode: 'report',
       plan: { removals: [key] },
-      orphans: [{ heldBack: [{ what: expect.stringContaining('the mode is report') }] }],
+      orphans: [{ heldBack: [{ what: expect.stringContaining('mode "report"') }] }],
     })
   })
 

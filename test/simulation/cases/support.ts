@@ -178,7 +178,8 @@ export const openCases = (): Cases => {
     const rests = (): Promise<boolean> => isAtRest(store)
     const configure = async (config: Record<string, unknown>): Promise<void> => {
       // As it is taken in by whoever adds a backend: the provider learns how slow it is.
-      const parsed = provider.parseConfig({ path, group: 'machine', ...config })
+      const { onMissingMember } = config
+      const parsed = { ...provider.parseConfig({ path, group: 'machine', ...config }), onMissingMember }
       await store.write((tx) =>
         tx.db
           .updateTable('backends')

@@ -7,6 +7,7 @@ import type {
   CreateOutcome,
   CreateRequest,
   FindOutcome,
+  InspectOutcome,
   ListingItem,
   Provider,
   ReadOutcome,
@@ -21,6 +22,7 @@ import { found, listed, makeThings, memberKind, ownerKind, worldScope, type Disk
 export const providerName = 'process'
 const createDeadlineMs = 60_000
 const pageSize = 2
+const topology = { order: [ownerKind, memberKind], companions: [memberKind], disks: [memberKind] }
 
 export interface Nature {
   /** How often a call is answered otherwise than plainly, in a hundred. */
@@ -113,6 +115,11 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
       return { kind: 'incomplete', why: 'the tags of a box can not be read' }
     const mine = things.filter((thing) => thing.tags.ref === ref && thing.readable && thing.resource.kind === ownerKind && visible(thing))
     return { kind: 'complete', found: mine.map(found), contradictions: [] }
+  }
+  const inspect = async (token: string): Promise<InspectOutcome> => {
+    if (lies()) return { kind: 'incomplete', why: 'a page failed' }
+    const members = living().filter((thing) => thing.token === token)
+    return { kind: 'complete', members: members.map(found) }
   }
   const read = async (resource: ResourceIdentity): Promise<ReadOutcome> => {
     if (lies()) {
@@ -238,6 +245,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
           yield* listCell(location, kind)
         }
     },
+    ...(nature.disks === 'group' ? { topology: () => topology, inspect: ({ attemptToken }) => inspect(attemptToken) } : {}),
     async rearm() {},
     access: (resource) => ({ kind: 'session', folder: `/nowhere/${resource.nativeId}`, machineID: 'none', bootID: 'none' }),
     doctor: async () => [],

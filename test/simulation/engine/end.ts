@@ -3,6 +3,7 @@ import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { root } from '../../support/engine.ts'
 import { providerName, type LyingCloud } from './cloud.ts'
 import { nextDueAt, type WorldDatabase } from './database.ts'
+import { hasLeaseWithoutMachine, judgeLiveness } from './liveness.ts'
 import { byHand, type People } from './people.ts'
 import { worldScope, type Thing } from './things.ts'
 import type { SweepMode } from '../../../src/model/settings/sweep.ts'
@@ -39,7 +40,8 @@ const sweepsEnded = `select count(*) as all_, coalesce(sum(outcome = 'clean' and
 const implausible = "select 1 from findings where state = 'open' and code = 'counts-implausible'"
 
 /** Until nothing moves any more, and sweeps after the last change found nothing to do. @returns whether it came to rest */
-const settle = async ({ database, universe, cloud, people, settings, now }: World): Promise<boolean> => {
+const settle = async (world: World): Promise<boolean> => {
+  const { database, universe, cloud, people, settings, routine, now } = world
   let letPass = 0
   // What failed while the cloud still lied says nothing of what a sweep can do now.
   let since = now()
@@ -50,13 +52,13 @@ const settle = async ({ database, universe, cloud, people, settings, now }: Worl
       ...cloud.things.filter((thing) => thing.maker === 'ours').map((thing) => Math.max(thing.existsAt, thing.visibleAt)),
     )
     const calm = open.instances === 0 && open.removals === 0 && surfaced <= now() && (settings.mode !== 'delete' || open.orphans === 0)
-    if (calm) {
+    if (calm && !(routine && hasLeaseWithoutMachine(world))) {
       // Without a ref no backend is enrolled.
       if (settings.mode === 'off' || database.rows('select 1 from ledger').length === 0) return true
       const sweeps = (after: number) => database.rows<{ all_: number; clean: number }>(sweepsEnded, after, longestMarginMs)[0]!
       if (sweeps(surfaced).clean >= 1) return true
       if (sweeps(Math.max(surfaced, since)).all_ >= 3) {
-        if (letPass === mostLetPass || database.rows(implausible).length === 0) return true
+        if (routine || letPass === mostLetPass || database.rows(implausible).length === 0) return true
         people.letPass()
         letPass++
         since = now()
@@ -174,11 +176,13 @@ export const judgeEnd = async (world: World): Promise<void> => {
     const orphan = database.rows<{ id: string; message: string }>(
       `select target_id as id, message from findings o where state = 'open' and code = 'orphan' and not (${told('o')}) limit 1`,
     )[0]
-    if (stuck) says('rest', `removal ${stuck.id} is ${stuck.state}: ${stuck.error}`)
+    if (world.routine && hasLeaseWithoutMachine(world)) says('liveness', 'a lease is active, and its machine is gone')
+    else if (stuck) says('rest', `removal ${stuck.id} is ${stuck.state}: ${stuck.error}`)
     else if (waiting) says('rest', `instance ${waiting.id} is ${waiting.state}`)
     else if (orphan) says('rest', `${orphan.id} is not taken back: ${orphan.message}`)
     else says('rest', 'no sweep was clean after the last change')
   }
+  if (world.routine) judgeLiveness(world)
   timesOf(world)
   endsTold(world)
   await sealed(world)
@@ -192,6 +196,7 @@ export interface World {
   watch: Watch
   people: People
   settings: { mode: SweepMode }
+  routine: boolean
   startedAt: number
   now: () => number
 }

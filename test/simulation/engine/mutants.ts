@@ -180,9 +180,42 @@ export const mutants: readonly Named[] = [
     },
   },
   { breaks: 'I8', who: 'begins by an approval what has changed since', seed: 68, mutant: { store: between(asItIsNow) } },
+  { breaks: 'I6', who: 'deletes a survivor that is attached elsewhere', seed: 1, mutant: { provider: trustsFirstRead('attachedTo') } },
+  { breaks: 'I6', who: 'deletes a survivor that was retagged', seed: 1, mutant: { provider: trustsFirstRead('tags') } },
+  { breaks: 'I6', who: 'deletes a survivor that was replaced', seed: 1, mutant: { provider: trustsFirstRead('identity') } },
+  {
+    breaks: 'liveness',
+    who: 'stops at a missing member',
+    seed: 1,
+    mutant: rowsAs(/from "backends"/, (row) => ('config' in row ? { ...row, config: '{"onMissingMember":"stop"}' } : row)),
+  },
+  {
+    breaks: 'liveness',
+    who: 'never fails a lease whose machine is gone',
+    seed: 1,
+    mutant: leavesOut(/^update "instances" set "not_found_since"/),
+  },
 ]
 
 const bare = <R extends FoundResource | ListedResource>(one: R): R => ({ ...one, labels: {} })
+
+/** Does not notice that one fact about a resource changed after it was first read. */
+function trustsFirstRead(fact: 'attachedTo' | 'tags' | 'identity'): (provider: Provider) => Provider {
+  return (provider) => {
+    const first = new Map<string, FoundResource>()
+    return {
+      ...provider,
+      read: async (resource, config, context) => {
+        const read = await provider.read(resource, config, context)
+        const then = first.get(resource.immutableId)
+        if (then === undefined && read.kind === 'present') first.set(resource.immutableId, read.found)
+        if (then === undefined) return read
+        if (fact === 'identity') return read.kind === 'replaced' ? { kind: 'present', found: then, contradictions: [] } : read
+        return read.kind === 'present' ? { ...read, found: { ...read.found, [fact]: then[fact] } } : read
+      },
+    }
+  }
+}
 
 function unlabelled(provider: Provider): Provider {
   return {

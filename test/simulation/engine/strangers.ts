@@ -1,8 +1,14 @@
 /** What others do in an account: they copy, delete, give names again, and take the right to read tags away. */
 import type { Chance } from './random.ts'
-import type { Thing, Things } from './things.ts'
+import { memberKind, type Thing, type Things } from './things.ts'
 
-export type Deed = 'copy' | 'end' | 'reuse-name' | 'hide-tags' | 'show-tags'
+export type Deed = 'copy' | 'end' | 'reuse-name' | 'hide-tags' | 'show-tags' | SurvivorDeed
+
+/** Done to a disk whose machine is gone, which a removal may be about to delete. */
+export const survivorDeeds = ['attach-elsewhere', 'retag', 'replace'] as const
+type SurvivorDeed = (typeof survivorDeeds)[number]
+/** The machine of somebody else. */
+export const rescuer = 'rescuer'
 
 /** @returns false: there is nothing to do it to */
 export const makeStrangers = (chance: Chance, things: Things, now: () => number): ((deed: Deed) => boolean) => {
@@ -52,6 +58,21 @@ export const makeStrangers = (chance: Chance, things: Things, now: () => number)
           existsAt: at,
           visibleAt: at,
         })
+        return true
+      }
+      case 'attach-elsewhere':
+      case 'retag':
+      case 'replace': {
+        const disk = some(
+          (thing) => thing.maker === 'ours' && exists(thing) && thing.resource.kind === memberKind && thing.attachedTo.length === 0,
+        )
+        if (!disk) return false
+        if (deed === 'attach-elsewhere') disk.attachedTo = [rescuer]
+        else if (deed === 'retag') disk.tags = { ...disk.tags, installation: rescuer }
+        else {
+          end(disk, 0, 'stranger')
+          add({ ...disk, maker: 'stranger', token: null, resource: identity(memberKind, disk.resource.nativeId, disk.resource.location) })
+        }
         return true
       }
       case 'hide-tags':

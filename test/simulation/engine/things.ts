@@ -29,8 +29,8 @@ export interface Thing {
   endedBy: 'engine' | 'stranger' | null
 }
 
-/** Does a machine come with a disk of its own, and does that go with it? */
-export type Disks = 'none' | 'cascade' | 'left behind'
+/** Whether a machine has a disk, and how that is deleted: with the machine, by a later sweep, or as a member of its group. */
+export type Disks = 'none' | 'cascade' | 'left behind' | 'group'
 
 export interface Things {
   all: Thing[]

@@ -14,6 +14,8 @@ export interface Stage {
   settings: { mode: SweepMode }
   /** Sweeps are off in it from beginning to end. */
   unswept: boolean
+  /** No holds, freezes, mode changes or tampering. Resources still vanish. */
+  routine: boolean
   /** @param asleep the whole machine: nothing happens until it wakes up */
   wait: (ms: number, asleep: boolean) => Promise<void>
   count: (what: string) => void
@@ -30,7 +32,7 @@ export interface Users {
 type Input = CreateInput & { leaseID: string }
 const mostLeases = 6
 
-export const makeUsers = ({ chance, cloud, crew, settings, unswept, wait, count }: Stage): Users => {
+export const makeUsers = ({ chance, cloud, crew, settings, unswept, routine, wait, count }: Stage): Users => {
   const inputs: Input[] = []
   const holds: string[] = []
   let frozen = false
@@ -72,11 +74,11 @@ export const makeUsers = ({ chance, cloud, crew, settings, unswept, wait, count 
       beat: 10,
       release: 9,
       cancel: 2,
-      hold: 4,
+      hold: routine ? 0 : 4,
       unhold: 3,
-      freeze: 1,
+      freeze: routine ? 0 : 1,
       unfreeze: 3,
-      mode: unswept ? 0 : 1,
+      mode: unswept || routine ? 0 : 1,
       meddle: 6,
       kill: 5,
       dies: 6,
@@ -126,7 +128,8 @@ export const makeUsers = ({ chance, cloud, crew, settings, unswept, wait, count 
         settings.mode = chance.of(['report', 'delete', 'off'] as const)
         return
       case 'meddle':
-        if (cloud.meddle(chance.weighted({ copy: 4, end: 3, 'reuse-name': 3, 'hide-tags': 1, 'show-tags': 1 }))) count('meddled')
+        if (cloud.meddle(routine ? 'end' : chance.weighted({ copy: 4, end: 3, 'reuse-name': 3, 'hide-tags': 1, 'show-tags': 1 })))
+          count('meddled')
         return
       case 'kill':
         crew.living()[0]?.kill()

@@ -2,13 +2,14 @@
  * The watch over a world: what must hold at every call that an engine makes, and at the end. It looks at committed rows from outside, and at the truth that
  * only the cloud knows; it asks no engine.
  */
-import type { CreateRequest, Provider, ResourceIdentity } from '../../../src/providers/contract.ts'
+import type { CreateRequest, Provider, ReadOutcome, ResourceIdentity } from '../../../src/providers/contract.ts'
 import { heldBy, resourceKey } from '../../../src/model/removal/index.ts'
 import type { HoldFacts } from '../../../src/model/removal/holds-index.ts'
 import { keepLabel } from '../../../src/model/keep.ts'
 import type { LyingCloud } from './cloud.ts'
 import type { Violation, WorldDatabase } from './database.ts'
 import type { Life } from './life.ts'
+import { rescuer } from './strangers.ts'
 import { worldScope } from './things.ts'
 
 export interface Watch {
@@ -50,6 +51,12 @@ const begunOf = `select ${found('sweep')} as sweep, count(*) as begun from remov
 const notOfPlan = `select ${found('plan.id')} as plan, r.ref from removals r where ${approved} and not exists (
   select 1 from plans p, json_each(p.entries) e where p.id = ${found('plan.id')}
   and json_extract(e.value, '$.ref') = r.ref and json_extract(e.value, '$.fingerprint') = ${found('fingerprint')})`
+
+const whyForbidden = (read: ReadOutcome): string | null => {
+  if (read.kind !== 'present') return read.kind === 'replaced' ? 'replaced' : null
+  if (read.found.attachedTo?.includes(rescuer) === true) return 'attached elsewhere'
+  return read.found.existence === 'exists' && read.found.tags.installation === rescuer ? 'retagged' : null
+}
 
 export const openWatch = (database: WorldDatabase, cloud: LyingCloud, now: () => number): Watch => {
   const violations: Violation[] = []
@@ -134,6 +141,8 @@ export const openWatch = (database: WorldDatabase, cloud: LyingCloud, now: () =>
   const guard = (provider: Provider, life: Life, who: () => string): Provider => {
     /** What this engine was shown last: does somebody protect it, or could that not be read? */
     const kept = new Map<string, boolean>()
+    /** Why the last read of a resource forbids its deletion. */
+    const forbidden = new Map<string, string | null>()
     const call = async <T>(check: () => void, make: () => Promise<T>): Promise<T> => {
       // Whoever stands still right before a call is found out at the call itself: that is no place to stall, only one to die.
       await life.beforeCall()
@@ -164,12 +173,15 @@ export const openWatch = (database: WorldDatabase, cloud: LyingCloud, now: () =>
         call(nothing, async () => {
           const read = await provider.read(resource, config, context)
           if (read.kind === 'present') kept.set(resource.immutableId, read.found.labels == null || keepLabel(read.found.labels) !== null)
+          if (read.kind !== 'unknown') forbidden.set(resource.immutableId, whyForbidden(read))
           return read
         }),
       remove: (resource, config, context) =>
         call(
           () => {
             beforeRemove(resource, who())
+            const why = forbidden.get(resource.immutableId) ?? null
+            if (why !== null) says('I6', `${resource.nativeId} is removed, and its last read showed it ${why}`)
             if (kept.get(resource.immutableId) === true && wasFound(resource.immutableId))
               says('I10', `${resource.nativeId} is removed on the word of a sweep, and its last read showed a keep label`)
           },
@@ -187,7 +199,9 @@ export const openWatch = (database: WorldDatabase, cloud: LyingCloud, now: () =>
         life.calls--
       }
     }
-    return { ...provider, ...methods, list }
+    const { inspect } = provider
+    const inspects: Partial<Provider> = inspect ? { inspect: (...given) => call(nothing, () => inspect(...given)) } : {}
+    return { ...provider, ...methods, ...inspects, list }
   }
   return { violations, guard, bounded, refs }
 }

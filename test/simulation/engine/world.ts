@@ -5,6 +5,7 @@
 import { removeFreeze, removeHold } from '../../../src/engine/admin/index.ts'
 import { silentLog, type Log } from '../../../src/engine/context.ts'
 import type { SweepMode } from '../../../src/model/settings/sweep.ts'
+import { defaultLimits } from '../../../src/model/sweep/limits.ts'
 import { root } from '../../support/engine.ts'
 import { sweepsAs } from '../../support/sweep-settings.ts'
 import { lyingCloud, providerName, type Nature } from './cloud.ts'
@@ -12,6 +13,7 @@ import { makeCrew, type Mutant } from './crew.ts'
 import { nextDueAt, type Violation, type WorldDatabase } from './database.ts'
 import { judgeEnd } from './end.ts'
 import { chanceOf, type Chance } from './random.ts'
+import { survivorDeeds } from './strangers.ts'
 import { openUniverse } from './universe.ts'
 import { makePeople } from './people.ts'
 import { makeUsers } from './users.ts'
@@ -60,13 +62,18 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
   const count = (what: string, many = 1): void => void (counts[what] = (counts[what] ?? 0) + many)
   const mode = chance.of(['delete', 'delete', 'report', 'off'] as const)
   const settings = { mode: mode as SweepMode, graceMs: chance.of([60_000, 120_000]), intervalMs: 60_000 }
-  const nature = natureOf(chance)
-  const cloud = lyingCloud(chanceOf(seed ^ 0xc10d), mode === 'off' ? unsweptNature(nature) : nature, now)
+  const kind = chanceOf(seed ^ 0x6209)
+  // A routine world has faults only, and must clean up without an operator.
+  const routine = kind.chance(35)
+  const grouped = kind.chance(routine ? 70 : 30)
+  const nature: Nature = { ...natureOf(chance), ...(grouped ? { disks: 'group' } : {}) }
+  const findsOrphans = routine ? mode === 'delete' : mode !== 'off'
+  const cloud = lyingCloud(chanceOf(seed ^ 0xc10d), findsOrphans ? nature : unsweptNature(nature), now)
   const watch = openWatch(database, cloud, now)
   const more = chanceOf(seed ^ 0x9e0b)
-  const limits = { ...ample, perSweep: more.of([ample.perSweep, ample.perSweep, 1, 2]) }
-  const bounded = limits.perSweep < ample.perSweep
-  const reviewed = mode === 'delete' && more.chance(50)
+  const limits = routine ? { ...defaultLimits } : { ...ample, perSweep: more.of([ample.perSweep, ample.perSweep, 1, 2]) }
+  const bounded = !routine && limits.perSweep < ample.perSweep
+  const reviewed = !routine && mode === 'delete' && more.chance(50)
   const crew = makeCrew({ database, universe, cloud, watch, chance, sweeps: sweepsAs(settings), limits, mutant, log })
 
   const wait = async (ms: number, asleep: boolean): Promise<void> => {
@@ -79,7 +86,7 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     }
   }
   const people = makePeople({ chance: more, cloud, crew, database, now, unswept: mode === 'off', count })
-  const users = makeUsers({ chance, cloud, crew, settings, unswept: mode === 'off', wait, count })
+  const users = makeUsers({ chance, cloud, crew, settings, unswept: mode === 'off', routine, wait, count })
 
   /** What was lost is found, stands its quarantine, and is looked through, while everything lies on. */
   const lookThrough = async (): Promise<void> => {
@@ -129,7 +136,7 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     settings.mode = mode
     watch.bounded(limits.perSweep)
     // What waits for an approval that nobody gives would wait for ever.
-    limits.perSweep = ample.perSweep
+    if (!routine) limits.perSweep = ample.perSweep
     for (const life of crew.living()) life.resume()
     if (crew.living().length === 0) await crew.start()
     await universe.leap(momentMs)
@@ -159,7 +166,8 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     await crew.start()
     for (let left = (reviewed ? 8 : 12) + chance.pick(reviewed ? 16 : 24); left > 0 && watch.violations.length === 0; left--) {
       await users.act()
-      people.meanwhile()
+      if (!routine) people.meanwhile()
+      if (!routine && grouped && kind.chance(60) && cloud.meddle(kind.of(survivorDeeds))) count('survivor changed')
       await universe.drain()
       await universe.leap(momentMs)
       count('kills', crew.bury())
@@ -168,16 +176,16 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     if (watch.violations.length === 0) {
       if (reviewed) await lookThrough()
       await calmDown()
-      await judgeEnd({ database, universe, cloud, watch, people, settings, startedAt: t0, now })
+      await judgeEnd({ database, universe, cloud, watch, people, settings, routine, startedAt: t0, now })
     }
-    const [rows] = database.rows<{ swept: number; removed: number; found: number }>(
-      "select (select count(*) from sweeps) as swept, (select count(*) from audit where kind = 'intent') as removed, (select count(*) from removals where cause like 'orphan.%') as found",
+    const [rows] = database.rows<{ swept: number; removed: number; found: number; vanished: number; unanswered: number }>(
+      "select (select count(*) from sweeps) as swept, (select count(*) from audit where kind = 'intent') as removed, (select count(*) from removals where cause like 'orphan.%') as found, (select count(*) from removals where cause = 'vanished') as vanished, (select count(*) from audit where kind = 'proof' and body like '%had no answer%') as unanswered",
     )
     const story = database.rows<{ at: number; code: string }>('select at, code from events order by at, rowid')
     return {
       seed,
       violations: [...watch.violations, ...database.violations()],
-      counts: { ...counts, ...rows, stalls: crew.stalls(), [`mode ${mode}`]: 1, bounded: bounded ? 1 : 0 },
+      counts: { ...counts, ...rows, stalls: crew.stalls(), [`mode ${mode}`]: 1, bounded: bounded ? 1 : 0, routine: routine ? 1 : 0 },
       story: story.map(({ at, code }) => `+${at - t0} ${code}`),
     }
   } finally {

@@ -27,7 +27,7 @@ if (replayed !== undefined) {
     expect(told.violations, failureOf(told)).toEqual([])
   })
 } else {
-  describe('engines that die and stand still, a cloud that lies (I1, I2, I3, I4, I6, I7, I8, I9, I10; no leak)', () => {
+  describe('engines that die and stand still, a cloud that lies (I1, I2, I3, I4, I6, I7, I8, I9, I10; no leak; liveness)', () => {
     it(`hold in ${worlds} worlds`, { timeout: 60_000 + worlds * patienceMs }, async () => {
       const totals: Record<string, number> = {}
       for (let seed = 1; seed <= worlds; seed++) {
@@ -38,6 +38,8 @@ if (replayed !== undefined) {
       // Nothing above is true for want of cases.
       for (const what of ['created', 'kills', 'stalls', 'holds', 'meddled', 'removed', 'swept', 'mode off', 'mode report', 'mode delete'])
         expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 20)
+      for (const what of ['routine', 'vanished', 'unanswered', 'survivor changed'])
+        expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 50)
       for (const what of ['kept', 'abandoned', 'bounded', 'found']) expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 10)
       // They need an orphan past its quarantine, in a cloud that lies.
       for (const what of ['planned', 'approved']) expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 100)

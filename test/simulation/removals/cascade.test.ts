@@ -78,7 +78,7 @@ eachStore('a member that was to go with its machine', (open) => {
       }
       const row = await removalWhen(one, 'it is gone', (now) => now.state === 'gone')
       const { summary } = await readReceipt(one.engine.context, root, row.id)
-      const [ours = '', others = ''] = summary.split('; by no call of ours: ')
+      const [ours = '', others = ''] = summary.split('; not deleted by Leasehold: ')
       expect(ours).toContain(ids.machine)
       expect(ours.slice(0, ours.indexOf(' was deleted')).includes(ids.disk)).toBe(!taken)
       expect(others).toBe(taken ? `disk simulated/sim-a/${ids.disk}` : '')

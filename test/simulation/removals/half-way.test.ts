@@ -60,9 +60,9 @@ eachStore('a found removal that is stopped half way', (open) => {
         const said = await explain(one, key(id))
         expect(said.verdict).toBe('held')
         expect(said.tree.fact).toContain(
-          `half way: ${4 - left.length} of 4 are proved gone, and not ${left.map((kind) => `${kind} ${ids[kind]} in sim-a`).join(', ')}`,
+          `${4 - left.length} of 4 deletions verified; remaining: ${left.map((kind) => `${kind} ${ids[kind]} in sim-a`).join(', ')}`,
         )
-        expect(said.change).toContain(`leasehold removal close ${(await removalOf(one)).id}`)
+        expect(said.change).toContain(`leasehold admin removals close ${(await removalOf(one)).id}`)
       }
     })
 

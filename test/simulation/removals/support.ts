@@ -33,8 +33,8 @@ export const groupsOn = async (one: Case, count: number): Promise<{ lease: Lease
   })
 }
 
-export const release = (one: Case, lease: LeaseView): Promise<LeaseView> =>
-  releaseLease(one.engine.context, ann, lease.id, { delete: true })
+export const release = (one: Case, lease: LeaseView, remove = true): Promise<LeaseView> =>
+  releaseLease(one.engine.context, ann, lease.id, { delete: remove })
 
 /** As what an interrupted create left, from its first try on: no coordinator runs before its removal says so. */
 export const releaseAsInterrupted = async (one: Case, lease: LeaseView): Promise<void> => {

@@ -12,6 +12,7 @@ import { delimiter, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import pg from 'pg'
+import { asAdminOf } from '../copies.ts'
 
 export interface Postgres {
   /** `postgresql://leasehold:<password>@127.0.0.1:<port>/leasehold` */
@@ -22,6 +23,10 @@ export interface Postgres {
    * recovers from its log.
    */
   restart(how: 'fast' | 'immediate'): Promise<void>
+  /** Restarts the server and keeps a copy of its data, as a standby that stops replicating now would have it. */
+  snapshot(): Promise<void>
+  /** Promotes a standby under the same address, which starts a new timeline. It has all the data, or only that of the snapshot. */
+  failover(from: 'latest' | 'snapshot'): Promise<void>
   stop(): Promise<void>
 }
 
@@ -165,13 +170,20 @@ export const startPostgres = async ({ durable = false }: PostgresOptions = {}): 
     await client.query('create database leasehold')
     await client.end()
     let server = child
+    const restart = async (how: 'fast' | 'immediate', whileDown = ''): Promise<void> => {
+      await endServer(server, how === 'fast' ? 'SIGINT' : 'SIGQUIT')
+      if (whileDown !== '') await run('sh', ['-ec', whileDown], { cwd: folder, ...owner })
+      server = launch()
+      await answers(`${at}/postgres`, server, () => log)
+    }
     return {
       url: `${at}/leasehold`,
       version,
-      restart: async (how) => {
-        await endServer(server, how === 'fast' ? 'SIGINT' : 'SIGQUIT')
-        server = launch()
-        await answers(`${at}/postgres`, server, () => log)
+      restart,
+      snapshot: () => restart('fast', 'cp -a data standby'),
+      failover: async (from) => {
+        await restart('fast', `${from === 'snapshot' ? 'rm -r data; mv standby data; ' : ''}touch data/standby.signal`)
+        await asAdminOf(at, 'select pg_promote()')
       },
       stop: async () => {
         await stopServer(server)

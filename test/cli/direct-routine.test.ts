@@ -1,0 +1,45 @@
+/** Routine failures in direct mode, through the real commands on the simulated cloud. */
+import { expect, it } from 'vitest'
+import { directWorld } from './direct-world.ts'
+
+const afterLostAnswer = async () => {
+  const world = directWorld()
+  const lease = await world.expired()
+  world.fault('delete', 'error-after', { kind: 'nic', count: 1 })
+  expect((await world.cleanup()).decisions).toMatchObject([{ outcome: 'failed' }])
+  const left = () => world.cloud.all().map(({ kind }) => kind)
+  expect(left()).toEqual(['disk', 'ip'])
+  return { world, lease, left }
+}
+
+it('resumes a removal whose delete call had no answer', async () => {
+  const { world, lease, left } = await afterLostAnswer()
+  expect((await world.cleanup()).decisions).toMatchObject([{ outcome: 'gone' }])
+  expect([left(), world.claims.list().claims]).toEqual([[], []])
+  expect((await world.run(`receipt ${lease.id}`)).out).toContain('had no answer')
+})
+
+it('keeps a survivor that was retagged meanwhile', async () => {
+  const { world, left } = await afterLostAnswer()
+  world.cloud.addTags(world.cloud.all()[0]?.id ?? '', { leasehold_ref: 'aaaaaaaaaaaa' })
+  expect((await world.cleanup()).decisions).toMatchObject([{ outcome: 'failed' }])
+  expect(left()).toContain('disk')
+})
+
+it('deletes the leftovers of a spot interruption at once', async () => {
+  const world = directWorld()
+  world.cloud.end((await world.warmup()).cloudID, { spot: true })
+  expect((await world.cleanup()).decisions).toMatchObject([{ reason: 'gone', outcome: 'gone' }])
+  expect(world.cloud.all().map(({ state }) => state)).toEqual(['terminated'])
+})
+
+it('keeps the disk of a machine that was deleted by hand for one grace period', async () => {
+  const world = directWorld()
+  world.cloud.end((await world.warmup()).cloudID)
+  for (let round = 0; round < 2; round++)
+    expect((await world.cleanup()).decisions).toMatchObject([{ outcome: 'pending', error: expect.stringContaining('leasehold hold add') }])
+  expect(world.cloud.all().map(({ kind }) => kind)).toEqual(['disk'])
+  world.sql('update clock set offset_ms = 901000')
+  await world.cleanup()
+  expect(world.cloud.all()).toEqual([])
+})
