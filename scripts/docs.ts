@@ -39,7 +39,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   limitPerSweep: { flag: null, text: 'Maximum removals per sweep without approval.' },
   limitSharePercent: {
     flag: null,
-    text: "Maximum percentage of an account's managed groups per sweep without approval. One removal is always allowed.",
+    text: "Maximum percentage of an account's managed groups per sweep without approval. One removal is always allowed. Unless you set this, up to 10 orphans are exempt; prune is not.",
   },
   limitPerDay: { flag: null, text: 'Maximum removals by sweeps per account in 24 hours without approval.' },
   maxLeasesPerProject: { flag: null, text: 'Maximum live leases per project.' },

@@ -23,7 +23,13 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
   'removal.opened': [{ cause: 'released' }],
   'removal.accepted': [{ cloudId: 'qk3v8xw2m1tz-1' }],
   'removal.failed': [{ failures: 2, error: 'permission denied: kill', retryAt: '2026-01-31T12:05:00.000Z' }],
-  'removal.disk-waits': [{ cloudId: '<id>', until: '<time>', command: '<command>' }],
+  'removal.disk-waits': [
+    {
+      cloudId: 'vol-00000002',
+      until: '2026-06-01T12:15:00.000Z',
+      command: 'leasehold hold add simulated/sim-a/vol-00000002 --reason TEXT',
+    },
+  ],
   'removal.held': [{ by: 'freeze' }],
   'removal.gone': [{ cloudId: 'qk3v8xw2m1tz-1', proof: 'its first process and folder no longer exist' }],
   'removal.member-gone': [{ cloudId: 'i-0000001a', proof: 'i-0000001a is terminated', left: 3 }],
@@ -54,7 +60,7 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
   'finding.opened': [{ code: 'contradiction', message: 'its ref tag no longer matches' }],
   'finding.changed': [{ code: 'contradiction', message: 'its ref tag no longer matches' }],
   'finding.standing': [{ code: 'orphan', message: 'Its lease has ended.', timesSeen: 3 }],
-  'finding.dismissed': [{ code: '<code>', reason: '<reason>' }],
+  'finding.dismissed': [{ code: 'contradiction', reason: 'a clone made by the web team' }],
   'finding.resolved': [{ code: 'contradiction' }],
   'plan.approved': [{ removals: 60, reason: 'a test cluster was torn down' }],
   'plan.dropped': [{ pending: 3, begun: 2, reason: 'the wrong cluster' }],

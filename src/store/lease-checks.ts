@@ -11,7 +11,7 @@ export const backendsToCheck = ({ db }: Session, now: number): Promise<BackendRo
   db
     .selectFrom('backends')
     .selectAll()
-    .where((where) => where.or([where('check_at', 'is', null), where('check_at', '<=', now)]))
+    .where((where) => where.or([where('check_due_at', 'is', null), where('check_due_at', '<=', now)]))
     .where((where) =>
       where.exists(
         where
@@ -28,10 +28,10 @@ export const backendsToCheck = ({ db }: Session, now: number): Promise<BackendRo
 export const claimCheck = async (tx: Tx, { project, name }: BackendRow, intervalMs: number): Promise<boolean> => {
   const { numUpdatedRows } = await tx.db
     .updateTable('backends')
-    .set({ check_at: tx.now + intervalMs })
+    .set({ check_due_at: tx.now + intervalMs })
     .where('project', '=', project)
     .where('name', '=', name)
-    .where((where) => where.or([where('check_at', 'is', null), where('check_at', '<=', tx.now)]))
+    .where((where) => where.or([where('check_due_at', 'is', null), where('check_due_at', '<=', tx.now)]))
     .executeTakeFirst()
   return numUpdatedRows > 0n
 }
@@ -40,10 +40,10 @@ export const claimCheck = async (tx: Tx, { project, name }: BackendRow, interval
 export const checkBy = async (tx: Tx, { project, name }: BackendRow, at: number): Promise<void> => {
   await tx.db
     .updateTable('backends')
-    .set({ check_at: at })
+    .set({ check_due_at: at })
     .where('project', '=', project)
     .where('name', '=', name)
-    .where('check_at', '>', at)
+    .where('check_due_at', '>', at)
     .execute()
 }
 

@@ -109,7 +109,7 @@ export const noteVanished = async (tx: Tx, work: SweepWork, vanished: readonly V
         },
       })
   }
-  // Seen again: the absence is over.
+  // A machine that is listed again starts from zero, here and in the lease check.
   const still = new Set(vanished.map((one) => one.unseen.instance.id as InstanceId))
   const open = await tx.db
     .selectFrom('findings')
@@ -119,10 +119,7 @@ export const noteVanished = async (tx: Tx, work: SweepWork, vanished: readonly V
     .where('code', '=', 'not-seen')
     .where('state', '=', 'open')
     .execute()
-  await resolveAbout(
-    tx,
-    'instance',
-    open.map((row) => row.target_id).filter((id) => !still.has(id as InstanceId)),
-    'not-seen',
-  )
+  const seen = open.map((row) => row.target_id as InstanceId).filter((id) => !still.has(id))
+  if (seen.length > 0) await tx.db.updateTable('instances').set({ not_found_since: null }).where('id', 'in', seen).execute()
+  await resolveAbout(tx, 'instance', seen, 'not-seen')
 }

@@ -6,7 +6,7 @@ export const review: Migration = {
   name: 'review',
   mark: 'expand',
   statements: [
-    'alter table backends add column check_at bigint',
+    'alter table backends add column check_due_at bigint',
     'alter table instances add column not_found_since bigint',
     "create index instances_busy on instances (project, backend, ref) where state = 'busy'",
     'alter table findings add column dismissed_at bigint',

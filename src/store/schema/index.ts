@@ -94,7 +94,7 @@ export interface BackendsTable {
   /** Deleted: it drains, and takes no new work (orphans R34, U7). */
   deleted_at: number | null
   /** When the machines of its active leases are next checked; null before the first check. */
-  check_at: Generated<number | null>
+  check_due_at: Generated<number | null>
 }
 export interface ScopesTable {
   name: ScopeId

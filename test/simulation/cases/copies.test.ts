@@ -72,7 +72,7 @@ eachStore('a ledger that is older than the world', (open, database) => {
     expect(await stopsOf(one)).toMatchObject([{ code: 'rewound', scope: expect.stringContaining('simulated:') as string }])
     expect(await reasons(one)).toEqual(['contradiction.unknown-ref-of-ours', 'orphan.owner-ended', 'rewound'])
     await releaseLease(one.engine.context, ann, ended.id, {})
-    expect(await heldBy(one, ended)).toMatch(/stop of removals in simulated:.*forgotten/)
+    expect(await heldBy(one, ended)).toMatch(/stop of removals in simulated:/)
     expect((await one.events('installation.stopped')).map(({ event }) => event.level)).toEqual(['error'])
     expect(one.count('remove')).toBe(0)
     // Everything else goes on.

@@ -146,7 +146,7 @@ eachStore('leaks', (open) => {
       leaseColumns(0)
         .find((column) => column.title === 'CLEANUP')
         ?.cell(await view(lease.id)),
-    ).toBe(`gone; listed with its ref: ${found}`)
+    ).toBe(`gone; found again with its ref: ${found}`)
     // The twin: really gone.
     expect((await view(other.id)).cleanup.foundAgain).toEqual([])
     expect(isHistory(await view(other.id))).toBe(true)
@@ -176,7 +176,8 @@ eachStore('leaks', (open) => {
     await createLease(one.engine.context, ann, { ttlSeconds: 3_600, idleTimeoutSeconds: 3_600 })
     await until(() => one.running().length === 1, 'it is made')
     await one.engine.stop(0)
-    await one.advance(3_590)
+    // The box's own TTL is a backstop, 300 s after that of its lease.
+    await one.advance(3_890)
     expect(one.running()).toHaveLength(1)
     await one.advance(15)
     expect(one.running()).toEqual([])

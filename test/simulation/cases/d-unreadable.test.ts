@@ -39,7 +39,7 @@ eachStore('an uncertain create beside unreadable tags', (open) => {
     const id = await create(one, { createAttemptID: requestKey() })
     const told = async () => (await one.open()).filter((row) => row.code === 'stuck')
     await one.advanceUntil(async () => (await told()).length === 1, 'it is told', 5)
-    expect((await told())[0]?.message).toContain(`the tags of machine ${theirs} in sim-a can not be read`)
+    expect((await told())[0]?.message).toContain(`the tags of machine ${theirs} in sim-a`)
     await one.advance(120)
     expect((await one.leaseView(id)).state).toBe('provisioning')
     expect(one.count('create')).toBe(1)

@@ -78,11 +78,11 @@ eachStore('proof of an end', (open) => {
     await one.advanceUntil(async () => (await cleanup()).attempts === 3, 'it failed three times', 60)
     expect(await told(one)).toEqual([])
     await one.advanceUntil(async () => (await cleanup()).state === 'verifying', 'it is accepted once more', 60)
-    const shown = { attempts: 3, stuck: true, error: expect.stringContaining('still stands'), goneAt: null }
+    const shown = { attempts: 3, stuck: true, error: expect.stringContaining('still exists'), goneAt: null }
     expect(await cleanup()).toMatchObject(shown)
-    expect(await removal()).toMatchObject({ stuck: true, failures: 3, reason: expect.stringContaining('still stands') })
+    expect(await removal()).toMatchObject({ stuck: true, failures: 3, reason: expect.stringContaining('still exists') })
     expect((await removal())?.ageSeconds).toBeGreaterThan(1200)
-    expect((await removal())?.nextStep).toMatch(/asked for once more .* end it by hand/)
+    expect((await removal())?.nextStep).toMatch(/call is repeated .* delete it manually/)
     const early = await callsWithin(1)
     expect(await told(one)).toEqual([`removal-stuck ${lease.instanceID}`])
     await callsWithin(3)

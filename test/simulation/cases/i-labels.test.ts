@@ -46,13 +46,11 @@ eachStore('labels that are read as none', (open) => {
     const kept = await keepOne(one)
     bend(one, () => true, { labels: {} })
     for (let i = 0; i < 3; i++)
-      expect((await one.sweep(graceSeconds)).guard).toBe(
-        'tripped: the tags of 25 of 25 resources that had readable ones can not be read now',
-      )
+      expect((await one.sweep(graceSeconds)).guard).toBe('tripped: the tags of 25 of 25 resources are no longer readable')
     expect(await one.told()).toContain(`protected ${kept}`)
     // Not even a person who lets the counts pass takes away what is known to protect.
     await letCountsPass(one.engine.context, root, { backend: 'local', reason: 'somebody took all labels off' })
-    expect((await one.sweep(graceSeconds)).guard).toMatch(/^let pass by root/)
+    expect((await one.sweep(graceSeconds)).guard).toMatch(/^overridden by root/)
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
     expect(await one.told()).toEqual([`protected ${kept}`])
     expect(one.count('remove')).toBe(0)
@@ -84,7 +82,7 @@ eachStore('labels that are read as none', (open) => {
     const orphans = left.map((id) => `orphan ${id}`).toSorted()
     expect(await one.told()).toEqual(orphans)
     bend(one, (id) => left.includes(id), { labels: {}, tags: noTags })
-    expect((await one.sweep(graceSeconds)).guard).toBe('tripped: the tags of 8 of 14 resources that had readable ones can not be read now')
+    expect((await one.sweep(graceSeconds)).guard).toBe('tripped: the tags of 8 of 14 resources are no longer readable')
     expect(await one.told()).toEqual(expect.arrayContaining(orphans))
     // The twin: read again, they are what they were.
     clear(one)

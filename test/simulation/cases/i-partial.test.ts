@@ -102,7 +102,7 @@ eachStore('partial lists', (open) => {
     ])
     expect(view.cells.filter((cell) => cell.state === 'complete')).toHaveLength(6)
     const denied = (await one.open()).filter((row) => row.code === 'denied-kind').map((row) => row.message)
-    expect(denied.toSorted()).toEqual(['sim-a', 'sim-b'].map((place) => `nic in ${place} may not be listed: simulated:list:nic`))
+    expect(denied.toSorted()).toEqual(['sim-a', 'sim-b'].map((place) => expect.stringMatching(`nic in ${place}.*simulated:list:nic`)))
     await one.sweep(graceSeconds + 60)
     await one.gone(orphan.cloudID)
     expect(one.isRunning(nic.id)).toBe(true)

@@ -73,7 +73,7 @@ eachStore('orphan cleanup by mode', (open) => {
     for (const lease of live) expect((await one.leaseView(lease.id)).state).toBe('active')
     expect(one.count('remove')).toBe(0)
     const denied = (await one.open()).filter((row) => row.code === 'denied-kind').map((row) => row.message)
-    if (effect === 'denied') expect(denied).toContain('machine in sim-a may not be listed: simulated:list:machine')
+    if (effect === 'denied') expect(denied).toContainEqual(expect.stringMatching(/machine in sim-a.*simulated:list:machine/))
     else expect(denied).toEqual([])
     // The twin: with data again it goes.
     one.cloud.clearFaults()

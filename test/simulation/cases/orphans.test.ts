@@ -295,7 +295,9 @@ eachStore('orphan cleanup', (open) => {
     one.cloud.clearFaults()
     await one.sweep()
     await one.sweep()
-    expect(await one.told()).toEqual([`missing ${live['sim-c']}`])
+    expect((await one.events('lease.failed')).map(({ event }) => event.message)).toEqual([
+      expect.stringContaining(`${live['sim-c']} is gone`),
+    ])
     expect((await one.sweep()).outcome).toBe('clean')
     expect((await cleanup(one)).clean_at).toBeGreaterThan(before.clean_at ?? 0)
   })

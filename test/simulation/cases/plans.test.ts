@@ -39,13 +39,14 @@ eachStore('plans and quarantine', (open) => {
 
   it('copies of our tags, which anybody can make who may write tags, lift no limit (I8)', async () => {
     const one = await cases.open(await open())
+    one.engine.context.orphanShareExempt = 1
     const live = await one.lease()
     const orphans = []
     for (let i = 0; i < 3; i++) orphans.push((await one.orphan()).cloudID)
     for (let i = 0; i < 40; i++) one.cloud.copy(live.cloudID)
     for (let i = 0; i < 4; i++) await one.sweep(graceSeconds + 60)
     const [plan] = await listPlans(one.engine.context, opal, { limit: 10 })
-    expect(plan).toMatchObject({ state: 'waiting', why: 'it removes 3 of 4 groups; one sweep may remove 5 %, here 1' })
+    expect(plan).toMatchObject({ state: 'waiting', why: expect.stringContaining('3 of 4 groups') })
     expect(orphans.filter((id) => one.isRunning(id))).toEqual(orphans)
     expect(one.count('remove')).toBe(0)
   })

@@ -32,13 +32,13 @@ eachStore('told, and not listed as ours any more', (open) => {
     one.cloud.setTags(id, without(tags, 'leasehold_ref'))
     await stays(one, id)
     expect(await finding(one)).toMatchObject({
-      message: `machine ${id} is not listed as ours any more; an exact read finds it without its ref tag`,
+      message: expect.stringMatching(`machine ${id} .* without its ref tag`),
       complete_sightings: 0,
     })
     // A change is told once.
     expect(await one.events('finding.changed')).toHaveLength(1)
     const told = await explainKey(one.engine.context, root, `simulated/sim-a/${id}`, new AbortController().signal)
-    expect(JSON.stringify(told.tree)).toContain('an exact read finds it without its ref tag')
+    expect(JSON.stringify(told.tree)).toContain('a lookup by id finds it without its ref tag')
     // The twin: somebody ends it by hand.
     one.cloud.end(id)
     await one.sweep()
@@ -112,12 +112,12 @@ eachStore('told, and not listed as ours any more', (open) => {
     await one.sweep()
     one.fault('list', 'lag', { lengthMs: 400 * 86_400_000 })
     const view = await one.sweep(300)
-    expect(view).toMatchObject({ outcome: 'unsettled', why: [expect.stringContaining('no read says that')] })
+    expect(view).toMatchObject({ outcome: 'unsettled', why: [expect.stringContaining('absence is not verified')] })
     await stays(one, id)
     // Nor does one where the read has no answer.
     one.hooks.read = async () => ({ kind: 'unknown', error: '503' })
     await stays(one, id)
-    expect((await finding(one))?.message).toContain('can not be read: 503')
+    expect((await finding(one))?.message).toContain('failed: 503')
     // The twin: listed again, it goes.
     one.hooks.read = undefined
     one.cloud.clearFaults()
@@ -168,12 +168,12 @@ eachStore('told, and not listed as ours any more', (open) => {
       for (let i = 0; i < 3; i++) {
         const view = await one.sweep(graceSeconds + 60)
         expect(view.outcome).toBe('unsettled')
-        expect(view.why.join()).toContain('no read says that')
+        expect(view.why.join()).toContain('absence is not verified')
       }
       const row = await finding(one)
       expect(row).toMatchObject({ id: first?.id, fingerprint: first?.fingerprint, complete_sightings: 1 })
       expect(membersIn(row)).toEqual(membersIn(first))
-      expect(row?.evidence).toContain(`disk ${member} is not listed as ours any more; an exact read finds it with its own ref`)
+      expect(row?.evidence).toContain(`disk ${member} is no longer listed as managed, but a lookup by id finds it with its own ref`)
       expect(await one.events('finding.changed')).toEqual([])
       expect([one.isRunning(machine), one.isRunning(member), one.count('remove')]).toEqual([true, true, 0])
       expect((await one.dryRun()).plan?.removals ?? []).toEqual([])
@@ -216,7 +216,7 @@ eachStore('told, and not listed as ours any more', (open) => {
       expect(await one.told()).toEqual([`${what === 'part' ? 'protected' : 'orphan'} ${machine}`])
       const [row] = await one.open()
       expect(membersIn(row)).toEqual(membersIn(first))
-      expect(row?.evidence).toContain(`disk ${member} is not listed as ours any more; an exact read finds it without its ref tag`)
+      expect(row?.evidence).toMatch(new RegExp(`disk ${member} [^"]* without its ref tag`))
       // A change is told once.
       expect((await one.events('finding.changed')).length).toBe(what === 'part' ? 0 : 1)
     },

@@ -43,7 +43,7 @@ eachStore('a machine that vanishes during an active lease', (open) => {
     await one.advance(600)
     vanish(one, ids.machine)
     await check(one)
-    await one.store.write((tx) => tx.db.updateTable('backends').set({ check_at: null }).execute())
+    await one.store.write((tx) => tx.db.updateTable('backends').set({ check_due_at: null }).execute())
     await check(one, 29)
     expect(await stateOf(one, lease)).toBe('active')
     await check(one, intervalSeconds)

@@ -15,7 +15,7 @@ import type {
   ResourceIdentity,
 } from '../../../src/providers/contract.ts'
 import type { Chance } from './random.ts'
-import { makeStrangers, type Deed } from './strangers.ts'
+import { makeStrangers, survivorDeeds, type Deed } from './strangers.ts'
 import { found, listed, makeThings, memberKind, ownerKind, worldScope, type Disks, type Thing } from './things.ts'
 
 /** Named as one that shares this machine's clock, so that the margin of sweeps is 5 s. */
@@ -31,6 +31,8 @@ export interface Nature {
   disks: Disks
   /** How much later than its call a create may surface; beyond the deadline, or beyond the visibility when its caller is dead, is against the contract. */
   lateMs: number
+  /** Others often change a disk right after its machine is deleted. */
+  rescues?: boolean
 }
 
 export interface LyingCloud {
@@ -39,6 +41,8 @@ export interface LyingCloud {
   /** From now on it tells the truth at once. */
   calm(): void
   exists(thing: Thing): boolean
+  /** How many disks were changed that way. */
+  rescued(): number
   byImmutableId(id: string): Thing | undefined
   /** What others do. @returns false: there is nothing to do it to */
   meddle(deed: Deed): boolean
@@ -50,6 +54,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
   const { all: things, exists, visible, living, byImmutableId, end } = account
   const meddle = makeStrangers(chance, account, now)
   let calmed = false
+  let rescued = 0
   /** Calls that hang, until the line is cut. */
   const hung: ((error: Error) => void)[] = []
   const hangs = (): Promise<never> => new Promise((_, reject) => hung.push(reject))
@@ -237,7 +242,12 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
     create: (request) => create(request),
     find: (ref) => find(ref),
     read: (resource) => read(resource),
-    remove: (resource) => remove(resource),
+    remove: (resource) => {
+      const answer = remove(resource)
+      const rescues = nature.rescues === true && !calmed && resource.kind === ownerKind && chance.chance(60)
+      if (rescues && meddle(chance.of(survivorDeeds))) rescued++
+      return answer
+    },
     async *list(locations: readonly string[], _config: Record<string, unknown>, { signal }: CallContext) {
       for (const location of locations)
         for (const kind of [ownerKind, memberKind]) {
@@ -259,6 +269,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
       for (const cut of hung.splice(0)) cut(new Error('connection reset'))
     },
     exists,
+    rescued: () => rescued,
     byImmutableId,
     meddle,
   }

@@ -5,6 +5,7 @@ import { providerName, type LyingCloud } from './cloud.ts'
 import { nextDueAt, type WorldDatabase } from './database.ts'
 import { hasLeaseWithoutMachine, judgeLiveness } from './liveness.ts'
 import { byHand, type People } from './people.ts'
+import { rescuer } from './strangers.ts'
 import { worldScope, type Thing } from './things.ts'
 import type { SweepMode } from '../../../src/model/settings/sweep.ts'
 import type { Universe } from './universe.ts'
@@ -163,7 +164,7 @@ export const judgeEnd = async (world: World): Promise<void> => {
   for (const thing of cloud.things) {
     if (thing.endedBy === 'engine' && thing.maker !== 'ours')
       says('I6', `${thing.resource.nativeId} of ${worldScope} was ended, and was never ours`)
-    if (thing.maker === 'ours' && cloud.exists(thing) && !isAccountedFor(world, thing))
+    if (thing.maker === 'ours' && thing.tags.installation !== rescuer && cloud.exists(thing) && !isAccountedFor(world, thing))
       says('leak', `${thing.resource.kind} ${thing.resource.nativeId} (${thing.resource.immutableId}) is there, and nobody knows`)
   }
   if (!settled) {

@@ -21,7 +21,7 @@ export const hasLeaseWithoutMachine = ({ database, cloud }: Scene): boolean =>
   })
 
 /** The documented cases in which only a sweep deletes a resource, and the sweep mode or a keep label forbids that. */
-const isLeftToSweeps = ({ database, settings }: Scene, thing: Thing): boolean => {
+const isLeftToSweeps = ({ database, cloud, settings }: Scene, thing: Thing): boolean => {
   if (settings.mode === 'delete' && thing.labels['keep'] !== 'true') return false
   const ordered = database.rows<{ state: string }>(
     'select r.state from removals r join attempts a on a.id = r.attempt_id where a.token = ?',
@@ -29,7 +29,10 @@ const isLeftToSweeps = ({ database, settings }: Scene, thing: Thing): boolean =>
   )
   // In delete mode the cloud also breaks its contract, which leaves orphans that no removal covers.
   if (settings.mode === 'delete') return ordered.every(({ state }) => state === 'gone' || state === 'gave-up')
-  return ordered.some(({ state }) => state === 'gave-up')
+  // A create whose answer was lost and whose machine vanished before it was found has recorded nothing to remove.
+  const neverRecorded = database.rows('select 1 from attempts where token = ? and native_id is null', thing.token ?? '').length > 0
+  const machine = cloud.things.find(({ token }) => token === thing.token)
+  return ordered.some(({ state }) => state === 'gave-up') || (neverRecorded && machine?.endedBy === 'stranger')
 }
 
 export const judgeLiveness = (scene: Scene): void => {
@@ -40,8 +43,9 @@ export const judgeLiveness = (scene: Scene): void => {
   const excused = left.filter((thing) => isLeftToSweeps(scene, thing))
   for (const { resource } of left.filter((thing) => !excused.includes(thing)))
     says(`${resource.kind} ${resource.nativeId} was never deleted`)
+  // A retained box is meant to stay, and a denied listing is probed again at the next interval.
   const open = database.rows<{ code: FindingCode; message: string; evidence: string }>(
-    "select code, message, evidence from findings where state = 'open' and code <> 'retained-overdue'",
+    "select code, message, evidence from findings where state = 'open' and code not in ('retained-overdue', 'denied-kind')",
   )
   for (const { code, message, evidence } of open)
     if (needsPerson.has(code) && !excused.some(({ ref }) => evidence.includes(ref)))

@@ -13,7 +13,6 @@ import { makeCrew, type Mutant } from './crew.ts'
 import { nextDueAt, type Violation, type WorldDatabase } from './database.ts'
 import { judgeEnd } from './end.ts'
 import { chanceOf, type Chance } from './random.ts'
-import { survivorDeeds } from './strangers.ts'
 import { openUniverse } from './universe.ts'
 import { makePeople } from './people.ts'
 import { makeUsers } from './users.ts'
@@ -66,7 +65,7 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
   // A routine world has faults only, and must clean up without an operator.
   const routine = kind.chance(35)
   const grouped = kind.chance(routine ? 70 : 30)
-  const nature: Nature = { ...natureOf(chance), ...(grouped ? { disks: 'group' } : {}) }
+  const nature: Nature = { ...natureOf(chance), ...(grouped ? { disks: 'group' } : {}), rescues: grouped && !routine }
   const findsOrphans = routine ? mode === 'delete' : mode !== 'off'
   const cloud = lyingCloud(chanceOf(seed ^ 0xc10d), findsOrphans ? nature : unsweptNature(nature), now)
   const watch = openWatch(database, cloud, now)
@@ -167,7 +166,6 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     for (let left = (reviewed ? 8 : 12) + chance.pick(reviewed ? 16 : 24); left > 0 && watch.violations.length === 0; left--) {
       await users.act()
       if (!routine) people.meanwhile()
-      if (!routine && grouped && kind.chance(60) && cloud.meddle(kind.of(survivorDeeds))) count('survivor changed')
       await universe.drain()
       await universe.leap(momentMs)
       count('kills', crew.bury())
@@ -185,7 +183,15 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     return {
       seed,
       violations: [...watch.violations, ...database.violations()],
-      counts: { ...counts, ...rows, stalls: crew.stalls(), [`mode ${mode}`]: 1, bounded: bounded ? 1 : 0, routine: routine ? 1 : 0 },
+      counts: {
+        ...counts,
+        ...rows,
+        stalls: crew.stalls(),
+        'survivor changed': cloud.rescued(),
+        [`mode ${mode}`]: 1,
+        bounded: bounded ? 1 : 0,
+        routine: routine ? 1 : 0,
+      },
       story: story.map(({ at, code }) => `+${at - t0} ${code}`),
     }
   } finally {

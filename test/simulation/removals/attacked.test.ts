@@ -100,7 +100,7 @@ eachStore('a removal under attack', (open) => {
     }
     await release(one, lease)
     await one.advanceUntil(async () => (await removalOf(one)).failures > 0, 'it is told', 60)
-    expect((await removalOf(one)).error).toMatch(/was proved gone, and is there again/)
+    expect((await removalOf(one)).error).toMatch(/has reappeared/)
     expect(await one.events('removal.gone')).toEqual([])
     expect(one.isRunning(ids.disk)).toBe(true)
   })

@@ -35,7 +35,7 @@ eachStore('what a sweep found beside a recorded machine', (open) => {
       const { one, machine, disk } = await diskAlone(kept)
       const left = await removalOf(one)
       expect(progress(left)).toEqual([disk])
-      expect(left.error).toContain(`${machine}, which its attempt recorded, is not proved gone`)
+      expect(left.error).toContain(`the deletion of ${machine}`)
       expect((await one.events('removal.left-to-sweeps')).length).toBe(1)
       expect(await one.events('removal.overtaken')).toEqual([])
       expect(one.isRunning(machine)).toBe(true)
@@ -67,7 +67,7 @@ eachStore('what a sweep found beside a recorded machine', (open) => {
   })
 
   it('is one removal where the machine went before its group was bound: gone, with the proof of its absence (leases R44, R90)', async () => {
-    const one = await cases.open(await open(), { config: { group: 'full' } })
+    const one = await cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
     const { lease, ids } = await groupOn(one)
     vanish(one, ids.machine)
     await one.advance(60)

@@ -12,7 +12,7 @@ eachStore('a member that was to go with its machine', (open) => {
   afterEach(() => cases.close())
 
   const cascading = async (): Promise<{ one: Case; ids: Ids; go: () => Promise<unknown> }> => {
-    const one = await cases.open(await open(), { config: { group: 'full', cascade: 'delete' } })
+    const one = await cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop', cascade: 'delete' } })
     const { lease, ids } = await groupOn(one)
     return { one, ids, go: () => release(one, lease) }
   }
@@ -40,7 +40,7 @@ eachStore('a member that was to go with its machine', (open) => {
       }
       const row = await removalWhen(one, 'it stops', isStopped)
       expect(row.error).toContain(`disk ${ids.disk}`)
-      expect(row.error).toContain('nothing of ours explains it')
+      expect(row.error).toContain('without a confirmed delete call')
       expect(progress(row)).toEqual([ids.machine])
       expect(await findings(one)).toEqual(['unexplained-absence'])
     }
@@ -57,7 +57,7 @@ eachStore('a member that was to go with its machine', (open) => {
     }
     await go()
     const row = await removalWhen(one, 'it stops', isStopped)
-    expect(row.error).toContain(`disk ${ids.disk} of its group is gone, and nothing of ours explains it`)
+    expect(row.error).toContain(`disk ${ids.disk} of the group is gone`)
     expect(progress(row)).toEqual([ids.machine, ids.nic])
   })
 
@@ -78,7 +78,7 @@ eachStore('a member that was to go with its machine', (open) => {
       }
       const row = await removalWhen(one, 'it is gone', (now) => now.state === 'gone')
       const { summary } = await readReceipt(one.engine.context, root, row.id)
-      const [ours = '', others = ''] = summary.split('; not deleted by Leasehold: ')
+      const [ours = '', others = ''] = summary.split('; no confirmed delete call for ')
       expect(ours).toContain(ids.machine)
       expect(ours.slice(0, ours.indexOf(' was deleted')).includes(ids.disk)).toBe(!taken)
       expect(others).toBe(taken ? `disk simulated/sim-a/${ids.disk}` : '')

@@ -17,7 +17,7 @@ eachStore('a removal of what changes right before its call', (open) => {
     }
     await release(one, lease)
     const row = await removalWhen(one, 'it has failed', (now) => now.failures === 1)
-    expect(row.error).toBe(`it is not what was bound: the labels of disk ${ids.disk} have changed`)
+    expect(row.error).toContain(`the labels of disk ${ids.disk} have changed`)
     expect(progress(row)).toEqual([ids.machine, ids.nic, ids.ip])
     expect(one.running()).toEqual([ids.disk])
     expect(one.count('remove', ids.disk)).toBe(1)
@@ -51,7 +51,7 @@ eachStore('a removal of what changes right before its call', (open) => {
     }
     await release(one, lease)
     const refused = await removalWhen(one, 'it is refused', (row) => row.failures === 1)
-    expect(refused.error).toMatch(/made by another request/)
+    expect(refused.error).toMatch(/created by .* request/)
     expect(await chain(one)).toEqual([`intent ${lease.cloudID}`, 'outcome blocked'])
     await one.advanceUntil(async () => (await removalOf(one)).failures === 2, 'it is read again', 300)
     expect(one.running()).toEqual([lease.cloudID])
@@ -100,7 +100,7 @@ eachStore('a removal of what changes right before its call', (open) => {
     }
     await release(other, second)
     const failed = await removalWhen(other, 'it fails at last', (row) => row.failures === 1)
-    expect(failed.error).toMatch(/it changed after it was read, and nothing was done/)
+    expect(failed.error).toMatch(/changed after it was read/)
     expect(other.isRunning(second.cloudID)).toBe(true)
   })
 

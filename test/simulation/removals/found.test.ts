@@ -94,7 +94,7 @@ eachStore('a group that a sweep found', (open) => {
     const putBack = vanish(one, ids.ip)
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
     expect(await one.told()).toEqual([`protected ${ids.machine}`])
-    expect(JSON.stringify(await one.open())).toContain('its group is incomplete: there is no ip of it')
+    expect(JSON.stringify(await one.open())).toContain('incomplete: it has no ip')
     expect(one.count('remove')).toBe(0)
     // The twin: whole again, it stands its quarantine and goes.
     putBack()
@@ -152,7 +152,7 @@ eachStore('a group that a sweep found', (open) => {
     await one.sweep()
     await one.sweep(graceSeconds + 60)
     const dropped = await removalWhen(one, 'it is dropped', (row) => row.state === 'gave-up')
-    expect(dropped.error).toMatch(/dropped: disk d-[0-9a-f]+ has come to its group/)
+    expect(dropped.error).toMatch(/dropped: disk d-[0-9a-f]+ was added/)
     expect(dropped).toMatchObject({ identity: null, progress: '[]' })
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
     expect(one.count('remove')).toBe(0)

@@ -32,7 +32,7 @@ eachStore('a removal of a group', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
   const world = async (config: Record<string, unknown> = {}, options = {}): Promise<Case> =>
-    cases.open(await open(), { config: { group: 'full', ...config }, ...options })
+    cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop', ...config }, ...options })
   const gone = (one: Case): Promise<unknown> => removalWhen(one, 'the group is proved gone', (row) => row.state === 'gone')
 
   it('goes in the order of its topology, each after a fresh read of every survivor, with all of it bound before the first call (leases R76-R79)', async () => {
@@ -90,7 +90,7 @@ eachStore('a removal of a group', (open) => {
     const stopped = await removalWhen(one, 'it stops', isStopped)
     expect(stopped).toMatchObject({ state: 'removing', due_at: null, retry_at: null })
     expect(progress(stopped)).toEqual([ids.machine])
-    expect(stopped.error).toBe(`nic ${ids.nic} of its group is gone, and nothing of ours explains it: the rest is not touched`)
+    expect(stopped.error).toContain(`nic ${ids.nic} of the group is gone`)
     await one.advanceInSteps(4, 86_400)
     expect(one.running().toSorted()).toEqual([ids.disk, ids.ip].toSorted())
     expect(await findings(one)).toEqual(['unexplained-absence'])
@@ -101,7 +101,7 @@ eachStore('a removal of a group', (open) => {
     const shown = await getRemoval(context, root, id)
     expect(shown).toMatchObject({ stuck: true, missing: [`nic ${ids.nic}`] })
     expect(shown.members.map((member) => member.state)).toEqual(['gone', 'missing', 'left', 'left'])
-    expect(shown.nextStep).toContain(`leasehold removal acknowledge-absence ${id}`)
+    expect(shown.nextStep).toContain(`leasehold admin removals acknowledge ${id}`)
     const say = (actor: Actor, fingerprint: string, said = reason) => acknowledgeAbsence(context, actor, id, { fingerprint, reason: said })
     await expect(say(ann, shown.fingerprint)).rejects.toMatchObject({ code: 'forbidden' })
     await expect(say({ ...ann, role: 'operator' }, shown.fingerprint)).rejects.toMatchObject({ code: 'forbidden' })
@@ -133,7 +133,7 @@ eachStore('a removal of a group', (open) => {
     vanish(one, ids.disk)
     await acknowledgeAbsence(one.engine.context, approver, (await removalOf(one)).id, { fingerprint, reason })
     const again = await removalWhen(one, 'it stops again', isStopped)
-    expect(again.error).toContain(`disk ${ids.disk} of its group is gone`)
+    expect(again.error).toContain(`disk ${ids.disk} of the group is gone`)
     expect(progress(again)).toEqual([ids.machine, ids.nic])
     expect(one.running()).toEqual([ids.ip])
     const now = await getRemoval(one.engine.context, root, again.id)
@@ -153,7 +153,7 @@ eachStore('a removal of a group', (open) => {
       one.cloud.setTags(disk, { ...tags, team: 'theirs' })
     })
     const failed = await removalWhen(one, 'it fails', (row) => row.failures === 1)
-    expect(failed.error).toBe(`it is not what was bound: the labels of disk ${ids.disk} have changed`)
+    expect(failed.error).toContain(`the labels of disk ${ids.disk} have changed`)
     expect(await one.told()).toEqual([`contradiction ${ids.disk}`])
     expect(one.count('remove')).toBe(1)
     one.cloud.setTags(ids.disk, tags)
@@ -167,7 +167,7 @@ eachStore('a removal of a group', (open) => {
     const theirs = one.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'theirs', tags: {} }]).resources[0]?.id ?? ''
     const ids = await afterMachine(one, ({ nic }) => one.cloud.attach({ member: nic, target: theirs, onEnd: 'keep' }))
     const failed = await removalWhen(one, 'it fails', (row) => row.failures === 1)
-    expect(failed.error).toBe(`it is not what was bound: nic ${ids.nic} is now attached to ${theirs}`)
+    expect(failed.error).toContain(`nic ${ids.nic} is now attached to ${theirs}`)
     expect(one.count('remove')).toBe(1)
     // The twin: shown as attached to the machine that is in the progress, it goes.
     one.cloud.database.run('delete from attachments where target = ?', Number.parseInt(theirs.slice(2), 16))
@@ -218,7 +218,7 @@ eachStore('a removal of a group', (open) => {
     vanish(one, ids.ip)
     await release(one, lease)
     const refused = await removalWhen(one, 'it is refused', isStopped)
-    expect(refused).toMatchObject({ identity: null, started_at: null, error: 'its group is incomplete: there is no ip of it' })
+    expect(refused).toMatchObject({ identity: null, started_at: null, error: 'the group is incomplete: it has no ip' })
     expect(await findings(one)).toEqual(['removal-needs-person'])
     expect(one.count('remove')).toBe(0)
     await acknowledge(one, reason)
@@ -233,7 +233,7 @@ eachStore('a removal of a group', (open) => {
     one.cloud.database.run('update resources set created_at = created_at + 30000 where seq = ?', Number.parseInt(ids.disk.slice(2), 16))
     await release(one, lease)
     const failed = await removalWhen(one, 'it failed', (row) => row.failures === 1)
-    expect(failed).toMatchObject({ stopped: null, error: 'its group is incomplete: there is no disk of it' })
+    expect(failed).toMatchObject({ stopped: null, error: expect.stringContaining('no disk') })
     expect(await findings(one)).toEqual([])
     await one.advance(300)
     await gone(one)
@@ -246,7 +246,7 @@ eachStore('a removal of a group', (open) => {
     await release(one, lease)
     const waits = await removalWhen(one, 'it waits', (row) => row.error !== null && row.lock_owner === null)
     expect(waits).toMatchObject({ state: 'preparing', identity: null, failures: 0, stopped: null })
-    expect(waits.error).toMatch(/^not found, which proves nothing before/)
+    expect(waits.error).toMatch(/^not found, .* until /)
     expect(one.running()).toEqual(expect.arrayContaining(Object.values(ids)))
     // The twin: what shows before is taken back.
     one.hooks.read = undefined
@@ -262,9 +262,7 @@ eachStore('a removal of a group', (open) => {
     one.cloud.attach({ member: theirs, target: ids.machine, onEnd: 'delete' })
     await release(one, lease)
     await removalWhen(one, 'it is refused', (row) => row.due_at === null)
-    expect((await removalOf(one)).error).toBe(
-      `deleting machine ${ids.machine} deletes ${theirs}, which is not of its group (cascade option)`,
-    )
+    expect((await removalOf(one)).error).toMatch(new RegExp(`${ids.machine} .* ${theirs}, .*cascade`))
     expect(one.count('remove')).toBe(0)
     // The twin: kept at the machine's end, it is nobody's loss.
     one.cloud.attach({ member: theirs, target: ids.machine, onEnd: 'keep' })

@@ -44,8 +44,8 @@ eachStore('a found removal that is stopped half way', (open) => {
 
   for (const [what, stop, left, by] of [
     // What is held is not even read, so that the nic is gone and not proved so.
-    ['hold', hold, ['nic', 'ip', 'disk'], /rest is held by hold hd_.*; 1 of 4 that it binds are proved gone$/],
-    ['keep label', keep, ['ip', 'disk'], /rest is held by ip ip-[0-9a-f]+: label keep=yes; 2 of 4 that it binds are proved gone$/],
+    ['hold', hold, ['nic', 'ip', 'disk'], /blocked by hold hd_.*; 1 of its 4 members/],
+    ['keep label', keep, ['ip', 'disk'], /blocked by ip ip-[0-9a-f]+: label keep=yes; 2 of its 4 members/],
   ] as const)
     it(`by a ${what} stays told of with who holds its rest, also after a new start, and each name of it says that it stands (orphans U6, R84)`, async () => {
       const { one, ids } = await halfWay(stop)
@@ -84,7 +84,7 @@ eachStore('a found removal that is stopped half way', (open) => {
     const { one, ids } = await halfWay(keep)
     const row = await removalOf(one)
     expect((await getRemoval(one.engine.context, root, row.id)).nextStep).toMatch(
-      /^the end of what holds it: ip ip-[0-9a-f]+: label keep=yes; or leasehold removal close rm_/,
+      /ip ip-[0-9a-f]+: label keep=yes; or leasehold admin removals close rm_/,
     )
     const closed = await closeRemoval(one.engine.context, approver, row.id, { reason: 'we keep the ip' })
     expect(closed).toMatchObject({ state: 'closed', closedBy: 'pat', left: [`ip ${ids.ip} in sim-a`, `disk ${ids.disk} in sim-a`] })
@@ -128,6 +128,6 @@ eachStore('a found removal that is stopped half way', (open) => {
     await one.sweep()
     await one.sweep(graceSeconds + 60)
     const row = await removalWhen(one, 'it failed', (some) => some.failures === 1 && some.lock_owner === null)
-    await expect(closeRemoval(one.engine.context, approver, row.id, { reason: 'no' })).rejects.toThrow(/is still tried by itself/)
+    await expect(closeRemoval(one.engine.context, approver, row.id, { reason: 'no' })).rejects.toThrow(/still being retried/)
   })
 })

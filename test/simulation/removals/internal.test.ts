@@ -12,7 +12,7 @@ eachStore('an untagged disk of a released machine', (open) => {
   afterEach(() => cases.close())
 
   const untagged = async (): Promise<{ one: Case; ids: Ids; release: () => Promise<unknown>; theirs: string }> => {
-    const one = await cases.open(await open(), { config: { group: 'full' } })
+    const one = await cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
     const { lease, ids } = await groupOn(one)
     one.cloud.setTags(ids.disk, {})
     const theirs = one.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'theirs', tags: {} }]).resources[0]?.id ?? ''
@@ -45,22 +45,18 @@ eachStore('an untagged disk of a released machine', (open) => {
   })
 
   it.each([
-    [
-      'carries a tag of somebody else',
-      ({ one, ids }) => one.cloud.setTags(ids.disk, { team: 'theirs' }),
-      /tag no longer says that it is ours/,
-    ],
+    ['carries a tag of somebody else', ({ one, ids }) => one.cloud.setTags(ids.disk, { team: 'theirs' }), /tag no longer matches/],
     [
       'stands on another machine too',
       ({ one, ids, theirs }) => one.cloud.attach({ member: ids.disk, target: theirs, onEnd: 'keep' }),
-      /not attached to machine .* alone/,
+      /not attached only to machine/,
     ],
     [
       'was made by another request',
       ({ one }) => one.cloud.database.run("update resources set token = 'other' where kind = 'disk'"),
-      /there is no disk of it/,
+      /has no disk/,
     ],
-    ['has tags that nobody can read', ({ one, ids }) => one.cloud.setTags(ids.disk, null), /tag no longer says that it is ours/],
+    ['has tags that nobody can read', ({ one, ids }) => one.cloud.setTags(ids.disk, null), /tag no longer matches/],
   ] as [string, (world: Awaited<ReturnType<typeof untagged>>) => unknown, RegExp][])(
     'that %s is not taken in, and nothing of its group is called (leases R85)',
     async (_, change, error) => {
@@ -77,7 +73,7 @@ eachStore('an untagged disk of a released machine', (open) => {
 
   it.each([
     ['an edge', ({ one, ids, theirs }) => one.cloud.attach({ member: ids.disk, target: theirs, onEnd: 'keep' }), /now attached to/],
-    ['a tag', ({ one, ids }) => one.cloud.setTags(ids.disk, { team: 'theirs' }), /was taken in without tags, and carries some by now/],
+    ['a tag', ({ one, ids }) => one.cloud.setTags(ids.disk, { team: 'theirs' }), /had no tags .* has some now/],
   ] as [string, (world: Awaited<ReturnType<typeof untagged>>) => unknown, RegExp][])(
     'that got %s between its binding and the fresh read before the first call stops all of it (leases R85)',
     async (_, change, error) => {
@@ -123,7 +119,7 @@ eachStore('an untagged disk of a released machine', (open) => {
       const row = await removalWhen(one, 'it rests', (now) => now.lock_owner === null)
       expect(row.error).toMatch(/labels of disk .* have changed/)
       expect(one.isRunning(ids.disk)).toBe(true)
-      expect((await getRemoval(one.engine.context, root, id)).nextStep).toContain(`leasehold removal close ${id}`)
+      expect((await getRemoval(one.engine.context, root, id)).nextStep).toContain(`removals close ${id}`)
       const closed = await closeRemoval(one.engine.context, approver, id, { reason: 'theirs by now' })
       expect(closed).toMatchObject({ state: 'closed', left: [expect.stringContaining(ids.disk)] })
     },
@@ -144,7 +140,7 @@ eachStore('an untagged disk of a released machine', (open) => {
       expect(manual.length).toBe(bare ? 1 : 0)
       expect((await one.events('terminate.gave-up.cleanup-retries')).length).toBe(bare ? 0 : 1)
       expect(await findings(one)).toEqual(bare ? ['removal-needs-person'] : [])
-      expect(nextStep.startsWith(bare ? 'end it by hand' : 'a sweep that finds it')).toBe(true)
+      expect(nextStep.startsWith(bare ? 'delete it manually' : 'wait for a sweep')).toBe(true)
       if (bare) expect(manual[0]?.event.message).toContain(ids.disk)
       one.hooks.remove = undefined
       await one.sweep()
@@ -170,7 +166,7 @@ eachStore('an untagged disk of a released machine', (open) => {
     await go()
     const row = await refused(one)
     expect(one.count('remove')).toBe(0)
-    expect(row.error).toMatch(ours ? /carries no tags, and no living machine of its group/ : /there is no disk of it/)
+    expect(row.error).toMatch(ours ? /no tags, .* no running machine/ : /has no disk/)
     expect(row.stopped === null).toBe(ours)
     expect(await findings(one)).toEqual([ours ? 'contradiction' : 'removal-needs-person'])
     expect(one.isRunning(ids.disk)).toBe(true)
@@ -182,19 +178,19 @@ eachStore('an untagged disk of a released machine', (open) => {
     await one.sweep(600)
     await one.sweep(600)
     const [missing] = (await one.open()).filter((row) => row.code === 'missing')
-    const said = `nothing of ours removed it; it left nic ${ids.nic}, ip ${ids.ip}, which sweeps take back; it left what carries no tag, .*: disk ${ids.disk}`
-    expect(missing?.message).toMatch(new RegExp(`${said}\\. End it by hand$`))
+    const said = `left nic ${ids.nic}, ip ${ids.ip}, which sweeps will delete; .*untagged.*manually: disk ${ids.disk}`
+    expect(missing?.message).toMatch(new RegExp(said))
     expect(one.isRunning(ids.disk)).toBe(true)
   })
 
   it('is told apart from what carries tags, which sweeps go on with, or report where they may not', async () => {
-    const one = await cases.open(await open(), { mode: 'report', config: { group: 'full' } })
+    const one = await cases.open(await open(), { mode: 'report', config: { group: 'full', onMissingMember: 'stop' } })
     const { ids } = await groupOn(one)
     vanish(one, ids.machine)
     await one.sweep(600)
     await one.sweep(600)
     const [missing] = (await one.open()).filter((row) => row.code === 'missing')
-    const left = `it left nic ${ids.nic}, ip ${ids.ip}, disk ${ids.disk}, which sweeps report and, in mode report, leave alone`
+    const left = `it left nic ${ids.nic}, ip ${ids.ip}, disk ${ids.disk}, which sweeps only report in mode report`
     expect(missing?.message).toMatch(new RegExp(`${left}$`))
   })
 })

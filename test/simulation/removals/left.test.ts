@@ -9,7 +9,7 @@ import { approver, groupOn, isStopped, order, release, releaseAsInterrupted, rem
 eachStore('what a removal leaves', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
-  const world = async (): Promise<Case> => cases.open(await open(), { config: { group: 'full' } })
+  const world = async (): Promise<Case> => cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
   const audit = (one: Case) => auditLeases(one.engine.context, root, { limit: 100 })
   const named = (ids: Ids, kinds: readonly (typeof order)[number][]): string[] => kinds.map((kind) => `${kind} ${ids[kind]} in sim-a`)
 
@@ -35,9 +35,9 @@ eachStore('what a removal leaves', (open) => {
     const [row, ...others] = await audit(one)
     expect(others).toEqual([])
     expect(row).toMatchObject({ cloudStatus: 'found', debt: ['removal-closed'] })
-    expect(row?.message).toBe(`pat closed its removal: drop it; still there, end it by hand: ${left.join(', ')}`)
+    expect(row?.message).toBe(`pat closed its removal: drop it; still exists, delete it manually: ${left.join(', ')}`)
     vanish(one, ids.nic)
-    expect((await audit(one))[0]?.message).toMatch(new RegExp(`by hand: ip ${ids.ip} in sim-a$`))
+    expect((await audit(one))[0]?.message).toMatch(new RegExp(`manually: ip ${ids.ip} in sim-a$`))
     vanish(one, ids.ip)
     expect(await audit(one)).toEqual([])
   })
@@ -52,7 +52,7 @@ eachStore('what a removal leaves', (open) => {
       const closed = await closeRemoval(one.engine.context, approver, id, { reason: 'drop it' })
       const { mayBeLeft } = (await one.leaseView(leaseId)).cleanup
       if (failing) {
-        expect(closed.left.join()).toMatch(/and perhaps more \(/)
+        expect(closed.left.join()).toMatch(/and possibly more \(/)
         expect(mayBeLeft).toEqual(closed.left)
         expect((await audit(one))[0]).toMatchObject({ cloudStatus: 'error' })
       } else {
@@ -72,7 +72,7 @@ eachStore('what a removal leaves', (open) => {
     await releaseAsInterrupted(one, lease)
     await one.advanceUntil(async () => (await removals(one))[0]?.state === 'gave-up', 'it is given up', 60)
     const commands = (kinds: readonly (typeof order)[number][]): string =>
-      kinds.map((kind) => `leasehold simulate remove ${one.cloud.get(ids[kind])?.id ?? '?'}`).join(', then ')
+      kinds.map((kind) => `leasehold admin simulate remove ${one.cloud.get(ids[kind])?.id ?? '?'}`).join(', then ')
     const all = commands(order)
     expect((await one.events('terminate.gave-up.manual'))[0]?.event.message).toContain(`Terminate it manually: ${all}.`)
     expect((await one.open()).find((row) => row.code === 'removal-needs-person')?.message).toContain(all)
@@ -82,7 +82,7 @@ eachStore('what a removal leaves', (open) => {
     await one.advanceUntil(async () => (await removals(one))[0]?.stopped !== null, 'it is looked at', 60)
     const [view] = await listRemovals(context, root, { limit: 10 })
     expect(view).toMatchObject({ state: 'gave-up', left: named(ids, ['ip', 'disk']), missing: [] })
-    expect(view?.nextStep).toContain(`end it by hand (${commands(['ip', 'disk'])})`)
+    expect(view?.nextStep).toContain(`manually (${commands(['ip', 'disk'])})`)
     expect((await one.open()).find((row) => row.code === 'removal-needs-person')?.message).toContain(
       `Still to be terminated manually: ${commands(['ip', 'disk'])}`,
     )
@@ -103,8 +103,8 @@ eachStore('what a removal leaves', (open) => {
       else await one.advance(60)
       const row = await removalWhen(one, 'it stops', isStopped)
       const findings = new Map((await one.open()).map((finding) => [finding.code, finding.message]))
-      const recalled = `to end nic ${ids.nic} by hand: if that was done, say so with leasehold removal acknowledge-absence ${row.id}`
-      expect(findings.get('unexplained-absence')).toContain(`nic ${ids.nic} of its group is gone`)
+      const recalled = `removals acknowledge ${row.id}`
+      expect(findings.get('unexplained-absence')).toContain(`nic ${ids.nic} of the group is gone`)
       expect(findings.get('unexplained-absence')?.includes(recalled)).toBe(wasTold)
       // The twin: nobody was told anything, and nothing is recalled.
       expect(findings.has('removal-needs-person')).toBe(wasTold)
@@ -112,7 +112,7 @@ eachStore('what a removal leaves', (open) => {
       const renewed = findings.get('removal-needs-person')
       expect(renewed).not.toContain('Terminate it manually')
       expect(renewed).toContain(`nic ${ids.nic} is gone`)
-      expect(renewed).toContain(`Left are ${named(ids, ['machine', 'ip', 'disk']).join(', ')}`)
+      expect(renewed).toContain(`Remaining: ${named(ids, ['machine', 'ip', 'disk']).join(', ')}`)
     }
   })
 })

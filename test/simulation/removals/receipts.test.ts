@@ -12,7 +12,8 @@ import { acknowledge, approver, groupOn, isStopped, order, release, removalOf, r
 eachStore('the receipt of a removal that was interrupted', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
-  const world = async (config = {}): Promise<Case> => cases.open(await open(), { config: { group: 'full', ...config } })
+  const world = async (config = {}): Promise<Case> =>
+    cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop', ...config } })
   const receipt = async (one: Case) => readReceipt(one.engine.context, root, (await removalOf(one)).id)
   const reaches = (one: Case, state: string) => removalWhen(one, `it is ${state}`, (row) => row.state === state)
   const relabel = (one: Case, id: string): void => one.cloud.setTags(id, { ...one.cloud.get(id)?.tags, cost: 'unit-7' })

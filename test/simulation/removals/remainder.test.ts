@@ -53,7 +53,7 @@ eachStore('a remainder', (open) => {
   const newest = async (one: Case) => (await removals(one)).at(-1)
 
   it('is bound with what the earlier removal proved gone, goes, and nobody is asked (leases R79, R80)', async () => {
-    const one = await cases.open(await open(), { config: { group: 'full' } })
+    const one = await cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
     const { ids, closed } = await leaveDisk(one)
     await quarantine(one)
     const row = await eventually(one.engine, 'the disk is verified as deleted', async () => {
@@ -75,7 +75,7 @@ eachStore('a remainder', (open) => {
   })
 
   it('whose bound member vanished by other hands is asked about, whatever went before (leases R80)', async () => {
-    const one = await cases.open(await open(), { config: { group: 'full' } })
+    const one = await cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
     const { ids } = await leaveDisk(one)
     one.hooks.remove = async (_, real) => {
       await real()
@@ -88,12 +88,12 @@ eachStore('a remainder', (open) => {
       const last = await newest(one)
       return last?.stopped == null || last.lock_owner !== null ? undefined : last
     })
-    expect(row.error).toContain(`disk ${ids.disk} of its group is gone, and nothing of ours explains it`)
+    expect(row.error).toContain(`disk ${ids.disk} of the group is gone`)
     expect(progress(row)).toEqual([ids.machine, ids.nic, ids.ip])
   })
 
   it('is dropped as a group that is incomplete where the earlier removal proved nothing gone (leases R66)', async () => {
-    const one = await cases.open(await open(), { config: { group: 'full' } })
+    const one = await cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
     const { closed } = await leaveDisk(one)
     await one.store.write((tx) => tx.db.updateTable('removals').set({ progress: '[]' }).execute())
     await quarantine(one)
@@ -103,7 +103,7 @@ eachStore('a remainder', (open) => {
   })
 
   it('that is no whole group needs a person, who is told who closed it and what to end by hand, until it is gone (orphans R91)', async () => {
-    const one = await cases.open(await open(), { config: { group: 'full' } })
+    const one = await cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
     const ids = await afterMachine(one, ({ disk }) => void vanish(one, disk))
     const stopped = await removalWhen(one, 'it stops', isStopped)
     const audit = () => auditLeases(one.engine.context, root, { limit: 100 })
@@ -114,13 +114,13 @@ eachStore('a remainder', (open) => {
     expect(others).toEqual([])
     expect(finding?.code).toBe('left-behind')
     expect(needsPerson.has('left-behind')).toBe(true)
-    for (const said of [`removal ${stopped.id} was closed by pat: drop it`, `to end by hand: `, `nic ${ids.nic} in `, `ip ${ids.ip} in `])
+    for (const said of [`removal ${stopped.id} was closed by pat: drop it`, `delete manually: `, `nic ${ids.nic} in `, `ip ${ids.ip} in `])
       expect(finding?.message).toContain(said)
     expect(JSON.parse(finding?.evidence ?? '{}')).toMatchObject({ verdict: { reason: 'protected.removal-closed' } })
     // Looked at where it is, without a sweep: the machine that the lease was known by is gone, and the rest is not.
     const [row] = await audit()
     expect(row).toMatchObject({ debt: ['removal-closed'], cloudStatus: 'found' })
-    expect(row?.message).toContain(`pat closed its removal: drop it; still there, end it by hand: `)
+    expect(row?.message).toContain(`pat closed its removal: drop it; still exists, delete it manually: `)
     expect(row?.message).toContain(`nic ${ids.nic} in `)
     // The twin: once a person ended it, nobody is needed, and nothing is owed.
     vanish(one, ids.nic)

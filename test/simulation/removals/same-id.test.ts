@@ -31,7 +31,7 @@ eachStore('two members with one immutable id', (open) => {
   afterEach(() => cases.close())
 
   it('each has its turn, its intent and its place in the progress, and both are gone before anything is called gone (leases R77-R79, case B7)', async () => {
-    const one = await cases.open(await open())
+    const one = await cases.open(await open(), { config: { onMissingMember: 'stop' } })
     const lease = await one.lease()
     const disk = await one.launch(lease, 'disk')
     one.cloud.attach({ member: disk.id, target: lease.cloudID, onEnd: 'keep' })
@@ -48,7 +48,7 @@ eachStore('two members with one immutable id', (open) => {
   })
 
   it('one that is gone by other hands is asked about as itself, and the other is not touched (leases R80)', async () => {
-    const one = await cases.open(await open())
+    const one = await cases.open(await open(), { config: { onMissingMember: 'stop' } })
     const lease = await one.lease()
     const disk = await one.launch(lease, 'disk')
     one.cloud.attach({ member: disk.id, target: lease.cloudID, onEnd: 'keep' })

@@ -48,7 +48,7 @@ eachStore('the account of a removal', (open) => {
         continue
       }
       const row = await removalWhen(one, 'it waits for a person', (now) => now.due_at === null)
-      expect(row.error).toMatch(/^nothing was touched: .*simulated:other/)
+      expect(row.error).toMatch(/^nothing was deleted: .*simulated:other/)
       expect(await findings(one)).toEqual(['removal-needs-person'])
       expect(one.count('remove')).toBe(0)
       expect(one.isRunning(lease.cloudID)).toBe(true)
@@ -69,7 +69,7 @@ eachStore('the account of a removal', (open) => {
     await release(one, lease)
     const row = await removalWhen(one, 'it has failed', (now) => now.failures === 1)
     expect(row).toMatchObject({ identity: null })
-    expect(row.error).toContain(`disk ${ids.disk} of its group: it is of account simulated:other`)
+    expect(row.error).toContain(`disk ${ids.disk}: it is in account simulated:other`)
     expect(one.count('remove')).toBe(0)
     // The twin: of this account it goes.
     if (inspect) one.provider.inspect = inspect

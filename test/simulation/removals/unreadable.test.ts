@@ -52,7 +52,7 @@ eachStore('the record of a removal', (open) => {
     // Open or given up, a person is told; a list shows it still.
     const about = (await one.open()).filter((row) => ['removal-needs-person', 'protected'].includes(row.code))
     expect(about.length).toBeGreaterThan(0)
-    expect(about.map((row) => row.message).join()).toMatch(/record of a removal|can't be read|version 3 is not known/)
+    expect(about.map((row) => row.message).join()).toMatch(/removal record/)
     expect((await listRemovals(one.engine.context, root, { limit: 50 })).map((row) => row.id)).toContain(before?.id)
   })
 

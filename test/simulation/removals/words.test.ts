@@ -26,7 +26,7 @@ eachStore('a word that something is gone', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
   const world = async (config: Record<string, unknown> = {}, options = {}): Promise<Case> =>
-    cases.open(await open(), { config: { group: 'full', ...config }, ...options })
+    cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop', ...config }, ...options })
   const gone = (one: Case) => removalWhen(one, 'the group is proved gone', (row) => row.state === 'gone')
   /** A read lies that the nic is not there; then nobody lies any more. */
   const stopByLie = async (one: Case): Promise<Ids> => {
@@ -49,7 +49,7 @@ eachStore('a word that something is gone', (open) => {
     }
     await acknowledge(one, reason)
     await removalWhen(one, 'the word lapsed', (row) => row.acknowledged === '[]')
-    const said = `nic ${ids.nic} is there, and pat had said that it is gone: that counts no more`
+    const said = `nic ${ids.nic} exists although pat acknowledged its absence, so the acknowledgement no longer applies`
     expect((await getRemoval(one.engine.context, root, (await removalOf(one)).id)).reason).toBe(said)
     expect((await one.events('removal.acknowledgement-lapsed')).map(({ event }) => JSON.parse(event.payload))).toEqual([
       { missing: `nic ${ids.nic}`, by: 'pat' },
@@ -71,7 +71,7 @@ eachStore('a word that something is gone', (open) => {
     await removalWhen(one, 'the call fails', (row) => row.failures === 1)
     await one.advance(300)
     const stopped = await removalWhen(one, 'it stops again', isStopped)
-    expect(stopped.error).toContain(`nic ${ids.nic} of its group is gone`)
+    expect(stopped.error).toContain(`nic ${ids.nic} of the group is gone`)
     expect(await findings(one)).toEqual(['unexplained-absence'])
     expect(one.running().toSorted()).toEqual([ids.disk, ids.ip].toSorted())
   })
@@ -121,7 +121,7 @@ eachStore('a word that something is gone', (open) => {
       } else {
         await removalWhen(one, 'the call fails', (row) => row.failures === 1)
         await one.advance(300)
-        expect((await removalWhen(one, 'it stops', isStopped)).error).toContain(`nic ${ids.nic} of its group is gone`)
+        expect((await removalWhen(one, 'it stops', isStopped)).error).toContain(`nic ${ids.nic} of the group is gone`)
       }
     }
   })

@@ -29,7 +29,7 @@ interface Group {
 eachStore('a removal of four members', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
-  const world = async (): Promise<Case> => cases.open(await open(), { config: { group: 'full' } })
+  const world = async (onMissingMember = 'stop'): Promise<Case> => cases.open(await open(), { config: { group: 'full', onMissingMember } })
 
   /** Groups of released leases, one after the other; the engine that made them does not run any more. */
   const groups = async function* (one: Case, count = mostSteps): AsyncGenerator<Group> {
@@ -63,10 +63,10 @@ eachStore('a removal of four members', (open) => {
     expect((await one.leaseView(group.lease.id)).cleanup.state).toBe('gone')
   }
 
-  it(
-    'killed at every step and started again it converges with a complete receipt; only between an answer and its record it stops, once, for a person (leases R43, R77-R80, R91)',
-    async () => {
-      const one = await world()
+  it.each(['continue', 'stop'])(
+    'converges with a complete receipt when killed at any step; with onMissingMember: %s, only stop needs an acknowledgement',
+    async (policy) => {
+      const one = await world(policy)
       const stoppedAt: string[] = []
       let at = 0
       for await (const group of groups(one)) {
@@ -76,9 +76,9 @@ eachStore('a removal of four members', (open) => {
         const survivor = await startProcess(one, one.provider, lives)
         let row = await runToEnd(one, survivor, group.removalId)
         const lost = name?.startsWith('remove ') === true
-        expect(row.state, `killed at step ${at}, ${name}`).toBe(lost ? 'removing' : 'gone')
-        if (lost) {
-          stoppedAt.push(name)
+        expect(row.state, `killed at step ${at}, ${name}`).toBe(lost && policy === 'stop' ? 'removing' : 'gone')
+        if (lost) stoppedAt.push(name)
+        if (lost && policy === 'stop') {
           expect(await unexplained(one, group)).toBe(1)
           await override(one, group)
           row = await runToEnd(one, survivor, group.removalId)
