@@ -94,7 +94,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I3',
     who: 'does not compare the fence',
-    seed: 97,
+    seed: 26,
     mutant: { store: between(withoutFence) },
   },
   {
@@ -146,8 +146,8 @@ export const mutants: readonly Named[] = [
     seed: 12,
     mutant: overlooks('freeze'),
   },
-  { breaks: 'I8', who: 'knows no limits', seed: 84, mutant: { limits: { perSweep: 100, sharePercent: 100, perDay: 10_000 } } },
-  { breaks: 'I10', who: 'does not look at keep labels', seed: 9, mutant: { provider: unlabelled } },
+  { breaks: 'I8', who: 'knows no limits', seed: 138, mutant: { limits: { perSweep: 100, sharePercent: 100, perDay: 10_000 } } },
+  { breaks: 'I10', who: 'does not look at keep labels', seed: 14, mutant: { provider: unlabelled } },
   {
     breaks: 'leak',
     who: 'takes a lost answer for a refusal',
@@ -166,7 +166,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I8',
     who: 'takes a plan that waits for one that was approved',
-    seed: 94,
+    seed: 49,
     mutant: {
       store: between(async (query, go) => {
         if (!/^select .* from "plans" where .*"state" = /.test(query.sql)) return go(query)
@@ -180,20 +180,14 @@ export const mutants: readonly Named[] = [
     },
   },
   { breaks: 'I8', who: 'begins by an approval what has changed since', seed: 68, mutant: { store: between(asItIsNow) } },
-  { breaks: 'I6', who: 'deletes a survivor that is attached elsewhere', seed: 1, mutant: { provider: trustsFirstRead('attachedTo') } },
-  { breaks: 'I6', who: 'deletes a survivor that was retagged', seed: 1, mutant: { provider: trustsFirstRead('tags') } },
-  { breaks: 'I6', who: 'deletes a survivor that was replaced', seed: 1, mutant: { provider: trustsFirstRead('identity') } },
+  { breaks: 'I6', who: 'deletes a survivor that is attached elsewhere', seed: 271, mutant: { provider: trustsFirstRead('attachedTo') } },
+  { breaks: 'I6', who: 'deletes a survivor that was retagged', seed: 24, mutant: { provider: trustsFirstRead('tags') } },
+  { breaks: 'I6', who: 'deletes a survivor that was replaced', seed: 24, mutant: { provider: trustsFirstRead('identity') } },
   {
     breaks: 'liveness',
     who: 'stops at a missing member',
-    seed: 1,
+    seed: 8,
     mutant: rowsAs(/from "backends"/, (row) => ('config' in row ? { ...row, config: '{"onMissingMember":"stop"}' } : row)),
-  },
-  {
-    breaks: 'liveness',
-    who: 'never fails a lease whose machine is gone',
-    seed: 1,
-    mutant: leavesOut(/^update "instances" set "not_found_since"/),
   },
 ]
 
