@@ -49,6 +49,8 @@ describe('/openapi.json', () => {
         'GET /v1/instances',
         'GET /v1/instances/{id}',
         'GET /v1/findings',
+        'POST /v1/findings/{id}/resolve',
+        'POST /v1/findings/{id}/dismiss',
         'GET /v1/events',
         'GET /v1/admin/leases',
         'GET /v1/admin/audit',
@@ -156,6 +158,8 @@ describe('/openapi.json', () => {
     }
     expect(required.toSorted()).toEqual([
       '/v1/backends',
+      '/v1/findings/{id}/dismiss',
+      '/v1/findings/{id}/resolve',
       '/v1/fleets',
       '/v1/freezes',
       '/v1/holds',

@@ -79,14 +79,14 @@ eachStore('sweeps over HTTP', (open) => {
       { type: 'coverage', coverage: { location: 'here', kind: 'box', state: { kind: 'complete' }, pages: 1 } },
     ]
     const pass = { backend: 'local', letPass: 'the account was emptied on purpose' }
-    expect((await sweep(pass)).body).toMatchObject({ error: 'not_found', message: expect.stringContaining('no implausible counts') })
-    expect((await sweep()).body.sweeps[0]?.guard).toMatch(/^tripped: of 5 refs/)
+    expect((await sweep(pass)).body).toMatchObject({ error: 'not_found', message: expect.stringContaining('no failed inventory check') })
+    expect((await sweep()).body.sweeps[0]?.guard).toMatch(/^tripped: only 0 of the 5 refs/)
     expect((await sweep({ letPass: 'everything' })).body).toMatchObject({ error: 'bad_request' })
     expect((await sweep({ ...pass, dryRun: true })).body).toMatchObject({ error: 'bad_request' })
     expect((await sweep({ ...pass, letPass: '  ' })).body).toMatchObject({ error: 'bad_request' })
     const user = await bench.token('user', 'default')
     expect((await bench.call('POST', '/v1/sweeps', pass, { token: user })).body['error']).toBe('forbidden')
-    expect((await sweep(pass)).body.sweeps[0]?.guard).toMatch(/^let pass by \S+: of 5 refs/)
+    expect((await sweep(pass)).body.sweeps[0]?.guard).toMatch(/^overridden by \S+: only 0 of the 5 refs/)
     expect((await sweep()).body.sweeps[0]?.guard).toMatch(/^tripped/)
   })
 

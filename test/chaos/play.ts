@@ -123,15 +123,15 @@ const verifyAudit = async (cluster: Cluster): Promise<string[]> => {
   }
 }
 
-/**
- * Who died between a provider's answer and its record, in a group of several, leaves a member that nothing explains: by design that waits for a person (leases
- * R80, R91), who here is sure of it.
- */
+/** How the version before words a removal that it stopped at a missing member. */
+const stoppedByBefore = /nothing of ours explains it|its group is incomplete/
+
+/** Acknowledges only the removals that the version before stopped. One that the current version stops never settles, and fails the run. */
 const answerForAbsences = async (cluster: Cluster): Promise<void> => {
   const [replica, token] = [cluster.replicas[0] as Replica, cluster.token()]
   const { body } = await request<{ removals?: RemovalView[] }>(replica, token, 'GET', '/v1/removals?limit=500')
-  for (const { id, fingerprint, missing } of body.removals ?? [])
-    if (missing.length > 0)
+  for (const { id, fingerprint, missing, reason } of body.removals ?? [])
+    if (missing.length > 0 && stoppedByBefore.test(reason ?? ''))
       await request(replica, token, 'POST', `/v1/removals/${id}/acknowledge-absence`, { fingerprint, reason: 'its call was cut off' })
 }
 

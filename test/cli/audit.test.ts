@@ -76,7 +76,7 @@ describe('audit and receipt', () => {
     const { status, out, err } = await box.run(['receipt', 'calm-otter', '--verbose'])
     expect([status, err]).toEqual([0, ''])
     expect(out).toMatch(
-      /^everything named calm-otter\n\nremoval rm_\w+: box process\/here\/.* was deleted \(1 call, the first at 2029-12-31T23:00:00.000Z\); deletion verified/,
+      /^everything named calm-otter\n\nremoval rm_\w+: box process\/here\/.* was deleted \(1 call, the first at 2029-12-31T23:00:00.000Z\); absence verified/,
     )
     expect(out).toMatch(/^ {2}requested 2029-12-31T23:00:00.000Z by root: released/m)
     expect(out).toMatch(/^ {4}2029-12-31T23:00:00.000Z {2}.*gone .*record 2, hash [0-9a-f]{16}… verified/m)

@@ -102,6 +102,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
 
   it('waits for a person where a part of a group is gone unexplained, and then goes on (leases R80)', async () => {
     const world = directWorld()
+    await world.json('backend add sim --provider simulated --set onMissingMember=stop')
     const lease = await world.expired()
     world.fault('delete', 'error-after', { count: 1 })
     for (let tries = 0; tries < 3; tries++) expect([(await world.cleanup()).status, world.cloud.all().length]).toEqual([7, 3])
@@ -121,7 +122,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect(await world.cleanup()).toMatchObject({ status: 1, reasons: ['other_account'] })
     expect((await world.json<LeaseView>(`status ${lease.id}`)).state).toBe('active')
     expect(await world.run(`stop ${lease.id}`)).toMatchObject({ status: 7, err: expect.stringContaining(lease.scope!) })
-    expect(await world.run('warmup --backend sim')).toMatchObject({ status: 1, err: expect.stringContaining('nothing of it is left') })
+    expect(await world.run('warmup --backend sim')).toMatchObject({ status: 1, err: expect.stringContaining('no resources remain') })
     expect(world.claims.list()).toEqual(before)
     switchTo('account.db')
     expect(await world.cleanup()).toMatchObject({ status: 0, reasons: ['removal_unfinished'] })
@@ -139,7 +140,11 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect(await world.cleanup()).toMatchObject({ status: 1, reasons: ['absence_unproved'] })
     expect(world.claims.ids()).toEqual([lease.id])
     world.cloud.clearFaults()
-    expect(await world.cleanup()).toMatchObject({ status: 0, reasons: ['gone'] })
+    // The disk of a machine that vanished is kept for one grace period, and so is the claim.
+    expect(await world.cleanup()).toMatchObject({ status: 5, reasons: ['gone'] })
+    expect([world.cloud.all().map(({ kind }) => kind), world.claims.ids()]).toEqual([['disk'], [lease.id]])
+    world.sql('update clock set offset_ms = 901000')
+    expect((await world.cleanup()).status).toBe(0)
     expect([world.cloud.all(), world.claims.ids()]).toEqual([[], []])
   })
 
@@ -149,7 +154,10 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     world.cloud.end((await world.warmup()).cloudID)
     expect((await world.cleanup()).reasons).toEqual(['absence_unproved'])
     world.sql('update clock set offset_ms = 700000')
-    expect([(await world.cleanup()).reasons, world.claims.ids()]).toEqual([['gone'], []])
+    expect([(await world.cleanup()).reasons, world.claims.ids().length]).toEqual([['gone'], 1])
+    // The second not-found counts one visibility window after the first.
+    world.sql('update clock set offset_ms = 801000')
+    expect([(await world.cleanup()).status, world.claims.ids()]).toEqual([0, []])
   })
 
   it('leaves a claim that is locked, or that changed after it was read (leases R114, case A5)', async () => {

@@ -37,7 +37,7 @@ describe('a direct box with a command in it', slow, () => {
   it('outlives the run that made it', async () => {
     const world = directWorld()
     const [endMaker, endGuest] = [await start(world, '--slug'), await start(world, '--id')]
-    expect(await endMaker()).toMatchObject({ status: 0, err: expect.stringContaining('still has a command') })
+    expect(await endMaker()).toMatchObject({ status: 0, err: expect.stringContaining('another run is still using') })
     expect([(await endGuest()).status, await reasons(world)]).toEqual([0, ['not_expired']])
   })
 

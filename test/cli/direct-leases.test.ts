@@ -50,7 +50,7 @@ describe('a direct lease', slow, () => {
     expect(await world.run('run --id dev -- true', there)).toMatchObject(says(2, '--reclaim'))
     expect(await world.run('stop dev', there)).toMatchObject(says(2, '--reclaim'))
     expect((await world.run(`run --id dev --reclaim -- rm ${flag}`, there)).status).toBe(0)
-    expect(await first).toMatchObject(says(0, `claimed from ${world.elsewhere}`))
+    expect(await first).toMatchObject(says(0, `claimed by ${world.elsewhere}`))
     expect((await world.json<Claim>('claims show dev')).repoRoot).toBe(world.elsewhere)
     expect((await world.cleanup()).reasons).toEqual(['not_expired'])
     await world.json('release dev --reclaim')
@@ -79,9 +79,9 @@ describe('a direct lease', slow, () => {
     const world = directWorld()
     const lease = await world.warmup()
     world.fault('tag', 'denied')
-    expect(await world.run(`touch ${lease.id}`)).toMatchObject(says(1, 'could not be moved'))
+    expect(await world.run(`touch ${lease.id}`)).toMatchObject(says(1, 'simulated:tag:machine'))
     expect((await world.json<LeaseView>(`status ${lease.id}`)).expiresAt).toBe(lease.expiresAt)
-    expect(await world.run('warmup --provider simulated')).toMatchObject(says(1, 'nothing of it is left'))
+    expect(await world.run('warmup --provider simulated')).toMatchObject(says(1, 'no resources remain'))
     expect([world.machines(), world.claims.ids()]).toEqual([[lease.cloudID], [lease.id]])
   })
 
@@ -90,7 +90,7 @@ describe('a direct lease', slow, () => {
     world.fault('create', 'error-after', { count: 1 })
     const [one, two] = [await world.warmup('--id lh_0123456789ab'), await world.warmup('--id lh_0123456789ab')]
     world.fault('create', 'denied')
-    expect(await world.run('warmup --provider simulated')).toMatchObject(says(1, 'nothing of it is left'))
+    expect(await world.run('warmup --provider simulated')).toMatchObject(says(1, 'no resources remain'))
     expect([world.machines(), world.claims.ids()]).toEqual([[one.cloudID], [two.id]])
   })
 

@@ -1,5 +1,6 @@
 /** Routine failures in direct mode, through the real commands on the simulated cloud. */
 import { expect, it } from 'vitest'
+import type { BackendView } from '../../src/model/wire/index.ts'
 import { directWorld } from './direct-world.ts'
 
 const afterLostAnswer = async () => {
@@ -42,4 +43,15 @@ it('keeps the disk of a machine that was deleted by hand for one grace period', 
   world.sql('update clock set offset_ms = 901000')
   await world.cleanup()
   expect(world.cloud.all()).toEqual([])
+})
+
+it.each(['process', 'simulated'])('stores and shows onMissingMember for provider %s, and refuses a bad value', async (provider) => {
+  const world = directWorld()
+  const add = `backend add strict --provider ${provider} --set onMissingMember=`
+  expect(await world.run(`${add}halt`)).toMatchObject({ status: 2, err: expect.stringMatching(/continue or stop.*"halt"/) })
+  await world.json(`${add}stop`)
+  await world.json(`backend add usual --provider ${provider}`)
+  const backends = await world.json<BackendView[]>('backend list')
+  const policy = (name: string) => backends.find((one) => one.name === name)?.config?.['onMissingMember']
+  expect([policy('strict'), policy('usual')]).toEqual(['stop', undefined])
 })

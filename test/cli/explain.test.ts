@@ -92,6 +92,7 @@ const situations: [name: string, arrange: (w: SweepWorld) => Promise<string>, re
   [
     'an orphan in a waiting plan',
     async (w) => {
+      w.engine.context.orphanShareExempt = 1
       for (let i = 0; i < 2; i++) await w.orphan()
       const key = await sweptOrphan(w)
       await w.sweep(900)

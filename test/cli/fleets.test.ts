@@ -113,7 +113,7 @@ describe('fleet', () => {
     })
     expect((await box.run(['fleet', 'create', 'busy', '--size', '0'])).status).toBe(0)
     expect((await box.run(['fleet', 'create', 'busy', '--size', '0'])).err).toContain('has a fleet "busy"')
-    expect((await box.run(['backend', 'remove', 'local'])).err).toContain('fleet busy')
+    expect((await box.run(['backend', 'remove', 'local'])).err).toMatch(/fleet.*busy/)
     const capped = await box.run(['fleet', 'create', 'long', '--size', '0', '--ttl', '24h'])
     expect(capped.err).toContain('--ttl 24h is above the cap of 22h and was set to 22h')
   })

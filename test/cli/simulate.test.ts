@@ -98,6 +98,18 @@ describe('leasehold simulate', () => {
     expect((await json<{ id: string }[]>('list')).map((one) => one.id)).toEqual(['n-00000003', 'ip-00000004'])
   })
 
+  it('removes a machine as a spot interruption, which the provider then reports', async () => {
+    const provider = createSimulatedProvider({ dataFolder: box.data })
+    const request = createRequest(provider, {})
+    const created = await provider.create(request, context())
+    if (created.kind !== 'created') throw new Error(created.kind)
+    expect((await simulate('remove', 'i-00000001', '--spot')).status).toBe(0)
+    expect(await provider.read(created.resource, request.config, context())).toMatchObject({
+      kind: 'absent',
+      terminated: { reason: expect.stringMatching(/spot/i) },
+    })
+  })
+
   it('adds faults that strike the provider, lists and clears them', async () => {
     expect(await json('fault', 'list')).toEqual([])
     const fault = await json(

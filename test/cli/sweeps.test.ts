@@ -80,8 +80,8 @@ describe('sweep, orphans, sweeps and explain', () => {
     ])
       expect((await box.run(['removal', ...argv])).status, argv.join(' ')).toBe(2)
     const early = await box.run(['removal', 'acknowledge-absence', id, '--fingerprint', removal?.fingerprint ?? '', '--reason', 'r'])
-    expect([early.status, early.err]).toEqual([1, expect.stringContaining('does not wait for anybody')])
-    expect((await box.run(['removal', 'close', id, '--reason', 'r'])).err).toContain('is still tried by itself')
+    expect([early.status, early.err]).toEqual([1, expect.stringContaining('no missing resource to acknowledge')])
+    expect((await box.run(['removal', 'close', id, '--reason', 'r'])).err).toContain('still being retried')
     await store.write((tx) =>
       tx.db
         .updateTable('removals')
@@ -92,11 +92,11 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect((await box.run(['list'])).out).not.toContain('may still exist')
     const left = `box ${lease.cloudID} in ${lease.location}`
     expect((await box.run(['removal', 'close', id, '--reason', 'ended by hand'])).out).toContain(
-      `${id} without verifying deletion.\nRemaining resources: ${left}, and perhaps more (${lease.cloudID} could not be read: HTTP 500)\n`,
+      `${id} without verifying deletion.\nRemaining resources: ${left}, and possibly more (${lease.cloudID} could not be read: HTTP 500)\n`,
     )
     // Closed is not gone: its lease stays in the list until somebody proves it.
     expect((await box.run(['list'])).out).toMatch(
-      new RegExp(`^${lease.id} .*closed by \\S+, ${left}, and perhaps more \\(.*\\) may still exist`, 'm'),
+      new RegExp(`^${lease.id} .*closed by \\S+, ${left}, and possibly more \\(.*\\) may still exist`, 'm'),
     )
     expect(await json<RemovalView>('removal', 'show', id)).toMatchObject({ state: 'closed', closedReason: 'ended by hand' })
     expect((await box.run(['removal', 'show', 'rm_none'])).status).toBe(4)
@@ -132,7 +132,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect((await box.run(['sweep', '--reason', 'x'])).err).toContain('--override')
     expect((await box.run(['sweep', '--let-pass', 'local', '--reason', 'x', '--dry-run'])).status).toBe(2)
     const { status, err } = await box.run(['sweep', '--let-pass', 'local', '--reason', 'it was emptied'])
-    expect([status === 0, err]).toEqual([false, expect.stringContaining('no implausible counts stand on backend "local"')])
+    expect([status === 0, err]).toEqual([false, expect.stringContaining('"local" has no failed inventory check')])
   })
 
   it('sweep prints the certificate; unsettled is exit 0, --json one array', async () => {
@@ -187,7 +187,7 @@ describe('sweep, orphans, sweeps and explain', () => {
       [['orphans', '--backend', 'nope'], 'no backend "nope" is known here; there is local'],
       [['sweeps', '--backend', 'nope'], 'no backend "nope" is known here; there is local'],
       [['orphans', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],
-      [['list', '--owner', 'nope'], 'nobody of the name "nope" is known here; there is admin'],
+      [['list', '--owner', 'nope'], 'no owner named "nope" is known here; there is admin'],
       [['list', '--provider', 'nope'], 'no provider "nope" is known here; there is process'],
       [['instances', '--kind', 'nope'], 'no kind "nope" is known here; there is box'],
       [['instances', '--state', 'nope'], 'state'],
@@ -195,8 +195,8 @@ describe('sweep, orphans, sweeps and explain', () => {
       [['orphans', '--code', 'nope'], 'code'],
       [['orphans', '--owner', 'nope', '--owner', 'admin'], 'only once'],
       [['orphans', '--label', 'team'], '--label must be key=value'],
-      [['orphans', '--label', 'team=nobody'], 'nothing with the label "team=nobody" is known here'],
-      [['admin', 'leases', '--label', 'team=nobody'], 'nothing with the label "team=nobody" is known here'],
+      [['orphans', '--label', 'team=nobody'], 'no resource with the label "team=nobody" is known here'],
+      [['admin', 'leases', '--label', 'team=nobody'], 'no resource with the label "team=nobody" is known here'],
       [['sweep', '--backend', 'nope'], 'project "default" has no backend "nope"; there is local'],
       [['sweep', '--plan', '--backend', 'nope'], 'project "default" has no backend "nope"; there is local'],
       [['sweep', '--dry-run', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],

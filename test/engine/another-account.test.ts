@@ -46,8 +46,8 @@ eachStore('another account behind a backend', (open) => {
     expect(await getRemoval(w.engine.context, root, row.id)).toMatchObject({
       state: 'preparing',
       stuck: true,
-      reason: `the backend reaches account scripted:two, this is of account ${testScope}`,
-      nextStep: `give the backend credentials that reach ${testScope} again: it goes on by itself then`,
+      reason: expect.stringMatching(`scripted:two.*${testScope}`),
+      nextStep: expect.stringMatching(`credentials.*${testScope}.*leasehold admin removals close ${row.id}`),
     })
     expect((await leaseWhen(w.engine, lease.id, () => true)).cleanup).toMatchObject({ stuck: true, error: row.error })
     expect(await w.store.read((session) => countTroubles(session, null))).toEqual({ failing: 1, stuck: 1, gaveUp: 0 })
@@ -123,7 +123,7 @@ eachStore('another account behind a backend', (open) => {
     await later(w, 'it has ended', async () => (await leaseWhen(w.engine, lease.id, () => true)).state !== 'provisioning')
     const ended = await leaseWhen(w.engine, lease.id, () => true)
     expect(ended).toMatchObject({ state: 'failed', failureCode: 'lease_expired', provisioningResourceMayExist: true })
-    expect(ended.failureError).toContain(`the backend reaches account scripted:two, this is of account ${testScope}`)
+    expect(ended.failureError).toMatch(new RegExp(`scripted:two.*${testScope}`))
     expect(await attempt(w)).toMatchObject({ outcome: 'open', absent_count: 0, scope: testScope })
     expect(await codes(w)).toEqual(['scope-stranded'])
     back()

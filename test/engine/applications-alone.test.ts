@@ -35,7 +35,7 @@ eachStore('a process for applications alone', (open) => {
     const alone = await forApplications(store, provider)
     const refused = {
       code: 'backend_unavailable',
-      message: expect.stringMatching(/looks after applications alone.*ask a coordinator/) as string,
+      message: expect.stringMatching(/only the GitOps.*coordinator/) as string,
     }
     await expect(createLease(alone.context, ann, {})).rejects.toMatchObject(refused)
     await expect(putLease(alone.context, ann, `lh_${hex(6)}`, {})).rejects.toMatchObject(refused)

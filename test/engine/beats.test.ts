@@ -32,7 +32,7 @@ eachStore('the beats of a lease', (open) => {
     await leaseWhen(engine, lease.id, (view) => view.accessWarning === null)
     provider.refreshAccess = () => Promise.reject(new Error('HTTP 503'))
     expect((await createHeartbeat(engine.context)(ann, lease.id, {})).state).toBe('active')
-    await leaseWhen(engine, lease.id, (view) => view.accessWarning === 'its access could not be refreshed: HTTP 503')
+    await leaseWhen(engine, lease.id, (view) => view.accessWarning?.endsWith(': HTTP 503') === true)
   })
 
   it('a warning about the way in is not written on a lease that ended meanwhile (leases R25)', async () => {

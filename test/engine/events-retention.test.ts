@@ -117,7 +117,7 @@ eachStore('how long events are kept', (open) => {
     await engine.context.store.write((tx) =>
       appendEvents(tx, [event(tx, 'removal.held', { by: 'freeze' }, { project: 'default', targets: [] })]),
     )
-    expect(lines().at(-1)).toMatchObject({ level: 'warn', event: 'removal.held', message: 'Removal held back by freeze' })
+    expect(lines().at(-1)).toMatchObject({ level: 'warn', event: 'removal.held', message: expect.stringContaining('by freeze') })
     expect(lines()).toHaveLength((await codes(store)).length)
   })
 

@@ -8,7 +8,11 @@ import { listStops } from '../../src/store/stops.ts'
 import { startPostgres } from '../support/services/postgres.ts'
 import { serviceOr } from '../support/services/skip.ts'
 
-serviceOr('PostgreSQL', inject('postgres').url !== null, 'apt-get install postgresql')('a PostgreSQL failover', { timeout: 60_000 }, () => {
+serviceOr(
+  'PostgreSQL',
+  inject('postgres').url !== null,
+  'apt-get install postgresql',
+)('a PostgreSQL failover', () => {
   const undo: (() => Promise<void>)[] = []
   afterEach(async () => {
     for (const step of undo.splice(0).toReversed()) await step()

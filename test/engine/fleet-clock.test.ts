@@ -123,7 +123,7 @@ eachStore('the clock of a box of a fleet', (_open, database) => {
     await releaseLease(engine.context, ann, lease.id, { delete: true })
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'held')
     slow.open()
-    await until(() => boxes.tried.includes(46), 'the late call has ended')
+    await until(() => boxes.tried.includes(45 + 300), 'the late call has ended')
     expect(boxes.secondsLeft(lease)).toBe(daySeconds)
   })
 
@@ -145,7 +145,7 @@ eachStore('the clock of a box of a fleet', (_open, database) => {
     const restored = await started(boxes, backup)
     await leaseWhen(restored, lease.id, (view) => view.cleanup.state === 'held')
     // The twin: until then the clock is the original's.
-    expect(boxes.secondsLeft(lease)).toBe(3601)
+    expect(boxes.secondsLeft(lease)).toBe(3600 + 300)
     await adoptInstallation(restored.context, root, { reason: 'the original is gone', original: 'stopped' })
     await expect.poll(() => boxes.secondsLeft(lease)).toBe(daySeconds)
   })

@@ -85,10 +85,10 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
       expect(await fleetIn(copy)).toMatchObject({
         ready: 1,
         setAside: 1,
-        setAsideWhy: expect.stringContaining('started elsewhere') as string,
+        setAsideWhy: expect.stringContaining('may be a copy') as string,
       })
       const told = await explainKey(copy.engine.context, root, 'default/ci', new AbortController().signal)
-      expect(JSON.stringify(told)).toContain('Set aside, so neither leased nor counted: a stop of all removals')
+      expect(JSON.stringify(told)).toContain('Set aside, so neither leased nor counted: a stop of removals')
       for (let i = 0; i < 2; i++) {
         const other = await createLease(copy.engine.context, ann, { fleet: 'ci', ttlSeconds: 60, idleTimeoutSeconds: 60 })
         expect(other.lease.instanceID).not.toBe(box)
@@ -114,7 +114,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     expect(made.id).not.toBe(box)
     const { lease } = await createLease(copy.engine.context, ann, { fleet: 'fresh', ttlSeconds: 60, idleTimeoutSeconds: 60 })
     expect(lease).toMatchObject({ state: 'active', instanceID: made.id })
-    const armed = Date.parse(lease.createdAt) + 61_000
+    const armed = Date.parse(lease.createdAt) + (60 + 300) * 1000
     await drain(copy.engine)
     expect(deadlineOf(copy, lease), 'its clock is that of the lease').toBe(armed)
   })

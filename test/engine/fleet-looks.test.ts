@@ -148,7 +148,7 @@ eachStore('a look at a fleet’s box', (open) => {
     const set: number[] = []
     const contexts: RearmContext[] = []
     provider.rearm = async (_box, seconds, _config, given) => {
-      if (seconds === 61) {
+      if (seconds === 360) {
         contexts.push(given)
         if (contexts.length === 1) await slow.promise
       }
@@ -166,9 +166,9 @@ eachStore('a look at a fleet’s box', (open) => {
       const next = await createLease(context, ann, { fleet: 'ci', ttlSeconds: 3600 })
       return next.lease.instanceID === lease.instanceID ? next.lease : undefined
     }, 'its next holder has it')
-    await until(() => set.includes(3601), 'its clock is that of its next holder')
+    await until(() => set.includes(3900), 'its clock is that of its next holder')
     slow.open()
-    await until(() => set.includes(61) && set.at(-1) === 3601, 'and is so again, whatever came late')
+    await until(() => set.includes(360) && set.at(-1) === 3900, 'and is so again, whatever came late')
     expect([first.stands(), first.signal.aborted]).toEqual([false, true])
     expect(await getLease(context, ann, taken.id)).toMatchObject({ state: 'active' })
   })

@@ -94,7 +94,7 @@ eachStore('a fleet', (open, database) => {
     const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 600 })
     await drain(engine)
     expect(
-      provider.rearmed.some((one) => one.id === lease.cloudID && one.seconds === 601),
+      provider.rearmed.some((one) => one.id === lease.cloudID && one.seconds === 600 + 300),
       'its clock is that of the lease',
     ).toBe(true)
     await releaseLease(engine.context, ann, lease.id, {})

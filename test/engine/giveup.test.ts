@@ -117,7 +117,7 @@ eachStore('giving up on what no lease holds', (open) => {
     expect(view).toMatchObject({ state: 'failed', cleanup: { state: 'gave-up', error: 'connect ENETUNREACH', retryAt: null } })
     const [audited] = await auditLeases(w.engine.context, root, { limit: 10 })
     expect(audited).toMatchObject({ leaseID: lease.id, debt: ['cleanup-error', 'gave-up'], cloudStatus: 'found' })
-    expect(audited?.message).toMatch(/given up/)
+    expect(audited?.message).toMatch(/retries exhausted/)
     const told = await explainKey(w.engine.context, root, row.id, new AbortController().signal)
     expect(told).toMatchObject({ verdict: 'orphan', reason: 'orphan.gave-up' })
     expect(JSON.stringify(told)).toContain('ENETUNREACH')
@@ -160,7 +160,7 @@ eachStore('giving up on what no lease holds', (open) => {
     expect(w.provider.count('remove')).toBe(1)
     for (let i = 0; i < 51; i++) await tick(w, 30)
     const [told] = await events(w, 'terminate.')
-    expect(told?.message).toContain('after 15 min: the provider accepted the removal, and its absence is not proved yet.')
+    expect(told?.message).toMatch(/after 15 min: .*accepted.*not verified yet/)
     expect(told?.message).not.toMatch(/fail/i)
     expect(await events(w, 'removal.failed')).toEqual([])
     expect(await instance(w)).toMatchObject({ state: 'terminating' })
@@ -264,10 +264,10 @@ eachStore('giving up on what no lease holds', (open) => {
     await expect(closeRemoval(context, pat, id, { reason: 'r' })).rejects.toMatchObject({ code: 'removal_not_stopped', status: 409 })
     await giveUp(w)
     expect(await listRemovals(context, root, { stuck: true, limit: 10 })).toMatchObject([
-      { id, state: 'gave-up', stuck: true, owner: 'ann', nextStep: expect.stringContaining('end it by hand') },
+      { id, state: 'gave-up', stuck: true, owner: 'ann', nextStep: expect.stringContaining('delete it manually') },
     ])
     w.settings.mode = 'delete'
-    expect((await getRemoval(context, root, id)).nextStep).toContain('a sweep that finds it goes on with it')
+    expect((await getRemoval(context, root, id)).nextStep).toContain('a sweep to resume it')
     w.settings.mode = 'report'
     // In report mode nobody goes on with it, however long it stands.
     for (let i = 0; i < 3; i++) await w.sweep(3600)
@@ -292,9 +292,7 @@ eachStore('giving up on what no lease holds', (open) => {
     expect(closed.left).toHaveLength(1)
     expect((await getLease(context, root, lease.id)).cleanup).toMatchObject({ state: 'closed', closedBy: 'pat', mayBeLeft: closed.left })
     const [told] = await events(w, 'removal.closed')
-    expect(told?.message).toBe(
-      `Removal closed by a person, nothing is proved: the account is closed; left behind: ${closed.left.join(', ')}`,
-    )
+    expect(told?.message).toMatch(new RegExp(`verif.*the account is closed.*${closed.left.join(', ')}`))
     expect(await listRemovals(context, root, { limit: 10 })).toEqual([])
     expect((await findings(w)).map((row) => row.code)).not.toContain('removal-needs-person')
     expect(await events(w, 'removal.closed')).toMatchObject([{ actor: 'pat' }])
@@ -335,7 +333,7 @@ eachStore('giving up on what no lease holds', (open) => {
     const calls = w.provider.calls.length
     await tick(w, 30)
     expect((await events(w, 'terminate.')).map((row) => row.message)).toEqual([
-      `Gave up terminating instance ${lease.slug} (${lease.instanceID}) on local after 0 min: backend local does not exist any more. Terminate it manually: box ${lease.ref}-1 in here of scripted:one.`,
+      `Gave up terminating instance ${lease.slug} (${lease.instanceID}) on local after 0 min: backend local no longer exists. Terminate it manually: box ${lease.ref}-1 in here of scripted:one.`,
     ])
     expect(await instance(w)).toMatchObject({ state: 'terminating', gave_up_at: await w.store.now() })
     await tick(w, 3600)

@@ -61,9 +61,7 @@ eachStore('what was made just now', (open) => {
     await w.release(lease)
     const waits = await w.lookedAt(0)
     expect(waits).toMatchObject({ state: 'preparing', failures: 0, first_failed_at: null, started_at: null })
-    expect((await getRemoval(w.engine.context, root, waits.id)).reason).toMatch(
-      /^not found, which proves nothing before 2026-06-01T12:01:00/,
-    )
+    expect((await getRemoval(w.engine.context, root, waits.id)).reason).toMatch(/^not found, .* until 2026-06-01T12:01:00/)
     expect(w.provider.count('remove')).toBe(0)
     show()
     await advance(w.store, 15_000)
@@ -127,7 +125,7 @@ eachStore('what was made just now', (open) => {
     const look = async () => (await auditLeases(w.engine.context, root, { state: ['active'], limit: 10 }))[0]
     expect(await look()).toMatchObject({
       cloudStatus: 'error',
-      message: expect.stringMatching(/^not found, which proves nothing/) as string,
+      message: expect.stringMatching(/^not found, .*invisible until/) as string,
     })
     // Its create had 60 s.
     await advance(w.store, (60 + settleSeconds) * 1000)

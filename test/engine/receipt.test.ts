@@ -96,7 +96,7 @@ eachStore('the receipt of a deletion', (open) => {
     for (const key of [lease.slug, lease.instanceID, lease.ref, one.removalID, one.attemptID, `process/here/${lease.cloudID}`])
       expect(await only(w, key), key).toEqual(one)
     const text = receiptText(await receipt(w, lease.slug)).join('\n')
-    for (const said of ['was deleted', 'by ann: released', 'request req-7', 'Verified deletion', 'audit record 1, ', 'audit record 3, '])
+    for (const said of ['was deleted', 'by ann: released', 'request req-7', 'Verified absence', 'audit record 1, ', 'audit record 3, '])
       expect(text).toContain(said)
     expect(text).not.toContain('note:')
   })
@@ -114,7 +114,7 @@ eachStore('the receipt of a deletion', (open) => {
       verdict: 'already-absent',
       orderedBy: 'ann',
       calls: [],
-      proofs: [{ proof: 'not in the list', record: { chain: 'verified' } }],
+      proofs: [{ proof: 'not in the list; cause unknown', record: { chain: 'verified' } }],
       open: [],
     })
     expect(one.summary).toMatch(/^nothing was deleted: box process\/here\/.* already gone/)

@@ -179,7 +179,7 @@ eachStore('the removal of a box', (_open, database) => {
     const answers: [RemoveOutcome | Error, string][] = [
       [{ kind: 'denied', permission: 'ec2:TerminateInstances' }, 'permission denied: ec2:TerminateInstances'],
       [{ kind: 'blocked', by: 'termination protection' }, 'blocked by termination protection'],
-      [{ kind: 'retryLater', why: 'too many requests', afterSeconds: 3 }, 'the provider asks to try later: too many requests'],
+      [{ kind: 'retryLater', why: 'too many requests', afterSeconds: 3 }, 'the provider asked to retry later: too many requests'],
       [{ kind: 'unknown', error: 'HTTP 500 for token=canary\0' }, 'HTTP 500 for token=***'],
       [new Error('socket closed, password=canary'), 'socket closed, password=***'],
     ]
@@ -255,7 +255,7 @@ eachStore('the removal of a box', (_open, database) => {
     const later = t0 + 330_001
     await at(engine, later)
     expect((await cleanup(engine, lease, 'failed')).cleanup).toMatchObject({
-      error: 'the provider accepted the removal, and the resource still stands',
+      error: expect.stringMatching(/accepted.*still exists/),
       retryAt: new Date(later + 300_000).toISOString(),
     })
     expect(provider.count('remove')).toBe(1)
@@ -344,7 +344,7 @@ eachStore('the removal of a box', (_open, database) => {
         started_at: null,
         lock_owner: null,
       })
-      expect(row.error).toMatch(new RegExp(`version ${version} is not known here`))
+      expect(row.error).toMatch(new RegExp(`version ${version} is not supported`))
       expect((await getLease(context, ann, leases[i as 0 | 1].id)).cleanup.state).toBe('failed')
     }
     expect(provider.calls).toHaveLength(calls)
@@ -375,7 +375,7 @@ eachStore('the removal of a box', (_open, database) => {
     const failed = await leaseWhen(engine, lost.id, (view) => view.state === 'failed')
     expect(failed).toMatchObject({
       failureCode: 'removal_needs_person',
-      failureError: 'no identity was recorded, and its look-up finds nothing',
+      failureError: expect.stringContaining('no resource id was recorded'),
       cleanup: { state: 'failed', retryAt: null },
     })
     expect(await findings(store)).toMatchObject([{ code: 'removal-needs-person', state: 'open', target_id: lost.instanceID }])

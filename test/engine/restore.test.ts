@@ -95,13 +95,15 @@ eachStore('a copied or restored database', (_open, database) => {
     const { provider, lease, leaving, store, engine } = await drill()
     await advance(store, 700_000)
     for (const one of [lease, leaving]) await leaseWhen(engine, one.id, (view) => view.cleanup.state === 'held')
-    expect((await cleanup(engine, leaving)).heldBy).toMatch(/stop of all removals.*started elsewhere/)
+    expect((await cleanup(engine, leaving)).heldBy).toMatch(/stop of removals.*may be a copy/)
+    expect(provider.count('remove')).toBe(0)
+    // No other copy of the database knows a ref that was issued after the stop.
     const { lease: fresh } = await createLease(engine.context, ann, long)
     expect(await leaseSettled(engine, fresh.id)).toMatchObject({ state: 'active' })
     await releaseLease(engine.context, ann, fresh.id, {})
-    await leaseWhen(engine, fresh.id, (view) => view.cleanup.state === 'held')
-    expect(provider.count('remove')).toBe(0)
-    expect(provider.boxes.size).toBe(3)
+    await leaseWhen(engine, fresh.id, (view) => view.cleanup.state === 'gone')
+    expect(provider.count('remove')).toBe(1)
+    expect([...provider.boxes.keys()]).toEqual([lease.cloudID, leaving.cloudID])
   })
 
   it('the twin: the same file or database, started again, is no copy, and what was under way is finished', async () => {
@@ -213,7 +215,7 @@ eachStore('a copied or restored database', (_open, database) => {
     expect(await listInstances(anew.context, root, { state: 'terminating', limit: 10 })).toEqual([])
     const checks = await runDoctor(anew.context, root, null)
     expect(checks.filter((one) => one.name.includes('removals')).map((one) => one.level)).toEqual(['ok'])
-    expect(JSON.stringify(checks)).not.toContain('by hand')
+    expect(JSON.stringify(checks)).not.toContain('manually')
     // Closed by a word, and never "gone": nobody proved anything.
     for (const [one, state] of [
       [lease, 'closed'],
@@ -247,7 +249,7 @@ eachStore('a copied or restored database', (_open, database) => {
         .execute(),
     )
     const [left] = await listRemovals(engine.context, root, { limit: 10 })
-    expect(left?.nextStep).toMatch(/^nothing here: installation .* do not end it by hand\. leasehold removal close rm_/)
+    expect(left?.nextStep).toMatch(/^none: installation .* do not delete it manually\. leasehold admin removals close rm_/)
     const checks = await runDoctor(engine.context, root, null)
     expect(checks.map((one) => one.name)).not.toContain('given-up removals')
     await closeRemoval(engine.context, root, left?.id ?? '', { reason: 'it is theirs' })

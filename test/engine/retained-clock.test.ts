@@ -72,10 +72,10 @@ eachStore('the clock of a box that a release retains (leases R37)', (open) => {
     const orders = new Map<number, number>()
     provider.rearm = async (_box, seconds, _config, { order }) => {
       orders.set(seconds, order)
-      if (seconds === 61) await slow.promise
+      if (seconds === 360) await slow.promise
     }
     const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 60 })
-    const ofLease = await until(() => orders.get(61), 'the clock of its lease is on its way')
+    const ofLease = await until(() => orders.get(360), 'the clock of its lease is on its way')
     await releaseLease(engine.context, ann, lease.id, { delete: false })
     expect(await until(() => orders.get(retainSeconds), 'it is retained')).toBeGreaterThan(ofLease)
     slow.open()

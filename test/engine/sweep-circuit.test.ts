@@ -39,7 +39,7 @@ eachStore('an account whose listings fail', (open) => {
     expect(await circuits(w)).toMatchObject([
       { provider: 'scripted', scope: 'scripted:one', failures: 3, open_until: opened + 5 * minute, error: '401 unauthorized' },
     ])
-    expect(third?.why.at(-1)).toBe(`the circuit of scripted:one is open until ${new Date(opened + 5 * minute).toISOString()}`)
+    expect(third?.why.at(-1)).toBe(`the circuit breaker of scripted:one is open until ${new Date(opened + 5 * minute).toISOString()}`)
     // The other backend is due, and is not asked: it waits until the circuit's end, whatever its own delay says.
     const calls = w.provider.calls.length
     await w.round(minute, 'second')
@@ -122,13 +122,13 @@ eachStore('an account whose listings fail', (open) => {
     )
     expect((await explainKey(w.engine.context, root, 'second', signal())).change).toContain(`due at ${until}`)
     const said = (view: { tree: unknown }): string => JSON.stringify(view.tree)
-    expect(said(await explainKey(w.engine.context, root, 'scripted:one', signal()))).toContain(`begins by itself until ${until}`)
+    expect(said(await explainKey(w.engine.context, root, 'scripted:one', signal()))).toContain(`paused until ${until}`)
     await advance(w.store, 6 * minute)
     for (const key of ['second', 'scripted:one']) {
       const over = await explainKey(w.engine.context, root, key, signal())
       expect(over.heldBack).toEqual([])
-      expect(said(over)).toContain('3 listings in a row failed: 401 unauthorized; it is listed again by the next sweep that is due')
-      expect(said(over)).not.toContain('begins by itself until')
+      expect(said(over)).toContain('3 listings in a row failed: 401 unauthorized; the next scheduled sweep retries')
+      expect(said(over)).not.toContain('paused until')
     }
     w.provider.onList = undefined
     await advance(w.store, minute)

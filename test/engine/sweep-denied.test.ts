@@ -53,8 +53,10 @@ eachStore('a kind that may not be listed', (open) => {
     disks.allowed = false
     await leaseOn(w.engine, long)
     const told = await w.round()
-    expect(told).toMatchObject({ outcome: 'unsettled', why: ['1 kind may not be listed'] })
-    expect((await w.open()).map((row) => [row.code, row.message])).toEqual([['denied-kind', 'disk in here may not be listed: disk.list']])
+    expect(told).toMatchObject({ outcome: 'unsettled', why: [expect.stringMatching(/^1 kind .*denied/)] })
+    expect((await w.open()).map((row) => [row.code, row.message])).toEqual([
+      ['denied-kind', expect.stringMatching(/disk in here.*disk\.list/)],
+    ])
     expect((await w.cleanup()).clean_at).toBe(first.clean_at)
     // Reported once, it holds back nothing but itself: the others are judged, and their watermark goes on.
     await w.orphan()

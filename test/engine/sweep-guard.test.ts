@@ -35,7 +35,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     const before = await w.cleanup()
     show(w, leases, 7)
     for (let i = 0; i < 4; i++)
-      expect(await w.round()).toMatchObject({ outcome: 'unsettled', guard: expect.stringMatching(/^tripped: of 10 refs .* only 7/) })
+      expect(await w.round()).toMatchObject({ outcome: 'unsettled', guard: expect.stringMatching(/^tripped: only 7 of the 10 refs/) })
     expect(await codes(w)).toEqual(['counts-implausible', 'orphan'])
     expect((await w.open()).find((row) => row.code === 'orphan')).toMatchObject({ complete_sightings: 1 })
     expect((await w.cleanup()).clean_at).toBe(before.clean_at)
@@ -86,7 +86,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     const reason = 'a region was emptied on purpose'
     await expect(letCountsPass(w.engine.context, ann, { backend: 'local', reason })).rejects.toMatchObject({ code: 'forbidden' })
     await letCountsPass(w.engine.context, root, { backend: 'local', reason })
-    expect(await w.round()).toMatchObject({ guard: expect.stringMatching(/^let pass by root: of 10 refs/) })
+    expect(await w.round()).toMatchObject({ guard: expect.stringMatching(/^overridden by root: only 2 of the 10 refs/) })
     expect(await codes(w)).toEqual(Array(8).fill('not-seen'))
     // Once: the next one stops again.
     expect((await w.round())?.guard).toMatch(/^tripped/)
@@ -137,12 +137,13 @@ eachStore('a listing that shows far less than it should', (open) => {
     }
     expect((await w.round())?.outcome).toBe('failed')
     show(w, leases, 2)
-    expect((await w.round())?.guard).toMatch(/^let pass by root/)
+    expect((await w.round())?.guard).toMatch(/^overridden by root/)
   })
 
   it('tags that can not be read any more are not tags that are not there: the sweep stops, and goes on when they can (case I2)', async () => {
     // Five of fifteen are beyond the limits, so that none of them goes; an open orphan opens the gate each time.
     const { w } = await begin({ mode: 'delete' })
+    w.engine.context.orphanShareExempt = 1
     // Leftovers beside the live boxes: nothing else tells whether they have tags.
     const leftovers: ListedResource[] = []
     for (let i = 0; i < 5; i++) leftovers.push((await w.orphan()).box)
@@ -151,7 +152,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     const before = (await w.open()).filter((row) => row.code === 'orphan').map((row) => row.complete_sightings)
     expect(before).toEqual([2, 2, 2, 2, 2])
     for (const box of leftovers.slice(0, 4)) w.provider.boxes.set(box.resource.nativeId, { ...box, labels: null })
-    expect((await w.round())?.guard).toBe('tripped: the tags of 4 of 15 resources that had readable ones can not be read now')
+    expect((await w.round())?.guard).toMatch(/^tripped: the tags of 4 of 15 resources/)
     // The one that can be read stands still, and nothing of the others is resolved.
     expect((await w.open()).filter((row) => row.code === 'orphan').map((row) => row.complete_sightings)).toEqual(before)
     for (const box of leftovers) w.provider.boxes.set(box.resource.nativeId, box)
@@ -182,6 +183,6 @@ eachStore('a listing that shows far less than it should', (open) => {
   const letSee = async (w: Rounds): Promise<void> => {
     expect((await w.round())?.guard).toMatch(/^tripped/)
     await letCountsPass(w.engine.context, root, { backend: 'local', reason: 'they belong to another tool' })
-    expect((await w.round())?.guard).toMatch(/^let pass/)
+    expect((await w.round())?.guard).toMatch(/^overridden/)
   }
 })

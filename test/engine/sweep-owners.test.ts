@@ -211,7 +211,7 @@ eachStore('whose a resource is', (open) => {
           .execute()
     })
     await w.round()
-    expect((await w.round())?.plan).toMatchObject({ kind: 'wait', why: expect.stringContaining('100 of 100 removals a day') })
+    expect((await w.round())?.plan).toMatchObject({ kind: 'wait', why: expect.stringContaining('100 of the 100 removals') })
     // The twin: a day later they no longer count.
     expect((await w.round(25 * hour))?.plan).toMatchObject({ kind: 'begin' })
   })

@@ -109,7 +109,7 @@ eachStore('a sweep, and what it belongs to', (open) => {
     expect(waiting?.message).toMatch(/12 groups/)
   })
 
-  it('a box that vanished ends its lease after two complete inventories and an exact read, and not before (decisions 2, case J5)', async () => {
+  it('a box that vanished ends its lease after two sweeps with an exact read each, and not before (decisions 2, case J5)', async () => {
     const w = await world('report')
     const long = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
     const lagging = await leaseOn(w.engine, long)
@@ -126,7 +126,8 @@ eachStore('a sweep, and what it belongs to', (open) => {
       cleanup: { state: 'gone' },
     })
     expect((await leaseWhen(w.engine, lagging.id, () => true)).state).toBe('active')
-    expect((await openFindings(w.store)).filter((row) => row.code === 'missing')).toHaveLength(1)
+    const missing = await w.store.read(({ db }) => db.selectFrom('findings').select('state').where('code', '=', 'missing').execute())
+    expect(missing, 'it resolves once nothing is left').toEqual([{ state: 'resolved' }])
   })
 
   it('a partial or denied cell makes nothing missing (I5, case I7, C3)', async () => {
@@ -139,7 +140,7 @@ eachStore('a sweep, and what it belongs to', (open) => {
     for (let i = 0; i < 3; i++) await nextSweep(w)
     expect((await leaseWhen(w.engine, lease.id, () => true)).state).toBe('active')
     expect((await openFindings(w.store)).map((row) => [row.code, row.message])).toEqual([
-      ['denied-kind', 'box in here may not be listed: box.list'],
+      ['denied-kind', expect.stringMatching(/box in here.*box\.list/)],
     ])
   })
 

@@ -129,7 +129,7 @@ describe('the settings of applications', () => {
   it('take a mapping of Swarms in the file, and in no other key', () => {
     const swarms = { west: 'ssh://ops@west' }
     expect(resolve({ file: file('swarms', swarms) }).swarms.value).toBe(JSON.stringify(swarms))
-    expect(problem({ file: file('swarms', { west: 5 }, 7) })).toMatch(/^\/etc\/leasehold\.yml:7: swarms has nothing for the Swarm "west"/)
+    expect(problem({ file: file('swarms', { west: 5 }, 7) })).toMatch(/^\/etc\/leasehold\.yml:7: swarms .*"west"/)
     expect(problem({ file: file('swarms', ['unix:///s'], 7) })).toContain('swarms must be a single scalar')
   })
 

@@ -36,6 +36,7 @@ const facts = (given: Partial<GroupFacts> & { gone?: string[] } = {}): GroupFact
   answered: new Set(),
   acknowledged: new Map(),
   reads: new Map(ids.map((id) => [`${id}#1`, given.gone?.includes(id) ? absent : there(id)])),
+  onMissingMember: 'stop',
   ...given,
 })
 
@@ -84,7 +85,14 @@ describe('one step of a removal of several members', () => {
       proof: 'not found; its absence was acknowledged by ann: moved it',
     })
     // Of one member alone the exact not-found is the proof.
-    expect(judgeGroup({ ...facts({ gone: ['m'] }), members: [bound('m')] })).toMatchObject({ kind: 'append', member: { nativeId: 'm' } })
+    expect(judgeGroup({ ...facts({ gone: ['m'] }), members: [bound('m')] })).toMatchObject({ kind: 'missing', member: { nativeId: 'm' } })
+  })
+
+  it('records a missing member under onMissingMember: continue, unless another read failed', () => {
+    const given = facts({ gone: ['n'], onMissingMember: 'continue' })
+    expect(judgeGroup(given)).toMatchObject({ kind: 'missing', member: { nativeId: 'n' } })
+    const reads = new Map(given.reads).set('d#1', { kind: 'unknown', error: 'HTTP 500' })
+    expect(judgeGroup({ ...given, reads })).toMatchObject({ kind: 'failed', member: { nativeId: 'd' } })
   })
 
   it('what goes with a member that is gone is explained by it, and not before', () => {
@@ -92,7 +100,7 @@ describe('one step of a removal of several members', () => {
     expect(judgeGroup(facts({ members: cascading, gone: ['d'] }))).toMatchObject({ kind: 'unexplained' })
     expect(judgeGroup(facts({ members: cascading, gone: ['d'], progress: ['m#1'] }))).toMatchObject({
       kind: 'append',
-      proof: 'not found; it went with machine m',
+      proof: 'not found; deleted by cascade from machine m',
     })
   })
 
@@ -102,7 +110,10 @@ describe('one step of a removal of several members', () => {
     const reads = (m: MemberRead) => new Map(facts({ gone: ['n'] }).reads).set('m#1', m)
     const going: MemberRead = { kind: 'present', attachedTo: [], takesAlong: [], going: true }
     const judged = (given: Partial<GroupFacts>) => judgeGroup(facts({ members: cascading, ...given }))
-    expect(judged({ reads: reads(going), answered })).toMatchObject({ kind: 'append', proof: 'not found; it went with machine m' })
+    expect(judged({ reads: reads(going), answered })).toMatchObject({
+      kind: 'append',
+      proof: 'not found; deleted by cascade from machine m',
+    })
     expect(judged({ reads: reads(absent), answered })).toMatchObject({ kind: 'append', member: { nativeId: 'm' } })
     expect(judged({ reads: reads(going) })).toMatchObject({ kind: 'unexplained', members: [{ nativeId: 'n' }] })
     expect(judged({ reads: reads(there('m')), answered })).toMatchObject({ kind: 'unexplained' })

@@ -30,7 +30,7 @@ describe('where an SQLite file lives (decisions 6)', () => {
     [
       'another file system in the same boot, which does not say when the file was made',
       { device: '2050', bornAt: null },
-      /another file system/,
+      /different file system/,
     ],
   ])('is elsewhere: %s', (_, change, why) => {
     expect(comparePlaces(file, { ...file, ...change })).toEqual({ kind: 'elsewhere', why: expect.stringMatching(why) as string })
@@ -44,7 +44,7 @@ describe('where a PostgreSQL database lives (decisions 6)', () => {
 
   it.each<[string, Partial<ServerPlace>, RegExp]>([
     ['a dump restored into another cluster', { systemId: '7300000000000000002', databaseOid: '16390' }, /another PostgreSQL cluster/],
-    ['a template copy, or a dump restored beside it', { databaseOid: '16390' }, /another database/],
+    ['a template copy, or a dump restored beside it', { databaseOid: '16390' }, /not the PostgreSQL database/],
     ['a standby that took over, and a restore to an earlier time', { timeline: 2 }, /timeline 1 to 2/],
   ])('is elsewhere: %s', (_, change, why) => {
     expect(comparePlaces(server, { ...server, ...change })).toEqual({ kind: 'elsewhere', why: expect.stringMatching(why) as string })

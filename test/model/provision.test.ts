@@ -136,9 +136,10 @@ describe('when an attempt may be called absent (decisions, Defaults)', () => {
     ['looked for once', { ...looked, absentCount: 1 }, true, settled, false],
     ['twice, 1 ms before the settle time ends', looked, true, settled - 1, false],
     ['twice, when it ends', looked, true, settled, true],
-    ['its caller may still live, 1 ms before the deadline', { ...looked, deadlineAt: settled + 1000 }, false, settled + 999, false],
-    ['its caller may still live, at the deadline', { ...looked, deadlineAt: settled + 1000 }, false, settled + 1000, true],
-    ['its caller is dead, before the deadline', { ...looked, deadlineAt: settled + 1000 }, true, settled, true],
+    ['the create may continue, at the deadline', { ...looked, deadlineAt: settled + 1000 }, false, settled + 1000, false],
+    ['1 ms before its result must be visible', { ...looked, deadlineAt: settled + 1000 }, false, settled + 10_999, false],
+    ['one visibility window after the deadline', { ...looked, deadlineAt: settled + 1000 }, false, settled + 11_000, true],
+    ['the create ended with its caller, before the deadline', { ...looked, deadlineAt: settled + 1000 }, true, settled, true],
   ] as const)('%s', (_what, own, dead, now, absent) => {
     expect(provedAbsent(own, visibility, dead, now)).toBe(absent)
   })

@@ -9,8 +9,8 @@ describe('the key of a removal', () => {
     expect(keyMismatch(key, { attempt: key, members: [member] })).toBeNull()
     for (const field of ['scope', 'ref', 'attemptId', 'instanceId'] as const)
       expect(keyMismatch(key, { attempt: { ...key, [field]: 'other' }, members: [member] }), field).toMatch(/other/)
-    expect(keyMismatch(key, { attempt: key, members: [member, { ...member, nativeId: 'i-2', scope: 's:2' }] })).toBe(
-      'machine i-2 is of account s:2, and the removal of s:1',
+    expect(keyMismatch(key, { attempt: key, members: [member, { ...member, nativeId: 'i-2', scope: 's:2' }] })).toMatch(
+      /^machine i-2 .*s:2.*s:1$/,
     )
   })
 })

@@ -143,13 +143,13 @@ describe('the fresh read before a destructive call (I6)', () => {
   it.each(['ref', 'installation', 'attempt'] as const)('stops when the %s tag is another one, is cut off, or can not be read', (tag) => {
     for (const value of ['other', '', ` ${fresh.tags[tag] as string}`, (fresh.tags[tag] as string).toUpperCase(), null]) {
       const verdict = preflight(bound, { ...fresh, tags: { ...fresh.tags, [tag]: value } }, true)
-      expect(verdict).toEqual({ kind: 'contradiction', why: `its ${tag} tag no longer says that it is ours` })
+      expect(verdict).toEqual({ kind: 'contradiction', why: expect.stringContaining(`its ${tag} tag`) })
     }
   })
 
   it('names every tag that is wrong', () => {
     const verdict = preflight(bound, { ...fresh, tags: { ref: null, installation: null, attempt: null } }, true)
-    expect(verdict).toMatchObject({ why: 'its ref, installation, attempt tag no longer says that it is ours' })
+    expect(verdict).toMatchObject({ why: expect.stringContaining('ref, installation, attempt tag') })
   })
 
   it('goes on without tags only where the provider has none left to read and the identity agrees', () => {

@@ -57,9 +57,9 @@ describe('the shape that may be taken back', () => {
     const cases: [string, ShapeMember[], RegExp][] = [
       ['a data disk', [...group(), member('disk', ['machine-1'], { nativeId: 'disk-2' })], /a second disk/],
       ['a cascade', change('machine', { takesAlong: ['theirs'] }), /deletes theirs/],
-      ['a foreign attachment', change('nic', { attachedTo: ['machine-1', 'their-machine'] }), /their-machine, which is not of its group/],
-      ['an odd edge', change('ip', { attachedTo: ['machine-1'] }), /as no group of this provider is/],
-      ['an unknown kind', [...group(), member('database')], /of a kind that no group has/],
+      ['a foreign attachment', change('nic', { attachedTo: ['machine-1', 'their-machine'] }), /their-machine, which is outside its group/],
+      ['an odd edge', change('ip', { attachedTo: ['machine-1'] }), /groups do not allow/],
+      ['an unknown kind', [...group(), member('database')], /database.* not a kind/],
     ]
     for (const [what, members, why] of cases)
       for (const question of [found, ended]) {

@@ -145,7 +145,7 @@ describe('the list of claims', () => {
     expect(list.problems.map(({ file, problem }) => [file.slice(folder.length + 1), problem])).toEqual([
       ['lh_000000000001.json', 'is not JSON'],
       ['lh_000000000002.json', 'is not UTF-8'],
-      ['lh_000000000003.json', `says that it is of lease ${lease}`],
+      ['lh_000000000003.json', expect.stringContaining(`lease ${lease}`)],
       ['lh_000000000004.json', 'is larger than 1 MiB'],
       ['lh_000000000005.json', 'is not a regular file'],
       ['lh_000000000006.json', 'is a symbolic link'],

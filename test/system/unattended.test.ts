@@ -9,7 +9,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, it, onTestFinished } from 'vitest'
 import { hex } from '../../src/lib/ids.ts'
-import type { LeaseView, StatusView } from '../../src/model/wire/index.ts'
+import type { LeaseView, StatusView, SweepView } from '../../src/model/wire/index.ts'
 import { openCloud } from '../../src/providers/simulated/cloud.ts'
 import { freePort, killCoordinators, leasehold, request, startCoordinator } from '../support/coordinator.ts'
 import { until } from '../support/until.ts'
@@ -19,10 +19,10 @@ const kills = Number(process.env['LEASEHOLD_KILL_ROUNDS'] ?? 3)
 
 afterEach(killCoordinators)
 
-const start = async () => {
+const start = async (env: Record<string, string> = {}) => {
   const data = mkdtempSync(join(tmpdir(), 'leasehold-unattended-'))
   onTestFinished(() => rmSync(data, { recursive: true, force: true }))
-  const options = { data, port: await freePort() }
+  const options = { data, port: await freePort(), env }
   return { data, options, coordinator: await startCoordinator(options) }
 }
 
@@ -82,4 +82,26 @@ it('leases on backend local again once a database from another machine is adopte
   expect((await cli('status')).stdout).toContain('leasehold admin installation adopt')
   expect((await cli('admin', 'installation', 'adopt', '--original-is-stopped', '--reason', 'new host')).status).toBe(0)
   expect(await cli('run', '--', 'echo', 'hi')).toMatchObject({ status: 0, stdout: 'hi\n' })
+})
+
+it.each([
+  ['begin', {}],
+  ['wait', { LEASEHOLD_LIMIT_SHARE_PERCENT: '5' }],
+])('plans two orphans as "%s" with the settings %j', async (kind, env) => {
+  const { data, options, coordinator: first } = await start({ ...env, LEASEHOLD_ORPHAN_CLEANUP_MODE: 'delete' })
+  const cli = (...args: string[]) => leasehold(args, { env: { LEASEHOLD_DATA: data, LEASEHOLD_URL: first.url }, cwd: data })
+  await cli('backend', 'add', 'sim', '--provider', 'simulated')
+  for (let i = 0; i < 2; i++) expect((await cli('warmup', '--backend', 'sim')).status).toBe(0)
+  await first.stop()
+  const sql = (text: string): void => {
+    const database = new DatabaseSync(join(data, 'leasehold.db'), { timeout: 5_000 })
+    database.exec(text)
+    database.close()
+  }
+  sql('delete from leases; delete from instances; update ledger set owner_closed_at = issued_at; update clock set offset_ms = 3600000')
+  await startCoordinator(options)
+  const sweep = async (...flags: string[]) => JSON.parse((await cli('sweep', '--backend', 'sim', '--json', ...flags)).stdout) as SweepView[]
+  await sweep()
+  sql('update clock set offset_ms = 7200000')
+  expect(await sweep('--dry-run')).toMatchObject([{ plan: { kind } }])
 })

@@ -42,6 +42,7 @@ const status: StatusView = {
   troubles: [],
   findingsByCode: { orphan: 2 },
   forPerson: [],
+  review: { findings: 2, resources: 7, oldestAgeSeconds: 90, items: [] },
   replicas: [replica],
   counts: { leases: { active: 5 }, instances: {}, removals: {}, findings: 2 },
 }
@@ -60,6 +61,8 @@ it("shows each account's budget, what waits for it, and the skew of each replica
       `leasehold_budget_throttles_total${of} 3`,
       'leasehold_waiting{kind="removals"} 4',
       'leasehold_findings{code="orphan"} 2',
+      'leasehold_review_resources 7',
+      'leasehold_review_oldest_age_seconds 90',
       'leasehold_expiry_paused 1',
     ]),
   )

@@ -31,7 +31,7 @@ eachStore('the filters of reports', (open) => {
       ['project', 'nope', 'project: no project "nope" is known here; there is default'],
       ['backend', 'nope', 'backend: no backend "nope" is known here; there is local'],
       ['provider', 'aws', 'provider: no provider "aws" is known here; there is process'],
-      ['owner', 'anm', 'owner: nobody of the name "anm" is known here; there is ann'],
+      ['owner', 'anm', 'owner: no owner named "anm" is known here; there is ann'],
       ['kind', 'boxes', 'kind: no kind "boxes" is known here; there is box, disk'],
       ['label', 'team', 'label: must be key=value, not "team"'],
     ])('a misspelt %s is refused, and the answer says what there is', async (field, value, message) => {
@@ -77,7 +77,7 @@ eachStore('the filters of reports', (open) => {
       const other = actor('operator', 'other')
       await expect(listLeases(context, other, { owner: 'ann', limit })).rejects.toMatchObject({
         code: 'bad_request',
-        message: 'owner: nobody of the name "ann" is known here; there is none',
+        message: 'owner: no owner named "ann" is known here; there is none',
       })
       await expect(listFindings(context, other, { backend: 'local', limit })).rejects.toMatchObject({ code: 'bad_request' })
       await expect(listLeases(context, other, { project: 'default', limit })).rejects.toMatchObject({ code: 'not_found' })
@@ -102,7 +102,7 @@ eachStore('the filters of reports', (open) => {
       expect(await of({ owner: 'ann' })).toEqual([first.id])
       expect(await of({ label: 'team=db' })).toEqual([second.id])
       expect(await of({ label: 'a.b/c=x' })).toEqual([first.id])
-      const refused = { code: 'bad_request', message: expect.stringMatching(/^label: nothing with the label .*; there is /) as string }
+      const refused = { code: 'bad_request', message: expect.stringMatching(/^label: no resource with the label .*; there is /) as string }
       for (const label of ['team=d', `team=d' or '1'='1`, 'teem=db', 'team=d_'])
         await expect(of({ label }), label).rejects.toMatchObject(refused)
       expect(await of({ kind: 'box' })).toEqual([second.id, first.id])
@@ -161,7 +161,7 @@ eachStore('the filters of reports', (open) => {
       await w.sweep()
       await expect(of('team=opps')).rejects.toThrow(/; there is team=ops$/)
       await expect(of('teem=ops')).rejects.toThrow(/; there is team$/)
-      expect(unlisted).toMatch(/; no lease and no finding has a label that anybody gave it$/)
+      expect(unlisted).toMatch(/; no lease or finding has a user-defined label$/)
     })
 
     it('are narrowed by the owner of their ref, the kind and labels of what was listed, and how long they stand', async () => {
@@ -188,7 +188,7 @@ eachStore('the filters of reports', (open) => {
       // Nobody has ever had it: nothing shown would look like "all is well". Later it is known, by what was listed alone.
       await expect(of({ label: 'team=ops' })).rejects.toMatchObject({
         code: 'bad_request',
-        message: 'label: nothing with the label "team=ops" is known here; there is team=db, team=web',
+        message: 'label: no resource with the label "team=ops" is known here; there is team=db, team=web',
       })
       await expect(of({ label: 'teem=ops' })).rejects.toMatchObject({ message: expect.stringMatching(/there is team$/) as string })
       expect(await of({ kind: 'disk' })).toEqual([])

@@ -166,7 +166,7 @@ eachStore('sweeps on demand', (open) => {
     })
     await expect(requestSweep(blind.engine.context, root, {}, 10, never)).rejects.toMatchObject({
       code: 'sweep_disabled',
-      message: expect.stringContaining('can not list'),
+      message: expect.stringContaining('cannot list'),
     })
     const w = await world()
     await expect(requestSweep(w.engine.context, root, { backend: 'nope' }, 10, never)).rejects.toMatchObject({ code: 'bad_request' })

@@ -232,6 +232,7 @@ eachStore('explain', (open) => {
 
     it('one beyond the limits waits for a person, and the plan is explained by its id', async () => {
       const w = await world({ mode: 'delete', graceMs: 0 })
+      w.engine.context.orphanShareExempt = 1
       const orphans = []
       for (let i = 0; i < 3; i++) orphans.push(await w.orphan())
       await w.sweep()
@@ -284,8 +285,17 @@ eachStore('explain', (open) => {
       expect(facts(view)).toContain('(contradiction) on process/here/copy')
     })
 
-    it('a box that was not seen, and then is missing', async () => {
+    it.each([
+      ['continue', 'gone'],
+      ['stop', 'missing'],
+    ])('a box that was not seen and then vanished, under onMissingMember: %s, is %s', async (onMissingMember, verdict) => {
       const w = await world()
+      await w.store.write((tx) =>
+        tx.db
+          .updateTable('backends')
+          .set({ config: JSON.stringify({ onMissingMember }) })
+          .execute(),
+      )
       const lease = await leaseOn(w.engine, long)
       w.provider.boxes.clear()
       w.provider.onList = () => [...everything(w.provider.boxes, 'here')]
@@ -298,7 +308,7 @@ eachStore('explain', (open) => {
       expect(facts(await ask(w, lease.id))).toContain('(not-seen)')
       await w.sweep()
       await leaseWhen(w.engine, lease.id, (view) => view.state === 'failed')
-      expect(await ask(w, `process/here/${lease.cloudID}`)).toMatchObject({ verdict: 'missing' })
+      expect(await ask(w, `process/here/${lease.cloudID}`)).toMatchObject({ verdict })
       expect(facts(await ask(w, lease.id))).toContain('resource_missing')
     })
   })

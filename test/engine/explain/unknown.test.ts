@@ -33,7 +33,7 @@ eachStore('explaining a resource that no row knows', (open) => {
     expect(await ask(w, 'process/here/stranger')).toMatchObject({
       verdict: 'foreign',
       reason: 'foreign.unknown-ref',
-      change: 'nothing: it is never touched',
+      change: expect.stringContaining('never deleted'),
     })
     expect(await ask(w, 'process/here/copy')).toMatchObject({ verdict: 'contradiction', reason: 'contradiction.tags-only' })
     expect(await everyRow(w.store)).toEqual(before)

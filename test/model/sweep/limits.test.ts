@@ -52,7 +52,7 @@ describe('limits of a sweep (I8, decisions)', () => {
     if (plan.kind !== 'wait') return
     expect(plan.entries).toHaveLength(60)
     expect(plan.why).toContain('60')
-    expect(plan.whatToDo).toContain(`leasehold approve ${plan.id.slice(0, 15)}`)
+    expect(plan.whatToDo).toContain(`leasehold plans approve ${plan.id.slice(0, 15)}`)
     expect(planRemovals(entries(3), context({ oursInScope: 30 }))).toMatchObject({ kind: 'wait', limit: 'share', allowed: 1 })
   })
 
