@@ -231,7 +231,7 @@ describe('lease release and stop', () => {
     expect(err).toContain(
       'closed by pat and will not be retried; manually delete any of these that still exist: nic nic-2 in sim-a, ip ip-3',
     )
-    expect(err).not.toContain('tried again')
+    expect(err).not.toContain('will retry')
     // At once: nobody was asked how it is by now.
     expect(coordinator.calls('GET', /leases/)).toHaveLength(1)
   })

@@ -20,7 +20,10 @@ serviceOr(
   const start = async () => {
     const server = await startPostgres()
     const store = await openPostgresStore(server.url)
-    undo.push(server.stop, () => store.close())
+    undo.push(
+      () => server.stop(),
+      () => store.close(),
+    )
     const { installation_id: id } = await installationOf(store)
     const coordinator = async (synchronous: boolean) => {
       const one = createWhereabouts(store, id, silentLog, false, synchronous)

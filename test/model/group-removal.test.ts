@@ -10,6 +10,7 @@ import {
 } from '../../src/model/removal/group.ts'
 import { goneBefore } from '../../src/model/removal/gone-before.ts'
 import { memberNames } from '../../src/model/removal/member-key.ts'
+import { missingMemberPolicies } from '../../src/model/removal/missing-member.ts'
 import { mergeProgress } from '../../src/model/removal/progress.ts'
 import { longRemoval } from '../simulation/soak/scale.ts'
 
@@ -144,43 +145,50 @@ describe('one step of a removal of several members', () => {
     expect(judgeGroup(facts({ reads }))).toMatchObject({ kind: 'changed', member: { nativeId: 'd' } })
   })
 
-  it('never goes on to a member while one is unread, unexplained, contradicted or changed, in any world', () => {
-    const read = fc.constantFrom<MemberRead>(
-      absent,
-      { kind: 'unknown', error: 'HTTP 500' },
-      { kind: 'contradiction', why: 'another id' },
-      { kind: 'present', labelsHash: 'other' },
-      { kind: 'present', labelsHash: 'h' },
-    )
-    fc.assert(
-      fc.property(fc.tuple(read, read, read, read), fc.subarray([...ids]), fc.subarray([...ids]), (answers, inProgress, answered) => {
-        const reads = new Map(ids.map((id, i) => [`${id}#1`, answers[i] as MemberRead]))
-        const given = facts({ reads, progress: inProgress.map((id) => `${id}#1`), answered: new Set(answered.map((id) => `${id}#1`)) })
-        const judged = judgeGroup(given)
-        const survivors = members.filter((one) => !given.progress.includes(one.immutableId))
-        switch (judged.kind) {
-          case 'next':
-            expect(judged.member).toBe(survivors[0])
-            for (const one of survivors) expect(reads.get(one.immutableId)).toEqual({ kind: 'present', labelsHash: 'h' })
-            break
-          case 'append':
-            expect(reads.get(judged.member.immutableId)?.kind).toBe('absent')
-            expect(given.answered.has(judged.member.immutableId)).toBe(true)
-            expect(given.progress).not.toContain(judged.member.immutableId)
-            break
-          case 'done':
-            expect(survivors).toEqual([])
-            break
-          case 'changed':
-          case 'failed':
-          case 'lapsed':
-          case 'unexplained':
-            expect(survivors.length).toBeGreaterThan(0)
-        }
-      }),
-      { numRuns: 2000 },
-    )
-  })
+  it.each(missingMemberPolicies)(
+    'never goes on to a member while one is unread, missing, contradicted or changed: %s',
+    (onMissingMember) => {
+      const read = fc.constantFrom<MemberRead>(
+        absent,
+        { kind: 'unknown', error: 'HTTP 500' },
+        { kind: 'contradiction', why: 'another id' },
+        { kind: 'present', labelsHash: 'other' },
+        { kind: 'present', labelsHash: 'h' },
+      )
+      fc.assert(
+        fc.property(fc.tuple(read, read, read, read), fc.subarray([...ids]), fc.subarray([...ids]), (answers, inProgress, answered) => {
+          const reads = new Map(ids.map((id, i) => [`${id}#1`, answers[i] as MemberRead]))
+          const given = facts({ reads, progress: inProgress.map((id) => `${id}#1`), answered: new Set(answered.map((id) => `${id}#1`)) })
+          const judged = judgeGroup({ ...given, onMissingMember })
+          const survivors = members.filter((one) => !given.progress.includes(one.immutableId))
+          switch (judged.kind) {
+            case 'next':
+              expect(judged.member).toBe(survivors[0])
+              for (const one of survivors) expect(reads.get(one.immutableId)).toEqual({ kind: 'present', labelsHash: 'h' })
+              break
+            case 'append':
+              expect(reads.get(judged.member.immutableId)?.kind).toBe('absent')
+              expect(given.answered.has(judged.member.immutableId)).toBe(true)
+              expect(given.progress).not.toContain(judged.member.immutableId)
+              break
+            case 'missing':
+              expect([onMissingMember, reads.get(judged.member.immutableId)?.kind]).toEqual(['continue', 'absent'])
+              expect(survivors).toContain(judged.member)
+              break
+            case 'done':
+              expect(survivors).toEqual([])
+              break
+            case 'changed':
+            case 'failed':
+            case 'lapsed':
+            case 'unexplained':
+              expect(survivors.length).toBeGreaterThan(0)
+          }
+        }),
+        { numRuns: 2000 },
+      )
+    },
+  )
 })
 
 describe('members with one immutable id', () => {

@@ -88,7 +88,7 @@ eachStore('the evidence of an explanation', (open) => {
       w.provider.boxes.clear()
       await w.sweep()
       const view = facts(await ask(w, lease.id))
-      expect(view).not.toContain('it was there')
+      expect(view).not.toContain('found the resource')
       expect(view).toContain('(not-seen)')
     })
   })
