@@ -93,7 +93,12 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   gitCredentials: {
     flag: '--git-credentials',
-    text: 'A file of `https://user:password@host[/path]` lines, read at startup. Each applies to repositories under that host and path.',
+    text: 'A file of [repository credentials](../guide/git.md), read at startup.',
+  },
+  gitKnownHosts: { flag: '--git-known-hosts', text: 'A `known_hosts` file with the pinned keys of SSH remotes.' },
+  webhookSecretFile: {
+    flag: '--webhook-secret-file',
+    text: 'A file with the secret of the [push webhook](../guide/git.md#sync-on-push). Without it the webhook is off.',
   },
   swarms: {
     flag: '--swarms',

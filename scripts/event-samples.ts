@@ -142,6 +142,9 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
     { release: 'web', rule: 'departed', deleted: 'service web_app', left: 'network web_default (in use)', residual: true },
   ],
   'application.prune-failed': [{ release: 'web', error: 'the Swarm is unreachable' }],
+  'applications.bad-signature': [
+    { swarm: 'cvr70gfh7yybmkvzz304ojv6i', why: 'record leasehold.rel.k3v9x2m7q4ab was ignored: its signature does not match its content' },
+  ],
   'applications.prune-held': [{ swarm: 'cvr70gfh7yybmkvzz304ojv6i', why: 'application edge has not been planned yet' }],
   'removal.scaled': [{ until: '2026-06-01T12:15:00.000Z' }],
 }

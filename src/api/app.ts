@@ -41,7 +41,7 @@ export interface EngineState {
 }
 
 /** What the routes of applications ask. A `Prune` is one. */
-export type PruneDoor = Pick<Prune, 'service' | 'controllers' | 'volumes'>
+export type PruneDoor = Pick<Prune, 'service' | 'controllers' | 'volumes' | 'webhookSecret'>
 
 /** What handlers work with. */
 export interface Wiring {

@@ -4,6 +4,7 @@
  */
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client'
 import type { StatusView } from '../model/wire/index.ts'
+import { applicationMetrics, type ApplicationFacts } from './application-metrics.ts'
 
 export interface Metrics {
   /** One call to a provider has ended. @param outcome its answer's kind, or `error` */
@@ -11,7 +12,7 @@ export interface Metrics {
   /** What was given up is proved gone (case E3). @param seconds since it was given up */
   reclaimed(provider: string, cause: string, seconds: number): void
   /** @param whole with what this process counts, which is of all projects */
-  render(status: StatusView, whole: boolean): Promise<string>
+  render(status: StatusView, whole: boolean, applications?: ApplicationFacts): Promise<string>
   contentType: string
 }
 
@@ -111,9 +112,9 @@ export const createMetrics = ({ ofProcess }: { ofProcess: boolean }): Metrics =>
   return {
     called: (provider, operation, outcome, took) => calls.observe({ provider, operation, outcome }, took),
     reclaimed: (provider, cause, took) => reclaims.observe({ provider, cause }, took),
-    async render(status, whole) {
+    async render(status, whole, applications) {
       const state = stateOf(status)
-      return (whole ? Registry.merge([own, state]) : state).metrics()
+      return (whole ? Registry.merge([own, state, ...(applications ? [applicationMetrics(applications)] : [])]) : state).metrics()
     },
     contentType: own.contentType,
   }

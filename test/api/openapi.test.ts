@@ -94,6 +94,7 @@ describe('/openapi.json', () => {
         'POST /v1/prune/applications/{name}/let-pass',
         'GET /v1/prune/volumes',
         'POST /v1/prune/volumes/acknowledge',
+        'POST /v1/prune/webhook',
         'GET /v1/prune/applications',
         'GET /v1/prune/applications/{name}',
         'GET /v1/prune/applications/{name}/diff',
@@ -183,6 +184,6 @@ describe('/openapi.json', () => {
 
   test('asks for a token everywhere but on the public routes', async () => {
     const open = operations(await read()).filter(({ operation }) => operation.security?.length === 0)
-    expect(open.map(({ path }) => path)).toEqual(['/v1/health', '/v1/ready', '/openapi.json'])
+    expect(open.map(({ path }) => path)).toEqual(['/v1/health', '/v1/ready', '/openapi.json', '/v1/prune/webhook'])
   })
 })

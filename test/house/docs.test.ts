@@ -52,6 +52,8 @@ describe('the generated pages', () => {
       volumeJobImage: 'node:24',
       nodeEngines: 'a=unix:///a',
       gitCredentials: '/g',
+      gitKnownHosts: '/k',
+      webhookSecretFile: '/w',
       swarms: 'unix:///s',
     } as const
     for (const name of settingNames) {

@@ -8,6 +8,7 @@ import { answer, nothing, ref, withoutNulls } from '../schemas/kinds.ts'
 import * as schemas from '../schemas/prune.ts'
 import { byKey, explained, letPassBody, passed } from '../schemas/prune-sweeps.ts'
 import { volumeRoutes } from './prune-volumes.ts'
+import { webhookRoute } from './prune-webhook.ts'
 
 const tags = ['applications']
 /** A plan fetches, renders and lists: more of them at once would only be slower. */
@@ -27,6 +28,7 @@ export const pruneRoutes = (app: Api, wiring: Wiring): void => {
   applyRoute(app, door)
   sweepRoutes(app, door)
   controllerRoutes(app, door)
+  webhookRoute(app, wiring)
 }
 
 type Door = () => PruneDoor

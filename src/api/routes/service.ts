@@ -11,7 +11,7 @@ import { Check, ErrorAnswer, Status } from '../schemas/views.ts'
 const tags = ['service']
 const readyDeadlineMs = 3_000
 
-export const serviceRoutes = (app: Api, { context, engine, version, metrics, dataFolder, closing }: Wiring): void => {
+export const serviceRoutes = (app: Api, { context, engine, version, metrics, dataFolder, closing, prune }: Wiring): void => {
   app.get(
     '/v1/health',
     {
@@ -91,7 +91,7 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
       schema: {
         operationId: 'metrics',
         summary: 'Read Prometheus metrics',
-        description: 'Per-process metrics require a token for all projects.',
+        description: 'Per-process and application metrics require a token for all projects.',
         tags,
         querystring: nothing,
         response: answers({ 200: anything({ description: 'Prometheus text exposition format' }) }),
@@ -100,7 +100,8 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
     async ({ actor }, reply) => {
       const status = await readStatus(context, actor, { version, expiryPaused: engine.awake.paused() })
       reply.type(metrics.contentType).serializer((body: unknown) => body as string)
-      return metrics.render(status, actor.project === null)
+      const service = actor.project === null ? prune?.service : undefined
+      return metrics.render(status, actor.project === null, service && { status: await service.status(), pruned: await service.pruned() })
     },
   )
 

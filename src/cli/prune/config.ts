@@ -18,6 +18,8 @@ const beside = ['appsetRevision', 'appsetPath', 'appsetIntervalSeconds'] as cons
 const useless = [
   'controllerId',
   'gitCredentials',
+  'gitKnownHosts',
+  'webhookSecretFile',
   'volumeJobImage',
   'nodeEngines',
   'swarms',
@@ -132,6 +134,8 @@ export const readPruneSettings = (settings: Settings, environment: Environment):
       volumeJobImage: settings.volumeJobImage.value,
       nodeEngines: settings.nodeEngines.value === null ? [] : swarmsOf(settings.nodeEngines.value),
       credentialsFile: settings.gitCredentials.value,
+      knownHostsFile: settings.gitKnownHosts.value,
+      webhookSecretFile: settings.webhookSecretFile.value,
       pruning: { ...optIn, graceMs: settings.pruneGraceSeconds.value * 1000, ownStack: settings.controllerStack.value },
     },
     warnings: [],

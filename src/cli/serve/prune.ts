@@ -1,6 +1,6 @@
 /** Applications beside the pipelines: made from the settings here, with what the process needs of its machine. */
 import { mkdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve as resolvePath } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import type { EngineContext } from '../../engine/context.ts'
 import { createEngineClient } from '../../lib/docker/client.ts'
@@ -42,13 +42,24 @@ const lockCache = async (data: string): Promise<{ cache: string; unlock: () => v
   throw new CliError(`${mostCaches} processes already use ${folder}: choose another data folder with --data`, exitCodes.failure)
 }
 
-const readCredentials = (file: string | null): string | null => {
+const readSetting = (what: string, file: string | null): string | null => {
   if (file === null) return null
   try {
     return readFileSync(file, 'utf8')
   } catch (error) {
-    throw new PruneSettingsError(`cannot read the git credentials file ${file}: ${messageOf(error)}`)
+    throw new PruneSettingsError(`cannot read the ${what} file ${file}: ${messageOf(error)}`)
   }
+}
+
+/** For a file that another program reads later: a wrong path should fail at startup. */
+const readable = (what: string, file: string | null): string | undefined =>
+  readSetting(what, file) === null ? undefined : resolvePath(file ?? '')
+
+const readWebhookSecret = (file: string | null): string | undefined => {
+  const secret = readSetting('webhook secret', file)?.trim()
+  if (secret !== undefined && secret.length < 16)
+    throw new PruneSettingsError(`the webhook secret in ${file} is shorter than 16 characters: create one with "openssl rand -hex 32"`)
+  return secret
 }
 
 /** Checked whole and not started yet. @throws CliError */
@@ -80,7 +91,9 @@ export const openPrune = async (
       reach: { image: settings.volumeJobImage, engines: new Map(nodes) },
       cache,
       pruning: { ...settings.pruning, limits },
-      credentials: readCredentials(settings.credentialsFile),
+      credentials: readSetting('git credentials', settings.credentialsFile),
+      knownHostsFile: readable('known hosts', settings.knownHostsFile),
+      webhookSecret: readWebhookSecret(settings.webhookSecretFile),
       environment,
       time: { monotonic: () => performance.now(), pause },
     })

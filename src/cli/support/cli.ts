@@ -63,6 +63,8 @@ const settingFlags = (flags: Flags): SettingFlags => {
     volumeJobImage: text('volumeJobImage'),
     nodeEngines: text('nodeEngines'),
     gitCredentials: text('gitCredentials'),
+    gitKnownHosts: text('gitKnownHosts'),
+    webhookSecretFile: text('webhookSecretFile'),
     swarms: text('swarms'),
     prune: flags['prune'] === true ? 'on' : undefined,
     pruneVolumes: flags['pruneVolumes'] === true ? 'on' : undefined,

@@ -28,6 +28,7 @@ const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
   orphan: { verdict: 'orphan', change: 'a hold or a keep label on the resource' },
   undeclared: { verdict: 'orphan', change: 'declaring the release again, or a hold; see leasehold prune explain RELEASE' },
   'prune-unfinished': { verdict: 'orphan', change: 'clearing the blocker; see leasehold prune explain RELEASE' },
+  'bad-signature': { verdict: 'contradiction', change: 'restoring the record, or removing it with docker config rm' },
   'malformed-ref': { verdict: 'foreign', change: 'nothing: unmanaged resources are never deleted' },
   stuck: { verdict: 'inFlight', change: 'the instance becoming active or ending' },
   protected: { verdict: 'protected', change: 'removal of the protection' },

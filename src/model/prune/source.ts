@@ -4,7 +4,7 @@ import type { Path } from './document.ts'
 import { joinPath } from './repository-path.ts'
 
 export interface Source {
-  /** `https://…`, or an absolute path on this machine; never with a credential in it. */
+  /** An HTTPS or SSH URL, or an absolute path on this machine. It never contains a password. */
   repoURL: string
   /** A branch, a tag, or a whole commit id. */
   revision: string
@@ -15,7 +15,7 @@ export interface Source {
 /** Null: something is wrong with it, and faults say what. */
 export const readSource = (reader: Reader, path: Path): Source | null => {
   if (!mapping(reader, path, ['repoURL', 'revision', 'releaseFile'], { chart: 'not supported yet' })) return null
-  const repoURL = text(reader, [...path, 'repoURL'], 'Set the repository to https://… or an absolute path')
+  const repoURL = text(reader, [...path, 'repoURL'], 'Set the repository to an HTTPS or SSH URL, or an absolute path')
   const revision = text(reader, [...path, 'revision'], 'Set a branch, a tag or a commit')
   const named = text(reader, [...path, 'releaseFile'], 'Set the path of the release file in the repository')
   const repositoryWrong = repoURL === undefined ? null : repositoryProblem(repoURL)
@@ -40,14 +40,24 @@ interface Problem {
   fix: string
 }
 
-/** Null: it can be fetched from. The address itself is not repeated where it may hold a credential. */
+const login = String.raw`\w[\w.-]*@[A-Za-z0-9][A-Za-z0-9.-]*`
+const sshUrl = new RegExp(String.raw`^ssh://${login}(?::\d{1,5})?/[\w~][\w.~/+-]*$`)
+const scpUrl = new RegExp(String.raw`^(${login}):/?([\w~][\w.~/+-]*)$`)
+
+/** `git@host:path` as `ssh://git@host/path`, for matching credentials. Null if it is not an SSH remote. */
+export const asSshUrl = (repoURL: string): string | null =>
+  sshUrl.test(repoURL) ? repoURL : scpUrl.test(repoURL) ? repoURL.replace(scpUrl, 'ssh://$1/$2') : null
+
+/** Returns null for a usable URL. The message never repeats the URL, which may contain a credential. */
 export const repositoryProblem = (repoURL: string): Problem | null => {
   if (/[\s\p{Cc}]/u.test(repoURL)) return { message: 'repoURL contains whitespace', fix: 'Remove the whitespace' }
   if (repoURL.startsWith('/')) {
     return repoURL.split('/').includes('..') ? { message: 'repoURL contains ".."', fix: 'Use the resolved path' } : null
   }
+  if (asSshUrl(repoURL) !== null) return null
   if (!repoURL.startsWith('https://')) {
-    return { message: 'repoURL is neither https://… nor an absolute path', fix: 'Other repository protocols are not supported yet' }
+    const fix = 'Use https://host/path, ssh://user@host/path or user@host:path, without a password'
+    return { message: 'repoURL is neither an HTTPS or SSH URL nor an absolute path', fix }
   }
   const rest = repoURL.slice('https://'.length)
   if (rest.split('/')[0]?.includes('@')) {

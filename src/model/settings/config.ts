@@ -251,6 +251,8 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     fallback: () => null,
   },
   gitCredentials: path('LEASEHOLD_GIT_CREDENTIALS', '--git-credentials', 'a file'),
+  gitKnownHosts: path('LEASEHOLD_GIT_KNOWN_HOSTS', '--git-known-hosts', 'a file'),
+  webhookSecretFile: path('LEASEHOLD_WEBHOOK_SECRET_FILE', '--webhook-secret-file', 'a file'),
   swarms: {
     environment: 'LEASEHOLD_SWARMS',
     flag: '--swarms',

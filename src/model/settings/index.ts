@@ -62,8 +62,9 @@ export interface Settings {
   appsetIntervalSeconds: Setting<number | null>
   /** Two installations that write on one Swarm must differ in it (prune R13). */
   controllerId: Setting<string>
-  /** A file of lines `https://user:password@host`. */
   gitCredentials: Setting<string | null>
+  gitKnownHosts: Setting<string | null>
+  webhookSecretFile: Setting<string | null>
   /** For the job that reaches volumes on other nodes; null: none is run. */
   volumeJobImage: Setting<string | null>
   /** Ids or names of Swarms, with commas. */

@@ -2,17 +2,19 @@
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { sha256 } from '../../lib/sha256.ts'
-import { repositoryProblem, revisionProblem } from '../../model/prune/source.ts'
+import { asSshUrl, repositoryProblem, revisionProblem } from '../../model/prune/source.ts'
 import type { FileTree } from '../file-tree.ts'
 import { commitTree, parseTree } from './commit-tree.ts'
 import { runGit, type GitCall, type GitCredential, type GitLimits, type GitOutcome } from './run.ts'
 
 export interface RepositoryOptions {
-  /** `https://…`, or an absolute path. */
+  /** An HTTPS or SSH URL, or an absolute path. */
   url: string
   /** A folder of ours; each repository gets one in it. */
   cache: string
   credential: GitCredential | null
+  /** The pinned host keys of SSH remotes. */
+  knownHostsFile?: string | undefined
   limits: GitLimits
   environment: GitCall['environment']
 }
@@ -33,9 +35,10 @@ const wholeId = /^[0-9a-f]{40}(?:[0-9a-f]{24})?$/
 const refuse = (message: string): { ok: false; message: string } => ({ ok: false, message })
 
 export const openRepository = (options: RepositoryOptions): Repository => {
-  const { url, credential, limits, environment } = options
+  const { url, credential, knownHostsFile, limits, environment } = options
   const folder = join(options.cache, sha256(url).slice(0, 24))
-  const protocol = url.startsWith('/') ? 'file' : 'https'
+  const protocol = url.startsWith('/') ? 'file' : asSshUrl(url) === null ? 'https' : 'ssh'
+  const keyFile = credential !== null && 'keyFile' in credential ? credential.keyFile : undefined
   const local = (args: readonly string[]): Promise<GitOutcome> => runGit({ folder, args, protocol: null, limits, environment })
   const remote = (args: readonly string[], signal: AbortSignal | undefined): Promise<GitOutcome> =>
     runGit({
@@ -44,7 +47,8 @@ export const openRepository = (options: RepositoryOptions): Repository => {
       protocol,
       limits,
       environment,
-      ...(credential && protocol === 'https' && { credential: { url, value: credential } }),
+      ...(credential && 'password' in credential && protocol === 'https' && { credential: { url, value: credential } }),
+      ...(keyFile !== undefined && knownHostsFile !== undefined && { ssh: { keyFile, knownHostsFile } }),
       ...(signal && { signal }),
     })
 
@@ -94,6 +98,9 @@ export const openRepository = (options: RepositoryOptions): Repository => {
   const fetchNow = async (revision: string, signal: AbortSignal | undefined): Promise<FetchResult> => {
     const problem = repositoryProblem(url) ?? revisionProblem(revision)
     if (problem) return refuse(problem.message)
+    if (protocol === 'ssh' && knownHostsFile === undefined) return refuse('an SSH remote needs pinned host keys: set gitKnownHosts')
+    if (protocol === 'ssh' && keyFile === undefined)
+      return refuse(`no SSH key is configured for it: add the line "${asSshUrl(url)} /path/to/key" to the gitCredentials file`)
     const ready = await prepare()
     if (!ready.ok) return ready
     const pinned = await pin(revision, signal)

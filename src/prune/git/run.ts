@@ -4,6 +4,7 @@
  */
 import { spawn } from 'node:child_process'
 import { redact } from '../../lib/redact.ts'
+import { explainSsh, sshEnvironment, type SshAccess } from './ssh.ts'
 
 export interface GitLimits {
   /** Of one call. */
@@ -12,21 +13,23 @@ export interface GitLimits {
   mostBytes: number
 }
 
-/** Goes to git by its environment: neither in a command line, which every process can read, nor in a file. */
-export interface GitCredential {
+/** Passed in git's environment, because every process can read a command line. */
+export interface HttpsCredential {
   username: string
   password: string
 }
+export type GitCredential = HttpsCredential | { keyFile: string }
 
 export interface GitCall {
   /** The bare repository. */
   folder: string
   args: readonly string[]
   /** The only way out that is allowed; null: none. */
-  protocol: 'https' | 'file' | null
+  protocol: 'https' | 'ssh' | 'file' | null
   limits: GitLimits
   /** With the address that it is for: it is sent nowhere else. */
-  credential?: { url: string; value: GitCredential }
+  credential?: { url: string; value: HttpsCredential }
+  ssh?: SshAccess
   /** Of this process; of it only PATH, proxies and certificates are passed on. */
   environment: Readonly<Record<string, string | undefined>>
   signal?: AbortSignal
@@ -60,7 +63,7 @@ const settings = (protocol: GitCall['protocol']): string[] =>
     'pack.threads=1',
   ].flatMap((one) => ['-c', one])
 
-const environmentOf = ({ environment, folder, protocol, credential }: GitCall): Record<string, string> => ({
+const environmentOf = ({ environment, folder, protocol, credential, ssh }: GitCall): Record<string, string> => ({
   ...Object.fromEntries(passedOn.flatMap((name) => (environment[name] === undefined ? [] : [[name, environment[name]]]))),
   HOME: folder,
   XDG_CONFIG_HOME: folder,
@@ -77,6 +80,7 @@ const environmentOf = ({ environment, folder, protocol, credential }: GitCall): 
   GIT_SSH_COMMAND: '/bin/false',
   GIT_PROTOCOL_FROM_USER: '0',
   GIT_ALLOW_PROTOCOL: protocol ?? '',
+  ...(ssh && sshEnvironment(ssh)),
   ...(credential && {
     GIT_CONFIG_COUNT: '1',
     GIT_CONFIG_KEY_0: `http.${credential.url}.extraHeader`,
@@ -132,7 +136,7 @@ export const runGit = (call: GitCall): Promise<GitOutcome> =>
     child.on('close', (code) => {
       if (ended !== null) finish({ ok: false, message: ended })
       else if (code === 0) finish({ ok: true, stdout: Buffer.concat(output) })
-      else finish({ ok: false, message: explain(errors, code, limits, credential) })
+      else finish({ ok: false, message: (call.ssh && explainSsh(errors, call.ssh)) ?? explain(errors, code, limits, credential) })
     })
   })
 

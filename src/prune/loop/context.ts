@@ -32,6 +32,10 @@ export interface LoopOptions {
   cache: string
   /** The text of the file of credentials; null: there is none. */
   credentials: string | null
+  /** The pinned host keys of SSH remotes. */
+  knownHostsFile?: string | undefined
+  /** Without it the push webhook is off. */
+  webhookSecret?: string | undefined
   environment: Readonly<Record<string, string | undefined>>
   time: LoopTime
   gitLimits?: GitLimits

@@ -32,6 +32,7 @@ export interface Prune extends Pick<Loop, 'tick' | 'settled' | 'holds'> {
   service: PruneService
   controllers: ControllerWords
   volumes: VolumeService
+  webhookSecret?: string | undefined
   /** Then ticks once a second. @throws PruneSettingsError where the app set is a file that can't be read (prune 2.1) */
   start(): Promise<void>
   stop(graceMs?: number): Promise<void>
@@ -55,6 +56,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
   const sources = createSources({
     cache: options.cache,
     credentials: linesOf(options.credentials),
+    knownHostsFile: options.knownHostsFile,
     environment: options.environment,
     monotonic: () => time.monotonic(),
     ...(options.gitLimits && { limits: options.gitLimits }),
@@ -82,6 +84,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
     service: createPruneService({ context, keeper, sources, swarms, wake: () => loop.wake() }),
     controllers: createControllerWords(context, swarms, () => loop.holds()),
     volumes: createVolumeService(context),
+    webhookSecret: options.webhookSecret,
     tick: () => loop.tick(),
     settled: () => loop.settled(),
     holds: () => loop.holds(),

@@ -8,7 +8,14 @@ import type { AppSet } from '../../model/prune/app-set.ts'
 import { specHash } from '../../model/prune/application.ts'
 import { judge, type Judgement, type PruneHold } from '../../model/prune/holds.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
-import { listApplications, removeApplication, requestedApplications, saveAppSet, saveApplication } from '../../store/prune/applications.ts'
+import {
+  listApplications,
+  pushesOf,
+  removeApplication,
+  requestedApplications,
+  saveAppSet,
+  saveApplication,
+} from '../../store/prune/applications.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { AppSetKeeper } from './app-set.ts'
 import type { LoopContext } from './context.ts'
@@ -17,7 +24,8 @@ import { createHolder } from './holder.ts'
 import { leftoversOf } from './leftovers.ts'
 import { runPass, type PassContext } from './pass.ts'
 import type { AppSetView, LeftoversView, SwarmView } from './service.ts'
-import type { Sources } from './sources.ts'
+import { reportSignatures } from './signatures.ts'
+import { togetherMs, type Sources } from './sources.ts'
 import type { Swarms } from './swarm-place.ts'
 import { about } from './told.ts'
 import { checkHealth, clusterOf, declarationsOf, dueAtOnce, resolveAgain } from './vouch.ts'
@@ -80,6 +88,8 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
   let shownAt = 0
   let worked = false
   let awake = false
+  let pushes: number | null = null
+  let fetchAt: number | null = null
 
   const background = (what: string, work: Promise<void>): Promise<void> => {
     const guarded = work.catch((error: unknown) => log.error({ error: errorText(error) }, what)).finally(() => underway.delete(guarded))
@@ -209,6 +219,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     leftovers = await Promise.all(
       swarms.places().map(async ({ name, clusterId, looks }) => {
         const look = await looks.within(leftoversMs)
+        if (look.records.kind === 'read') await reportSignatures(context, holder, look.records.records)
         const found = leftoversOf(name, clusterId, controllerId, look, judged().desired, await store.now())
         return { ...found, unknown: found.unknown ?? doubt }
       }),
@@ -253,6 +264,19 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     }
   }
 
+  /** Waits out the window in which fetches are shared, so that none predates the push. That also merges a burst of pushes. */
+  const takePushes = async (now: number): Promise<void> => {
+    if (fetchAt !== null && now >= fetchAt) {
+      fetchAt = null
+      loadAt = 0
+      for (const entry of entries.values()) dueAtOnce(entry)
+    }
+    if (fetchAt !== null) return
+    const count = await store.read((session) => pushesOf(session, controllerId))
+    if (pushes !== null && count !== pushes) fetchAt = now + togetherMs
+    pushes = count
+  }
+
   /** Another process works now: whatever is under way here says and writes nothing more. */
   const letGo = async (why: string): Promise<void> => {
     for (const entry of entries.values()) entry.abort.abort(new Error(why))
@@ -282,6 +306,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     swarms.tick(holding)
     if (!holding) return
     const now = await store.now()
+    await takePushes(now)
     if (now >= loadAt && loading === null) void beginLoad(now)
     await takeRequests(now)
     beginDue(now)

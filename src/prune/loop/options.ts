@@ -25,8 +25,10 @@ export interface PruneSettings {
   volumeJobImage: string | null
   /** Engines of single nodes, of any of the Swarms. */
   nodeEngines: readonly SwarmSetting[]
-  /** A file of `https://user:password@host` lines; null: none. Read when the process begins. */
+  /** Read at startup. */
   credentialsFile: string | null
+  knownHostsFile: string | null
+  webhookSecretFile: string | null
   /** The limits are those of all sweeps. */
   pruning: Omit<Pruning, 'limits'>
 }

@@ -8,11 +8,13 @@ import type { DeclaredRelease } from '../../model/prune/places.ts'
 import {
   applicationRow,
   appSetRow,
+  countPush,
   listApplications,
   lockApplication,
   requestSync,
   type ApplicationRow,
 } from '../../store/prune/applications.ts'
+import { prunedByApplication } from '../../store/prune/removals.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { AppSetKeeper } from './app-set.ts'
 import type { LoopContext } from './context.ts'
@@ -103,6 +105,11 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
 
   return {
     status,
+    pruned: () => store.read((session) => prunedByApplication(session, controllerId)),
+    async pushed() {
+      await store.write((tx) => countPush(tx, controllerId))
+      parts.wake()
+    },
     async applications(filter = {}) {
       return (await rows()).map(applicationView).filter((one) => passes(one, filter))
     },

@@ -285,8 +285,17 @@ export interface ApplyAnswer {
  * Who may ask for what is the doors' business but for `apply`, whose actor is kept.
  * @throws LeaseholdError not_found (no such application), not_ready (its Swarm does not answer, or no app set was ever loaded)
  */
+export interface PrunedCount {
+  application: string
+  count: number
+}
+
 export interface PruneService {
   status(): Promise<StatusView>
+  /** Finished prune removals by application. */
+  pruned(): Promise<PrunedCount[]>
+  /** Makes the active controller fetch the app set and all applications soon. It requests no sync. */
+  pushed(): Promise<void>
   /** By name. */
   applications(filter?: ApplicationFilter): Promise<ApplicationView[]>
   application(name: string): Promise<ApplicationView>

@@ -11,7 +11,7 @@ import type { GitCall, GitLimits } from '../git/run.ts'
 import { createSlots, type Slots } from './slots.ts'
 
 /** ms: an answer that was asked for this long ago is still the answer of now. */
-const togetherMs = 1000
+export const togetherMs = 1000
 const fetchesAtOnce = 16
 const rendersAtOnce = 8
 
@@ -19,6 +19,7 @@ export interface SourcesOptions {
   /** A folder of this process alone. */
   cache: string
   credentials: readonly CredentialLine[]
+  knownHostsFile?: string | undefined
   environment: GitCall['environment']
   monotonic(): number
   limits?: GitLimits
@@ -47,10 +48,11 @@ export const createSources = (options: SourcesOptions): Sources => {
   const repository = (url: string): Repository => {
     const known = repositories.get(url)
     if (known) return known
-    const { cache, credentials, environment } = options
+    const { cache, credentials, knownHostsFile, environment } = options
     const made = openRepository({
       url,
       cache,
+      knownHostsFile,
       environment,
       credential: credentialFor(url, credentials),
       limits: options.limits ?? defaultLimits,

@@ -1,6 +1,6 @@
 import type { Migration } from './migration.ts'
 
-/** Periodic checks of leased machines, and findings that an operator resolved or dismissed. */
+/** Periodic checks of leased machines, findings that an operator resolved or dismissed, and the count of push webhooks. */
 export const review: Migration = {
   number: 23,
   name: 'review',
@@ -12,5 +12,6 @@ export const review: Migration = {
     'alter table findings add column dismissed_at bigint',
     'alter table findings add column reviewed_by text',
     'alter table findings add column review_reason text',
+    'alter table app_sets add column pushes bigint not null default 0',
   ],
 }

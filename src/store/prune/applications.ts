@@ -70,6 +70,17 @@ export const voidControllerLocks = async (tx: Tx, owners: readonly string[]): Pr
 export const appSetRow = (session: Session, controllerId: string): Promise<AppSetRow | undefined> =>
   session.db.selectFrom('app_sets').selectAll().where('controller_id', '=', controllerId).executeTakeFirst()
 
+export const countPush = async (tx: Tx, controllerId: string): Promise<void> => {
+  await tx.db
+    .updateTable('app_sets')
+    .set((eb) => ({ pushes: eb('pushes', '+', 1) }))
+    .where('controller_id', '=', controllerId)
+    .execute()
+}
+
+export const pushesOf = async (session: Session, controllerId: string): Promise<number> =>
+  (await session.db.selectFrom('app_sets').select('pushes').where('controller_id', '=', controllerId).executeTakeFirst())?.pushes ?? 0
+
 /** Whether the transaction may write status: nobody can take the lock over until it has ended. */
 const held = async (tx: Tx, holding: Holding): Promise<boolean> => {
   const query = tx.db

@@ -47,6 +47,17 @@ export const pruneRemovalsBegun = async (session: Session, place: PrunePlace, si
   return Number((await query.select((select) => select.fn.countAll().as('n')).executeTakeFirstOrThrow()).n)
 }
 
+export const prunedByApplication = async (session: Session, controllerId: string): Promise<{ application: string; count: number }[]> => {
+  const rows = await session.db
+    .selectFrom('prune_removals')
+    .select(['application', (select) => select.fn.countAll().as('n')])
+    .where('controller_id', '=', controllerId)
+    .where('state', '=', 'gone')
+    .groupBy('application')
+    .execute()
+  return rows.map(({ application, n }) => ({ application, count: Number(n) }))
+}
+
 /** The newest 50, newest first. @param key a removal, an application, a release, or `swarm/CLUSTER/RELEASE` */
 export const pruneRemovalsNamed = async (session: Session, key: string): Promise<PruneRemoval[]> => {
   const [, clusterId, release = key] = /^swarm\/([^/]+)\/(.+)$/.exec(key) ?? []

@@ -33,6 +33,8 @@ export interface AppSetsTable {
   /** JSON: of the app set and the Swarms, as the holder saw them last; null: none has yet. */
   body: string | null
   updated_at: number | null
+  /** Any replica counts a push webhook here; the holder fetches when the count changes. */
+  pushes: Generated<number>
   lock_fence: Generated<number>
   lock_owner: string | null
   lock_until: number | null

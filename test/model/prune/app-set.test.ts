@@ -102,10 +102,15 @@ describe('the app set file', () => {
     expect(faults[0]).not.toMatch(/hunter22|bob/)
   })
 
-  it.each(['http://example.org/x', 'ext::sh -c id', 'file:///srv', 'git@host:x', '--upload-pack=x', 'https://example.org', '/srv/../etc'])(
-    'refuses the repository %s',
-    (url) => expect(repositoryProblem(url)).not.toBeNull(),
-  )
+  it.each([
+    'http://example.org/x',
+    'ext::sh -c id',
+    'file:///srv',
+    'git://host/x',
+    '--upload-pack=x',
+    'https://example.org',
+    '/srv/../etc',
+  ])('refuses the repository %s', (url) => expect(repositoryProblem(url)).not.toBeNull())
 
   it.each(['--upload-pack=id', 'a..b', 'a b', 'HEAD^', 'a@{1}', '/x', 'x.lock', 'a:b', ''])('refuses the revision "%s"', (revision) =>
     expect(revisionProblem(revision)).not.toBeNull(),
