@@ -1,10 +1,20 @@
 /** Sync, health and prune metrics for each Swarm application, from the status that the active controller recorded. */
 import { Counter, Gauge, Registry } from 'prom-client'
-import type { PrunedCount, StatusView } from '../prune/loop/service.ts'
+
+type Application = Record<'name' | 'sync' | 'health' | 'drift', string> & {
+  clusterId: string | null
+  failures: number
+  syncedAt: number | null
+}
+interface Sweep {
+  clusterId: string
+  gate: string
+  items: readonly { application: string | null; stage: string }[]
+}
 
 export interface ApplicationFacts {
-  status: StatusView
-  pruned: readonly PrunedCount[]
+  status: { applications: readonly Application[]; sweeps: readonly Sweep[] }
+  pruned: readonly { application: string; count: number }[]
 }
 
 export const applicationMetrics = ({ status: { applications, sweeps }, pruned }: ApplicationFacts): Registry => {

@@ -285,15 +285,10 @@ export interface ApplyAnswer {
  * Who may ask for what is the doors' business but for `apply`, whose actor is kept.
  * @throws LeaseholdError not_found (no such application), not_ready (its Swarm does not answer, or no app set was ever loaded)
  */
-export interface PrunedCount {
-  application: string
-  count: number
-}
-
 export interface PruneService {
   status(): Promise<StatusView>
   /** Finished prune removals by application. */
-  pruned(): Promise<PrunedCount[]>
+  pruned(): Promise<{ application: string; count: number }[]>
   /** Makes the active controller fetch the app set and all applications soon. It requests no sync. */
   pushed(): Promise<void>
   /** By name. */
