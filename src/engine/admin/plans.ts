@@ -150,7 +150,7 @@ const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string
   return [
     ...said(
       by.filter((one) => !isHold(one)),
-      'is currently blocked by',
+      'cannot start yet: blocked by',
     ),
     ...kept,
   ].join('; ')
