@@ -107,7 +107,7 @@ const defineReview = (findings: Command, cli: Cli, action: keyof typeof reviews)
     cli.show(flags, finding, () =>
       finding.review?.action === action
         ? `${done} finding ${finding.id} (${finding.code}). ${effect} No resource was deleted or protected.\n`
-        : `Finding ${finding.id} (${finding.code}) was already resolved.\n`,
+        : `Finding ${finding.id} (${finding.code}) was already resolved. If the problem recurred, "leasehold findings" lists it under a new ID.\n`,
     )
   })
 }

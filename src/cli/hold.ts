@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import type { HoldView } from '../model/wire/index.ts'
 import { isLeaseId } from '../model/ids.ts'
+import { keepClaims } from './support/claim-keeper.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
@@ -84,9 +85,11 @@ const defineAdd = (command: Command, cli: Cli): void => {
   )
   act(command, async (flags, target = '') => {
     if (!flags['reason']) throw usageError('--reason TEXT is required')
-    const { client, direct } = await cli.session(flags)
+    const session = await cli.session(flags)
+    const { client, direct } = session
     const targetType = typeOf(target, flags['type'])
-    const targetID = targetType === 'lease' && !isLeaseId(target) ? (await getLease(client, target)).id : target
+    const targetID =
+      targetType === 'lease' && !isLeaseId(target) ? (await getLease(client, target, keepClaims(cli, session).store)).id : target
     const body = { targetType, targetID, reason: flags['reason'], ...(flags['for'] === undefined ? {} : { durationSeconds: flags['for'] }) }
     const { hold } = (await client.call<{ hold: HoldView }>('POST', '/v1/holds', { body })).body
     if (direct) cli.warn(guardNotHeld)

@@ -40,7 +40,7 @@ export const decideHeartbeat = (
   idleTimeoutSeconds?: number | null,
 ): HeartbeatDecision => {
   if (removalOpen && isLive(lease.state)) return refused('cleanup_in_progress', 'its box is being deleted; create a new lease')
-  if (!isLive(lease.state)) return refused('lease_ended', `it is ${lease.state}; create a new lease`)
+  if (!isLive(lease.state)) return refused('lease_ended', `its state is ${lease.state}; create a new lease`)
   if (isExpired(lease.expiresAt, now))
     return refused('lease_expired', 'it has expired, and a heartbeat cannot renew it; create a new lease')
   const override = typeof idleTimeoutSeconds === 'number' && Number.isFinite(idleTimeoutSeconds) && idleTimeoutSeconds > 0

@@ -28,6 +28,12 @@ export const enrol = async (tx: Tx, project: string, backend: string, dueAt: num
   return (result.numInsertedOrUpdatedRows ?? 0n) > 0n
 }
 
+/** Backends that are backing off after a failure keep their time. */
+export const capSweepDelay = async (tx: Tx, provider: string, latest: number): Promise<void> => {
+  await sql`update cleanups set due_at = ${latest} where lock_owner is null and failures = 0 and due_at > ${latest} and exists (
+    select 1 from backends b where b.project = cleanups.project and b.name = cleanups.backend and b.provider = ${provider})`.execute(tx.db)
+}
+
 /** Those whose open findings name this hold are due at once. */
 export const wakeCleanupsOfHold = async (tx: Tx, holdId: string): Promise<void> => {
   await sql`update cleanups set due_at = ${tx.now} where lock_owner is null and due_at > ${tx.now} and exists (

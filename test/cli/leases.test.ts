@@ -398,3 +398,13 @@ describe('claims list', () => {
     })
   })
 })
+
+describe('the slug of a lease that has failed', () => {
+  it('is resolved through its claim by heartbeat and hold add', async () => {
+    const { id } = JSON.parse((await box.run(['warmup', '--slug', 'lost', '--json'])).out)
+    Object.assign(coordinator.leases.get(id), { state: 'failed', endedAt: '2030-01-01T00:00:00.000Z' })
+    expect((await box.run(['heartbeat', 'lost'])).err).toContain('the lease has ended')
+    await box.run(['hold', 'add', 'lost', '--reason', 'rescue the disk'])
+    expect(coordinator.calls('POST', /holds/)).toMatchObject([{ body: { targetType: 'lease', targetID: id } }])
+  })
+})

@@ -113,9 +113,10 @@ export const defineHeartbeat = (command: Command, cli: Cli): void => {
   alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds)
   withJson(withConnection(command))
   act(command, async (flags, identifier = '') => {
-    const { client } = await cli.session(flags)
+    const session = await cli.session(flags)
+    const { client } = session
     const idle = idleSeconds(flags)
-    const id = isLeaseId(identifier) ? identifier : (await getLease(client, identifier)).id
+    const id = isLeaseId(identifier) ? identifier : (await getLease(client, identifier, keepClaims(cli, session).store)).id
     const lease = await beat(client, id, {
       ...(idle === undefined ? {} : { idleTimeoutSeconds: idle }),
       ...(typeof flags['provider'] === 'string' ? { expectedProvider: flags['provider'] } : {}),

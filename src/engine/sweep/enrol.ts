@@ -1,7 +1,8 @@
 /** Backends are enrolled for sweeps by a periodic task rather than at their creation, so that those of older replicas are found too (orphans R28-R33). */
 import type { EngineContext } from '../context.ts'
 import { errorText } from '../../lib/redact.ts'
-import { enrol } from '../../store/cleanups.ts'
+import { nextDue } from '../../model/sweep/index.ts'
+import { capSweepDelay, enrol } from '../../store/cleanups.ts'
 
 const everyMs = 60_000
 const batch = 100
@@ -40,6 +41,13 @@ export const enrolMissing = async (context: EngineContext): Promise<number> => {
   })
 }
 
+/** A sweep that was scheduled under a longer interval must not outwait the current one. */
+const applyIntervals = (context: EngineContext): Promise<void> =>
+  context.store.write(async (tx) => {
+    for (const name of context.providers.keys())
+      await capSweepDelay(tx, name, nextDue(tx.now, context.sweepSettings(name).intervalMs.value, 0, 1))
+  })
+
 export interface Enrolment {
   /** Resolves when those that are missing now are enrolled, or the log says why not. */
   start(): Promise<void>
@@ -56,6 +64,7 @@ export const createEnrolment = (context: EngineContext): Enrolment => {
   return {
     async start() {
       timer = setInterval(() => void run(), everyMs)
+      await applyIntervals(context)
       await run()
     },
     stop: () => clearInterval(timer),
