@@ -1,5 +1,6 @@
 /** A plan beyond the limits must not get through one removal at a time (I8; cases prune 3, C7). */
 import { describe, expect, it } from 'vitest'
+import { defaultLimits } from '../../../src/model/sweep/limits.ts'
 import { pruneWorld } from '../../support/prune-sweeps.ts'
 import { compose, filesOf, releaseFile } from '../../support/prune-world.ts'
 
@@ -43,5 +44,37 @@ describe('what one sweep found', { timeout: 120_000 }, () => {
     w.declare()
     await w.pass(2, 100_000)
     expect([w.replicas('a_app'), w.replicas('shop_app')]).toEqual([0, 2])
+  })
+})
+
+describe('a departed application with three releases', { timeout: 120_000 }, () => {
+  const files = {
+    'big.releases.yaml': releaseFile({ big1: {}, big2: {}, big3: {} }),
+    'big1.yml': compose(),
+    'big2.yml': compose(),
+    'big3.yml': JSON.stringify({ services: { app: { image: 'app:1', volumes: ['data:/data'] } }, volumes: { data: {} } }),
+  }
+  const apps = [{ name: 'big' }, { name: 'shop' }]
+
+  it('counts as one against the share limit', async () => {
+    const w = await pruneWorld({ apps, files, pruning: { limits: { ...defaultLimits, perSweep: 3 } } })
+    w.declare({ name: 'shop' })
+    await w.pass()
+    expect((await w.sweep()).plan).toBeNull()
+    await w.pass(5)
+    expect([w.names('big'), w.replicas('shop_app')]).toEqual([[], 2])
+  })
+
+  it.each([
+    ['it exceeds the limit per sweep', { limits: { ...defaultLimits, perSweep: 2 } }, [{ name: 'shop' }]],
+    ['it exceeds the limit per day', { limits: { ...defaultLimits, perDay: 2 } }, [{ name: 'shop' }]],
+    ['a volume would be deleted', { pruneVolumes: true }, [{ name: 'shop' }]],
+    ['another application departs with it', { limits: { ...defaultLimits, sharePercent: 40 } }, []],
+  ])('needs approval if %s', async (_when, pruning, staying) => {
+    const w = await pruneWorld({ apps, files, pruning })
+    w.declare(...staying)
+    await w.pass(3)
+    expect((await w.sweep()).plan).not.toBeNull()
+    expect(['big1_app', 'big2_app', 'big3_app'].map((name) => w.replicas(name))).toEqual([1, 1, 1])
   })
 })

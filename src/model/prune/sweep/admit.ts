@@ -1,5 +1,6 @@
 /** Which units begin now, and which wait for a person: by the quarantine, limits, canaries and approvals that all sweeps share (I8; cases C6, C7). */
 import {
+  allowedPerSweep,
   canariesOf,
   canaryKey,
   isAsShown,
@@ -69,7 +70,23 @@ const canariesAfter = ({ past, graceMs, now }: AdmitInput): PlanContext['canarie
 
 const isReady = (one: Watched): boolean => one.unit.waitsFor === null
 
-/** A plan that will need a person is shown at once, and may be approved during the quarantine; nothing begins before that has passed. */
+/**
+ * A single departed application counts as one against the share limit, unless it has too many releases or loses a volume.
+ * Several departures at once may be a bad merge, so each of their releases counts.
+ */
+const shareCount = (plan: readonly Watched[], { watched, limits }: AdmitInput): number => {
+  const departed = plan.filter(({ unit }) => unit.rule === 'departed')
+  const applications = new Set(departed.map(({ unit }) => unit.application))
+  const releases = watched.filter(({ unit }) => applications.has(unit.application))
+  const asOne = applications.size === 1 && releases.length <= limits.perSweep && releases.every(({ unit }) => unit.volumeNames.length === 0)
+  return asOne ? plan.length - departed.length + 1 : plan.length
+}
+
+/** Lifts the share limit for a plan that is within it. The limits per sweep and per day always count releases. */
+const limitsFor = (plan: readonly Watched[], input: AdmitInput): LimitPolicy =>
+  shareCount(plan, input) <= allowedPerSweep(input.oursInScope, input.limits) ? { ...input.limits, sharePercent: 100 } : input.limits
+
+/** A plan that needs approval is shown at once and can be approved during the quarantine. No removal starts before the quarantine ends. */
 export const admit = (input: AdmitInput): Admitted => {
   const { watched, approved, limits, graceMs, now } = input
   const context = { ...input, canaries: canariesAfter(input) }
@@ -86,12 +103,12 @@ export const admit = (input: AdmitInput): Admitted => {
   const due = free.filter(isDue)
   const earliest = Math.min(...free.map((one) => one.quarantine.firstSeenAt))
   const first = due.length > 0 ? due : free.filter((one) => one.quarantine.firstSeenAt === earliest)
-  // What was found together counts together, due or not: else a bad merge would get through one by one, as its applications take their turns.
+  // Units found together count together, due or not. Otherwise a bad merge could pass the limits one application at a time.
   const found = new Set(first.map((one) => one.foundAt))
   const next = limited.filter((one) => found.has(one.foundAt))
-  const decision = planRemovals(next, { ...context, begunInLastDay: input.begunInLastDay + begin.length }, limits)
+  const decision = planRemovals(next, { ...context, begunInLastDay: input.begunInLastDay + begin.length }, limitsFor(next, input))
   if (decision.kind === 'begin') {
-    // The canary says how many of each rule begin; which ones is a matter of waves, not of names (prune R43).
+    // The canary sets how many units of each rule start, and wave order picks them.
     const room = Map.groupBy(decision.entries, canaryKey)
     for (const one of due) if (room.get(canaryKey(one))?.pop() !== undefined) begin.push({ one, plan: decision.id, by: 'limits' })
   }
