@@ -21,6 +21,8 @@ export interface EngineCall {
   path: string
   query?: Record<string, string | number | boolean | undefined>
   body?: unknown
+  /** Sent as `X-Registry-Auth`. */
+  registryAuth?: string | undefined
   signal: AbortSignal
   /** ms until an answer counts as not coming; default 25 s. */
   limitMs?: number
@@ -101,12 +103,13 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
   let negotiated: Promise<string> | null = null
 
   const send = (
-    { method, body }: Pick<EngineCall, 'method' | 'body'>,
+    call: Pick<EngineCall, 'method' | 'body' | 'registryAuth'>,
     path: string,
     signal: AbortSignal,
     upgrade: boolean,
   ): Promise<{ answer: IncomingMessage; socket: Duplex | null }> =>
     new Promise((resolve, reject) => {
+      const { method, body, registryAuth } = call
       const text = body === undefined ? null : JSON.stringify(body)
       const options: RequestOptions = {
         method,
@@ -115,6 +118,7 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
         headers: {
           Host: 'docker',
           ...(text === null ? {} : { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(text) }),
+          ...(registryAuth === undefined ? {} : { 'X-Registry-Auth': registryAuth }),
           ...(upgrade ? { Connection: 'Upgrade', Upgrade: 'tcp' } : {}),
         },
         ...(upgrade ? { createConnection: () => connectEngine(address) } : { agent }),
@@ -127,8 +131,8 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
       })
       request.on('error', (error: NodeJS.ErrnoException) => {
         const again = method === 'GET' && request.reusedSocket && error.code === 'ECONNRESET' && !signal.aborted
-        // An idle connection of an Engine that was restarted meanwhile.
-        if (again) send({ method, body }, path, signal, upgrade).then(resolve, reject)
+        // The Engine may have restarted while this connection was idle.
+        if (again) send(call, path, signal, upgrade).then(resolve, reject)
         else reject(error)
       })
       request.end(text ?? undefined)

@@ -4,7 +4,7 @@
  */
 import { valueAt, type Document, type Path } from './document.ts'
 import type { Fault } from './fault.ts'
-import { applicationName, swarmName } from './names.ts'
+import { applicationName, nameProblem, swarmName } from './names.ts'
 import { blame, duration, flag, listAt, mapping, oneOf, readerOf, text, texts, whole, type Reader } from './reader.ts'
 import { joinPath } from './repository-path.ts'
 import { readSource, type Source } from './source.ts'
@@ -38,6 +38,8 @@ export interface Application {
   source: Source
   /** Where it goes, as the settings call that Swarm; `''`: the one that is meant where none is named. Keys are never made of it (prune R76). */
   swarm: string
+  /** A secret in the format of Docker's config file. Absent when unset, so that existing applications keep their spec hash. */
+  registryAuth?: string
   allow: Allow
   syncPolicy: SyncPolicy
   driftDetection: 'manifest' | 'live'
@@ -79,8 +81,8 @@ export const readAppSet = (document: Document): AppSetResult => {
 
 const readApplication = (reader: Reader, index: number): Application | null => {
   const path = ['applications', index]
-  const keys = ['name', 'allow', 'source', 'destination', 'syncPolicy', 'driftDetection']
-  const found = mapping(reader, path, keys, { registryAuth: notYet, self: notYet })
+  const keys = ['name', 'allow', 'registryAuth', 'source', 'destination', 'syncPolicy', 'driftDetection']
+  const found = mapping(reader, path, keys, { self: notYet })
   if (!found) return null
   const name = text(reader, [...path, 'name'], 'Give the application a name')
   if (name !== undefined && (!applicationName.test(name) || name.length > longestName)) {
@@ -89,10 +91,11 @@ const readApplication = (reader: Reader, index: number): Application | null => {
   }
   const source = readSource(reader, [...path, 'source'])
   const swarm = readDestination(reader, index)
+  const registryAuth = readRegistryAuth(reader, index)
   const allow = readAllow(reader, index)
   const syncPolicy = readPolicy(reader, index)
   const driftDetection = oneOf(reader, [...path, 'driftDetection'], ['manifest', 'live'], 'manifest')
-  return name === undefined || source === null ? null : { name, source, swarm, allow, syncPolicy, driftDetection }
+  return name === undefined || source === null ? null : { name, source, swarm, ...registryAuth, allow, syncPolicy, driftDetection }
 }
 
 /** Whether there is a mapping; missing and null are none, and no fault. */
@@ -108,6 +111,16 @@ const readDestination = (reader: Reader, index: number): string => {
   if (swarm !== '' && !swarmName.test(swarm))
     blame(reader, [...path, 'swarm'], `"${swarm}" is not a valid Swarm name`, 'Use a Swarm name from the settings, or omit the key')
   return swarm
+}
+
+/** The name becomes a file name, so it must not contain a path. */
+const readRegistryAuth = (reader: Reader, index: number): Pick<Application, 'registryAuth'> => {
+  const path = ['applications', index, 'registryAuth']
+  const registryAuth = text(reader, path)
+  if (registryAuth === undefined) return {}
+  if (nameProblem('secret', registryAuth) !== null)
+    blame(reader, path, 'not a valid secret name', 'Use the name of a secret that is mounted in the controller')
+  return { registryAuth }
 }
 
 const readAllow = (reader: Reader, index: number): Allow => {

@@ -81,6 +81,8 @@ export interface SyncQuestion {
   unread: boolean
   /** Something that was deployed is gone or changed, and could be put right: not what the Swarm rolled back, nor what is only too much. */
   repairable: boolean
+  /** A service is broken in a way that a manual apply may repair. */
+  broken?: boolean
   /** Drift is put right without being asked (`driftDetection: live`). */
   converges: boolean
   /** Why nothing of it may be written. */
@@ -99,14 +101,14 @@ export type SyncDecision =
   | { kind: 'apply' }
 
 /**
- * Whether a pass writes (prune 2.4): what is unknown never leads to a write, and what was approved is the plan as it is, or nothing is done. Whether something
- * drifted is not known of a deploy that was begun and not finished either: that one is gone on with, because git and the records differ.
+ * Whether a reconciliation writes. Unknown state never causes a write, and an approval covers only the current plan. An unfinished deploy has
+ * unknown drift, but it resumes because git and the records differ.
  */
 export const decideSync = (ask: SyncQuestion): SyncDecision => {
   if (ask.requested !== null && ask.requested.approve !== null && ask.requested.approve !== ask.hash) return { kind: 'changed' }
   if (ask.sync === 'unknown' || ask.unread) return { kind: 'unknown' }
   const drifted = ask.drift === 'detected' && ask.repairable
-  const wanted = ask.sync === 'out-of-sync' || (drifted && (ask.converges || ask.requested !== null))
+  const wanted = ask.sync === 'out-of-sync' || (drifted && ask.converges) || (ask.requested !== null && (drifted || ask.broken === true))
   if (ask.refusals.length > 0 && (wanted || ask.requested !== null)) return { kind: 'refused', why: ask.refusals }
   if (!wanted) return { kind: 'nothing' }
   if (!ask.automated && ask.requested === null) return { kind: 'wait-for-person' }

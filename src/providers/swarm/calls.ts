@@ -1,5 +1,6 @@
 /** The one thing that is needed of an Engine's client, and how its failures are told apart. */
 import { redact } from '../../lib/redact.ts'
+import type { CallContext } from '../contract.ts'
 
 export interface EngineRequest {
   method: 'GET' | 'POST' | 'DELETE'
@@ -7,8 +8,13 @@ export interface EngineRequest {
   path: string
   query?: Record<string, string | number | boolean | undefined>
   body?: unknown
+  /** Sent as `X-Registry-Auth`. */
+  registryAuth?: string | undefined
   signal: AbortSignal
 }
+
+/** For calls that may need registry credentials. */
+export type RegistryContext = CallContext & Pick<EngineRequest, 'registryAuth'>
 
 /** Throws what has a `status` and an `answer` where the Engine said no, and anything else where it said nothing. */
 export interface EngineCalls {

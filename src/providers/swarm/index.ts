@@ -4,7 +4,7 @@
  */
 import { redact } from '../../lib/redact.ts'
 import type { CallContext } from '../contract.ts'
-import { type EngineCalls, failureOf } from './calls.ts'
+import { type EngineCalls, type RegistryContext, failureOf } from './calls.ts'
 import { type ChangingObjects, type Labels, type Objects, type SwarmObject, objectsOf, segment } from './objects.ts'
 import type { InfoOutcome, InspectOutcome, ListOutcome } from './outcomes.ts'
 
@@ -63,6 +63,8 @@ export interface UpdateStatus {
 export interface SwarmService extends SwarmObject<NamedSpec> {
   /** Null: it was never updated, or its last update needed none. */
   update: UpdateStatus | null
+  /** The spec that a rollback restores; null if there is none. */
+  previous: Record<string, unknown> | null
 }
 
 export interface Swarm {
@@ -77,6 +79,8 @@ export interface Swarm {
   tasks(wanted: { service?: string; label?: { key: string; value: string } }, context: CallContext): Promise<ListOutcome<SwarmTask>>
   /** What a task printed, with the Engine's frame headers between its lines. */
   taskLog(id: string, context: CallContext): Promise<InspectOutcome<string>>
+  /** Has the manager ask the image's registry for its digest. */
+  imageDigest(image: string, context: RegistryContext): Promise<Exclude<InspectOutcome<string>, { kind: 'absent' }>>
   /** The manager's own Engine, for what belongs to its node. */
   engine: EngineCalls
 }
@@ -133,7 +137,8 @@ const nodeOf = (value: unknown): SwarmNode => {
 const serviceOf = (value: unknown): SwarmService => {
   const { State: state, Message: message } = rawOf(rawOf(value)['UpdateStatus'])
   const update = typeof state === 'string' && state !== '' ? { State: state, Message: text(message) } : null
-  return { ...withSpec<NamedSpec>(value), update }
+  const previous = rawOf(value)['PreviousSpec'] ?? null
+  return { ...withSpec<NamedSpec>(value), update, previous: previous === null ? null : rawOf(previous) }
 }
 
 const taskOf = (value: unknown): SwarmTask => {
@@ -206,6 +211,17 @@ export const createSwarm = (engine: EngineCalls): Swarm => {
       try {
         const { body } = await engine.call({ method: 'GET', path: `/tasks/${segment(id)}/logs`, query: { stdout: true }, signal })
         return { kind: 'present', object: text(body) }
+      } catch (error) {
+        return { kind: 'unknown', error: failureOf(error).text }
+      }
+    },
+    async imageDigest(image, { signal, registryAuth }) {
+      try {
+        const path = `/distribution/${image.split('/').map(segment).join('/')}/json`
+        const { body } = await engine.call({ method: 'GET', path, registryAuth, signal })
+        const digest = text(rawOf(rawOf(body)['Descriptor'])['digest'])
+        if (/^sha256:[a-f0-9]{64}$/.test(digest)) return { kind: 'present', object: digest }
+        return { kind: 'unknown', error: 'the Docker Engine returned no SHA-256 digest' }
       } catch (error) {
         return { kind: 'unknown', error: failureOf(error).text }
       }

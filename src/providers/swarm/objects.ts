@@ -1,6 +1,7 @@
 /** One kind of object of a Swarm: listed, read, made, changed and removed, always by its id where it has one. */
+import { redact } from '../../lib/redact.ts'
 import type { CallContext } from '../contract.ts'
-import { type EngineCalls, failureOf, saysAbsent, saysDraining, saysInUse, saysStale, saysTaken } from './calls.ts'
+import { type EngineCalls, type RegistryContext, failureOf, saysAbsent, saysDraining, saysInUse, saysStale, saysTaken } from './calls.ts'
 import type { CreateOutcome, InspectOutcome, ListOutcome, RemoveOutcome, UpdateOutcome } from './outcomes.ts'
 
 export type Labels = Readonly<Record<string, string>>
@@ -29,13 +30,13 @@ export interface Objects<Spec, Shown = SwarmObject<Spec>> {
   list(wanted: Wanted, context: CallContext): Promise<ListOutcome<Shown>>
   /** By id, or by a name that is exact. */
   inspect(id: string, context: CallContext): Promise<InspectOutcome<Shown>>
-  create(spec: Spec, context: CallContext): Promise<CreateOutcome>
+  create(spec: Spec, context: RegistryContext): Promise<CreateOutcome>
   remove(id: string, context: CallContext): Promise<RemoveOutcome>
 }
 
 /** Kinds that can be changed: only as the version that was read (docker facts 3.5). */
 export interface ChangingObjects<Spec, Shown = SwarmObject<Spec>> extends Objects<Spec, Shown> {
-  update(id: string, version: number, spec: Spec, context: CallContext): Promise<UpdateOutcome>
+  update(id: string, version: number, spec: Spec, context: RegistryContext): Promise<UpdateOutcome>
 }
 
 export interface KindOptions<Shown> {
@@ -59,6 +60,12 @@ export const filtersOf = ({ label, name }: Wanted): string | undefined => {
     ...(name !== undefined && { name: [name] }),
   })
 }
+
+/** Services return `Warnings`, networks a single `Warning`. */
+const warningsIn = (body: Record<string, unknown> | null): string[] =>
+  [body?.['Warnings'], body?.['Warning']]
+    .flat()
+    .flatMap((one) => (typeof one === 'string' && one !== '' ? [redact(one).replaceAll(/\s+/g, ' ').trim()] : []))
 
 export const objectsOf = <Spec, Shown = SwarmObject<Spec>>(
   engine: EngineCalls,
@@ -86,16 +93,19 @@ export const objectsOf = <Spec, Shown = SwarmObject<Spec>>(
         return saysAbsent(failure) ? { kind: 'absent' } : { kind: 'unknown', error: failure.text }
       }
     },
-    async create(spec, { signal }) {
+    async create(spec, { signal, registryAuth }) {
       try {
         const { body } = await engine.call<Record<string, unknown>>({
           method: 'POST',
           path: `${path}${options.createPath}`,
           body: spec,
+          registryAuth,
           signal,
         })
         const id = body['ID'] ?? body['Id'] ?? body['Name']
-        return typeof id === 'string' ? { kind: 'created', id } : { kind: 'uncertain', error: 'the Docker Engine returned no id' }
+        return typeof id === 'string'
+          ? { kind: 'created', id, warnings: warningsIn(body) }
+          : { kind: 'uncertain', error: 'the Docker Engine returned no id' }
       } catch (error) {
         const failure = failureOf(error)
         if (saysTaken(failure)) return { kind: 'taken', why: failure.text }
@@ -104,10 +114,17 @@ export const objectsOf = <Spec, Shown = SwarmObject<Spec>>(
           : { kind: 'uncertain', error: failure.text }
       }
     },
-    async update(id, version, spec, { signal }) {
+    async update(id, version, spec, { signal, registryAuth }) {
       try {
-        await engine.call({ method: 'POST', path: `${path}/${segment(id)}/update`, query: { version }, body: spec, signal })
-        return { kind: 'updated' }
+        const { body } = await engine.call<Record<string, unknown> | null>({
+          method: 'POST',
+          path: `${path}/${segment(id)}/update`,
+          query: { version },
+          body: spec,
+          registryAuth,
+          signal,
+        })
+        return { kind: 'updated', warnings: warningsIn(body) }
       } catch (error) {
         const failure = failureOf(error)
         if (saysStale(failure)) return { kind: 'stale' }

@@ -9,7 +9,7 @@ export type InspectOutcome<T> =
   | { kind: 'absent' }
   | { kind: 'unknown'; error: string }
 export type CreateOutcome =
-  | { kind: 'created'; id: string }
+  | { kind: 'created'; id: string; warnings: string[] }
   /** Something has the name already, perhaps in another case. */
   | { kind: 'taken'; why: string }
   /** Nothing was made, by the Engine's word. */
@@ -17,7 +17,7 @@ export type CreateOutcome =
   /** It may or may not be there. */
   | { kind: 'uncertain'; error: string }
 export type UpdateOutcome =
-  | { kind: 'updated' }
+  | { kind: 'updated'; warnings: string[] }
   /** It is not any more as it was read: nothing was done. */
   | { kind: 'stale' }
   | { kind: 'absent' }

@@ -3,12 +3,15 @@
  * nothing that is not ours is changed, and every refusal comes before the first change (prune 2.3, 2.4).
  */
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
+import { withRepairs, type Repairs } from '../../model/prune/repair.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { deployRecorded } from '../records/deploy.ts'
 import { confirmSwarm, type RecordsContext, type WriteFailure } from '../records/write.ts'
 import { plannedClaims } from './claims.ts'
+import { createImages, type Images } from './images.ts'
+import type { Logins } from './logins.ts'
 import { observe, presentIn, recordsIn } from './observe.ts'
-import { goneClaims, isRecorded, situationOf } from './situation.ts'
+import { goneClaims, isRecorded, situationOf, type Situation } from './situation.ts'
 import { whyRefused } from './why-refused.ts'
 import { isWriting, writeObjects, type ReleaseNotes } from './write-objects.ts'
 
@@ -22,8 +25,10 @@ export interface ApplyInput {
   objects: ReleaseObjects
   /** Revisions kept; 0: all. */
   historyMax: number
-  /** What to do where the declared is on record already and the Swarm has something else: put it right, or leave it. */
-  drift: 'converge' | 'leave'
+  /** What to do when the Swarm differs from a declaration that is already recorded. `repair` converges and also redeploys broken services. */
+  drift: 'repair' | 'converge' | 'leave'
+  /** Registry credentials. If absent, no registry is consulted and tags are not resolved. */
+  logins?: Logins | undefined
   /** Only exactly this plan, by its hash; null: whatever the fresh plan says. */
   approved: string | null
 }
@@ -42,7 +47,18 @@ export type ReleaseOutcome =
 
 const leaseLost = { kind: 'lost', why: 'the controller lease on the Swarm was lost' } as const
 
-/** One at a time per (Swarm, release). Asks `context.stands()` before every write. */
+/**
+ * Only a manual apply overrides a rollback or retries a pull. A pull is retried only if the image now resolves, because every update
+ * overwrites the spec that a rollback would restore.
+ */
+const chooseRepairs = async ({ repairs }: Situation, { drift, objects }: ApplyInput, images: Images): Promise<Repairs> => {
+  const chosen = new Map([...repairs].filter(([, repair]) => drift === 'repair' || repair === 'reference'))
+  for (const { Name: name, TaskTemplate: task } of objects.services)
+    if (chosen.get(name) === 'pull' && (await images.pin(task.ContainerSpec.Image)) === null) chosen.delete(name)
+  return chosen
+}
+
+/** Must not run concurrently for one release on one Swarm. Checks `context.stands()` before every write. */
 export const applyRelease = async (context: RecordsContext, input: ApplyInput): Promise<ReleaseOutcome> => {
   if (!context.stands()) return leaseLost
   const observation = await observe(context.swarm, context.signal)
@@ -56,15 +72,24 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
   if (input.approved !== null && input.approved !== situation.hash) return { kind: 'changed', hash: situation.hash }
   const why = whyRefused(situation, asked)
   if (why.length > 0) return { kind: 'refused', why }
-  const { plan } = situation
+  const notes: string[] = []
+  const images = createImages(context, input.logins, notes)
+  const repairs = await chooseRepairs(situation, input, images)
+  const plan = withRepairs(situation.diff, repairs)
   const told: ReleaseNotes = {
     wrote: [],
     rolledBack: plan.entries.filter((one) => one.action === 'rolled-back').map((one) => one.name),
-    notes: [],
+    notes,
   }
-  // What drifted is left unless it is asked for: then only the records are brought to their end.
+  // Drift is left alone unless requested; then only the records are completed.
   const recorded = isRecorded(situation)
-  const writing = recorded === 'no' || input.drift === 'converge'
+  const writing = recorded === 'no' || input.drift !== 'leave'
+  const written = new Set(plan.entries.filter((one) => writing && one.kind === 'service' && isWriting(one)).map((one) => one.name))
+  const needLogin = input.objects.services.filter(
+    ({ Name: name }) => written.has(name) || (input.drift === 'repair' && situation.repairs.has(name)),
+  )
+  const problems = await images.problems(needLogin.map((one) => one.TaskTemplate.ContainerSpec.Image))
+  if (problems.length > 0) return { kind: 'refused', why: problems }
   const again = recorded === 'without-ids' || (writing && plan.entries.some(isWriting))
   let lost = false
   const deployed = await deployRecorded(context, {
@@ -83,7 +108,8 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
       const applied = await writeObjects({
         context,
         uid,
-        situation,
+        situation: { ...situation, plan, repairs },
+        images,
         objects: input.objects,
         writing,
         exactly: input.approved !== null,

@@ -8,6 +8,7 @@ import type { JsonMap } from '../../model/prune/document.ts'
 import { currentOf, newestOf } from '../../model/prune/history.ts'
 import { manifestText, readManifest, sameService, type Manifest } from '../../model/prune/manifest.ts'
 import { ownerId } from '../../model/prune/owner.ts'
+import { repairsOf, withRepairs, type Repairs } from '../../model/prune/repair.ts'
 import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { sha256 } from '../../lib/sha256.ts'
@@ -41,7 +42,11 @@ export interface Situation {
   /** Whether the digests of the newest revision were made with our key. */
   sameKey: boolean
   observed: Observed
+  /** As shown and approved. It omits `pull` repairs, because only the registry can tell whether they would help. */
   plan: ReleasePlan
+  /** The plan without any repair. */
+  diff: ReleasePlan
+  repairs: Repairs
   hash: string
   /** Whether a service was pushed already with exactly what is wanted of it. */
   wasPushed: OnRecord['wasPushed']
@@ -93,11 +98,13 @@ export const situationOf = (observation: Observation, input: PlanInput): Situati
     secretDigest: (name) => recorded?.secrets.get(name),
     wasPushed: (service, seen) =>
       sameService(recorded?.services.get(service) as JsonMap, wanted?.services.get(service) as JsonMap, sameKey) &&
-      // An intent alone does not say that the push came to it: what happened to the service since it was written does.
+      // An intent does not prove that the service was updated, but a service version newer than the intent does.
       (newest?.state === 'committed' || (seen.Version?.Index ?? 0) > (newest?.version ?? Infinity)),
     networkName: observation.releases.networkName,
   }
-  const plan = planRelease(stamped, observed, uid, facts)
+  const diff = planRelease(stamped, observed, uid, facts)
+  const repairs = repairsOf(diff, observation.objects, observation.releases.tasksOf)
+  const plan = withRepairs(diff, new Map([...repairs].filter(([, repair]) => repair !== 'pull')))
   const hash = planHash({ clusterId: input.clusterId, owner, uid, manifestHash: sha256(manifest), plan })
   return {
     owner,
@@ -109,6 +116,8 @@ export const situationOf = (observation: Observation, input: PlanInput): Situati
     sameKey,
     observed,
     plan,
+    diff,
+    repairs,
     hash,
     wasPushed: facts.wasPushed,
     networkName: observation.releases.networkName,

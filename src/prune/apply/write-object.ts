@@ -5,10 +5,21 @@
 import { serviceChanges, wasRolledBack } from '../../model/prune/diff/compare.ts'
 import type { ListedKind, PlanEntry } from '../../model/prune/diff/plan.ts'
 import type { SeenObject } from '../../model/prune/diff/observed.ts'
-import { isMap, type JsonMap } from '../../model/prune/document.ts'
+import { valueAt, type JsonMap } from '../../model/prune/document.ts'
+import type { Repair } from '../../model/prune/repair.ts'
 import { claimId, claimLabel, contentLabel, uidLabel } from '../../model/prune/swarm/stamp.ts'
-import type { CreateOutcome, FileSpec, Labels, NamedSpec, Swarm, SwarmService, UpdateOutcome } from '../../providers/swarm/index.ts'
+import type {
+  CreateOutcome,
+  FileSpec,
+  Labels,
+  NamedSpec,
+  RegistryContext,
+  Swarm,
+  SwarmService,
+  UpdateOutcome,
+} from '../../providers/swarm/index.ts'
 import type { RecordsContext } from '../records/write.ts'
+import type { Images } from './images.ts'
 import { seenObject, seenService } from './observe.ts'
 
 /** `lost`: the lease of the controller, and nothing was written. */
@@ -27,6 +38,8 @@ export interface Target {
 
 const failed = (error: string): ObjectOutcome => ({ kind: 'failed', error })
 const done = (id: string, did: 'created' | 'updated' | null, notes: string[] = []): ObjectOutcome => ({ kind: 'done', id, did, notes })
+
+const warned = ({ kind, name }: Target, warnings: readonly string[]): string[] => warnings.map((one) => `warning: ${kind} ${name}: ${one}`)
 
 const places = { service: 'services', network: 'networks', config: 'configs', secret: 'secrets' } as const
 
@@ -60,17 +73,17 @@ const inspect = async (swarm: Swarm, kind: ListedKind, which: string, signal: Ab
   }
 }
 
-const create = (swarm: Swarm, kind: ListedKind, spec: NamedSpec | FileSpec, signal: AbortSignal): Promise<CreateOutcome> =>
+const create = (swarm: Swarm, kind: ListedKind, spec: NamedSpec | FileSpec, context: RegistryContext): Promise<CreateOutcome> =>
   kind === 'config' || kind === 'secret'
-    ? swarm[places[kind]].create(spec as FileSpec, { signal })
-    : swarm[places[kind]].create(spec as NamedSpec, { signal })
+    ? swarm[places[kind]].create(spec as FileSpec, context)
+    : swarm[places[kind]].create(spec as NamedSpec, context)
 
-/** What an earlier run of this very deploy made, and of which the answer was lost, counts as made. */
-export const makeObject = async (target: Target, spec: NamedSpec | FileSpec): Promise<ObjectOutcome> => {
+/** An object that an earlier run of this deploy created counts as created, even if the response was lost. */
+export const makeObject = async (target: Target, spec: NamedSpec | FileSpec, registryAuth?: string): Promise<ObjectOutcome> => {
   const { context, kind, name } = target
   if (!context.stands()) return { kind: 'lost' }
-  const made = await create(context.swarm, kind, spec, context.signal)
-  if (made.kind === 'created') return done(made.id, 'created')
+  const made = await create(context.swarm, kind, spec, { signal: context.signal, registryAuth })
+  if (made.kind === 'created') return done(made.id, 'created', warned(target, made.warnings))
   if (made.kind === 'rejected') return failed(`Swarm rejected ${kind} ${name}: ${made.why}`)
   const there = await lookUp(target)
   if (there?.kind === 'ours') return done(there.seen.ID, 'created')
@@ -119,6 +132,9 @@ const updateText = (outcome: UpdateOutcome): string => {
 export interface ServiceUpdate {
   /** With the ids of what it uses. */
   spec: NamedSpec
+  images: Images
+  /** If set, the service is updated even if its spec matches or was rolled back. */
+  repair: Repair | undefined
   networkName: (id: string) => string
   wasPushed: (seen: SeenObject) => boolean
   /** How often it is read again where somebody else was faster (prune 2.4); 0 where exactly one plan was approved. */
@@ -126,13 +142,14 @@ export interface ServiceUpdate {
 }
 
 /**
- * By the version that the plan saw. Where somebody else changed it meanwhile it is read again and judged anew, and that is told; where the Swarm rolled it
- * back meanwhile, it is left.
+ * Updates the version that the plan saw. After a concurrent change the service is compared again and a note says so. A service that Swarm
+ * rolled back in the meantime is left alone.
  */
 export const updateService = async (target: Target, entry: PlanEntry, update: ServiceUpdate): Promise<ObjectOutcome> => {
   const { context, name, uid } = target
   const id = entry.id ?? ''
   const notes: string[] = []
+  const matches = (seen: SeenObject): boolean => serviceChanges(seen.Spec, update.spec as JsonMap, update.networkName).length === 0
   let version = entry.version
   for (let left = update.tries; ; left--) {
     const now = await context.swarm.services.inspect(id, context)
@@ -146,35 +163,28 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
       notes.push(`service ${name} was modified concurrently during the update and was read again`)
       version = current
     }
-    if (serviceChanges(seen.Spec, update.spec as JsonMap, update.networkName).length === 0) return done(id, null, notes)
-    if (wasRolledBack(seen) && update.wasPushed(seen)) return { kind: 'rolled-back', id, notes }
+    if (update.repair === undefined) {
+      if (matches(seen)) return done(id, null, notes)
+      if (wasRolledBack(seen) && update.wasPushed(seen)) return { kind: 'rolled-back', id, notes }
+    }
+    const { spec, registryAuth } = await update.images.request(update.spec, { spec: seen.Spec, refresh: update.repair === 'pull' })
     if (!context.stands()) return { kind: 'lost' }
-    const outcome = await context.swarm.services.update(id, version ?? 0, kept(update.spec, seen.Spec), context)
-    if (outcome.kind === 'updated') return done(id, 'updated', notes)
+    const outcome = await context.swarm.services.update(id, version ?? 0, withForceUpdate(spec, seen.Spec), {
+      signal: context.signal,
+      registryAuth,
+    })
+    if (outcome.kind === 'updated') return done(id, 'updated', [...notes, ...warned(target, outcome.warnings)])
     if (outcome.kind === 'uncertain') {
       const after = await context.swarm.services.inspect(id, context)
-      const took =
-        after.kind === 'present' && serviceChanges(seenService(after.object).Spec, update.spec as JsonMap, update.networkName).length === 0
+      const took = after.kind === 'present' && after.object.version !== version && matches(seenService(after.object))
       return took ? done(id, 'updated', notes) : failed(`cannot tell whether service ${name} was updated: ${outcome.error}`)
     }
     if (outcome.kind !== 'stale' || left <= 0) return failed(`failed to update service ${name}: ${updateText(outcome)}`)
   }
 }
 
-const mapOf = (value: unknown): JsonMap => (isMap(value as JsonMap) ? (value as JsonMap) : {})
-
-/** What restarts tasks and says nothing: the count of forced updates, and the digest of the image that was asked for. */
-const kept = (spec: NamedSpec, seen: JsonMap): NamedSpec => {
-  const [task, had] = [mapOf(spec['TaskTemplate']), mapOf(seen['TaskTemplate'])]
-  const [container, was] = [mapOf(task['ContainerSpec']), mapOf(had['ContainerSpec'])]
-  const [image, digested] = [container['Image'], was['Image']]
-  const same = typeof image === 'string' && typeof digested === 'string' && digested.startsWith(`${image}@sha256:`)
-  return {
-    ...spec,
-    TaskTemplate: {
-      ...task,
-      ...(had['ForceUpdate'] !== undefined && { ForceUpdate: had['ForceUpdate'] }),
-      ...(same && { ContainerSpec: { ...container, Image: digested } }),
-    },
-  }
+/** Resetting the counter of forced updates would restart the tasks. */
+const withForceUpdate = (spec: NamedSpec, live: JsonMap): NamedSpec => {
+  const count = valueAt(live, ['TaskTemplate', 'ForceUpdate'])
+  return count === undefined ? spec : { ...spec, TaskTemplate: { ...(spec['TaskTemplate'] as JsonMap), ForceUpdate: count } }
 }

@@ -7,6 +7,7 @@ import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import type { FileSpec, Labels, NamedSpec } from '../../providers/swarm/index.ts'
 import type { Applied } from '../records/deploy.ts'
 import type { RecordsContext } from '../records/write.ts'
+import type { Images } from './images.ts'
 import type { Situation } from './situation.ts'
 import { fileSpec, networkSpec, serviceSpec, type Ids } from './specs.ts'
 import { makeObject, relabelObject, updateService, type ObjectOutcome, type Target } from './write-object.ts'
@@ -18,6 +19,7 @@ export interface Writing {
   context: RecordsContext
   uid: string
   situation: Situation
+  images: Images
   objects: ReleaseObjects
   /** False: nothing is made or changed, and what is there as it should be is only named. */
   writing: boolean
@@ -44,11 +46,14 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
   ): Promise<ObjectOutcome> => {
     const entry = planned.get(`${kind} ${name}`)
     const target: Target = { context, uid, kind, name }
-    // All else was refused before anything began.
     if (entry === undefined) return { kind: 'failed', error: `the plan has no entry for ${kind} ${name}` }
     if (entry.action === 'unchanged' || entry.action === 'rolled-back' || !writing.writing)
       return { kind: 'done', id: entry.id ?? '', did: null, notes: [] }
-    if (entry.action === 'create') return makeObject(target, make())
+    if (entry.action === 'create') {
+      if (kind !== 'service') return makeObject(target, make())
+      const { spec, registryAuth } = await writing.images.request(make() as NamedSpec)
+      return makeObject(target, spec, registryAuth)
+    }
     if (entry.action !== 'update') return { kind: 'failed', error: `cannot apply ${kind} ${name}: ${entry.why ?? entry.action}` }
     return kind === 'service'
       ? updateService(target, entry, updateOf(writing, name, make() as NamedSpec))
@@ -67,7 +72,7 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
     told.notes.push(...outcome.notes)
     if (outcome.kind === 'rolled-back') told.rolledBack.push(named.Name)
     else if (outcome.did !== null) told.wrote.push({ kind, name: named.Name, did: outcome.did })
-    // Of what is left as it is nothing may be there: then what is on record of it stands.
+    // An object that was not written may be missing. Its recorded id then stays.
     if (outcome.id === '') continue
     made.set(claimId(uid, kind, named.Name), outcome.id)
     if (kind !== 'service') ids[kind].set(named.Name, outcome.id)
@@ -75,8 +80,10 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
   return { kind: 'applied', made }
 }
 
-const updateOf = ({ situation, exactly }: Writing, name: string, spec: NamedSpec): Parameters<typeof updateService>[2] => ({
+const updateOf = ({ situation, images, exactly }: Writing, name: string, spec: NamedSpec): Parameters<typeof updateService>[2] => ({
   spec,
+  images,
+  repair: situation.repairs.get(name),
   networkName: situation.networkName,
   wasPushed: (seen) => situation.wasPushed(name, seen),
   tries: exactly ? 0 : tries,
@@ -98,7 +105,7 @@ export interface ReleaseNotes {
   wrote: Written[]
   /** Services that the Swarm rolled back from what is declared: reported, and not written again until their declaration changes. */
   rolledBack: string[]
-  /** Changed by other hands while it was written, and such. */
+  /** Warnings from the Engine or a registry, and concurrent changes. */
   notes: string[]
 }
 

@@ -59,13 +59,13 @@ describe('the app set file', () => {
 
   it('finds every fault at once, each with its place and what to do', () => {
     const text = application(
-      '  syncPolicy: {intervall: 3m, pruneVolumes: true}\n- name: edge\n  self: true\n  registryAuth: x\n  source: {repoURL: /srv/ops, revision: -x, chart: {}}\n',
+      '  syncPolicy: {intervall: 3m, pruneVolumes: true}\n- name: edge\n  self: true\n  registryAuth: ../x\n  source: {repoURL: /srv/ops, revision: -x, chart: {}}\n',
     )
     expect(appSetFaults(text)).toEqual([
       '4:16: unknown key "intervall". Did you mean interval?',
       '4:45: pruneVolumes requires prune. Add prune: true, or remove pruneVolumes',
       '6:3: self: not supported yet. Remove the key',
-      '7:3: registryAuth: not supported yet. Remove the key',
+      '7:17: not a valid secret name. Use the name of a secret that is mounted in the controller',
       '8:3: applications[1].source.releaseFile is missing. Set the path of the release file in the repository',
       '8:41: "-x" is not a valid revision. Use a branch, a tag, or a full commit id',
       '8:45: chart: not supported yet. Remove the key',

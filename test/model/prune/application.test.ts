@@ -21,6 +21,12 @@ const ask = (changed: Partial<SyncQuestion>): string =>
 const asked = { approve: null }
 
 describe('whether a pass writes (prune 2.4)', () => {
+  it('a broken service is repaired only on request', () => {
+    expect(ask({ sync: 'synced', broken: true, converges: true })).toBe('nothing')
+    expect(ask({ sync: 'synced', broken: true, requested: asked })).toBe('apply')
+    expect(ask({ sync: 'synced', broken: false, requested: asked })).toBe('nothing')
+  })
+
   it('an automated application that differs is applied, a manual one waits until a person asks', () => {
     expect(ask({})).toBe('apply')
     expect(ask({ automated: false })).toBe('wait-for-person')

@@ -91,7 +91,7 @@ describe('a service that the Swarm rolled back', () => {
     expect(plan.drift).toMatchObject({ state: 'detected', entries: [{ name: 'shop_web', drift: 'rolled-back' }] })
     expect(actionsOf(plan)).toContain('rolled-back service shop_web')
     expect(plan.refusals).toEqual([])
-    for (const drift of ['leave', 'converge'] as const)
+    for (const drift of ['leave', 'converge', 'repair'] as const)
       expect(await applyTest(context, next, { drift })).toMatchObject({ kind: 'unchanged', rolledBack: ['shop_web'] })
     expect(written(fake, before)).toEqual([])
     // Twice: the next revision says the same of it.
@@ -100,6 +100,32 @@ describe('a service that the Swarm rolled back', () => {
       expect(outcome).toMatchObject({ kind: 'deployed', wrote: [{ name: 'shop_worker' }], rolledBack: ['shop_web'] })
     }
     expect(imageOf(fake, 'shop_web')).toBe('web:1')
+  })
+
+  it('is deployed again by a manual apply if it is degraded, and by no automatic one', async () => {
+    const { fake, context } = await world()
+    await applyTest(context, next)
+    fake.rollBack('shop_web', 'rollback_paused')
+    const both = changed(next, 'worker:1', 'worker:2')
+    expect(await applyTest(context, both, { drift: 'converge' })).toMatchObject({
+      wrote: [{ name: 'shop_worker' }],
+      rolledBack: ['shop_web'],
+    })
+    const plan = await planTest(context, both)
+    expect(actionsOf(plan)).toContain('update service shop_web')
+    const outcome = await applyTest(context, both, { drift: 'repair', approved: plan.hash })
+    expect(outcome).toMatchObject({ wrote: [{ name: 'shop_web' }], rolledBack: [] })
+    expect(imageOf(fake, 'shop_web')).toBe('web:2')
+  })
+
+  it('gets the new id of a config that was deleted and is declared again', async () => {
+    const { fake, context } = await world()
+    await applyTest(context, changed(shop, 'site', 'site2', { site2: 'other' }))
+    fake.take('config', 'shop_site')
+    fake.rollBack('shop_web')
+    expect(await applyTest(context, shop)).toMatchObject({ wrote: [{ name: 'shop_site' }, { name: 'shop_web' }] })
+    const id = fake.objects('config').find((one) => one.name === 'shop_site')?.id
+    expect(JSON.stringify(fake.objects('service'))).toContain(`"ConfigID":"${id}"`)
   })
 
   it('is pushed once something else is declared of it', async () => {

@@ -1,10 +1,12 @@
 /** Applies on a real Swarm of three nodes: what the fake Engine shows elsewhere must be so here, and tasks really run. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { afterAll, beforeAll, expect, it } from 'vitest'
-import type { EngineCalls } from '../../../src/providers/swarm/index.ts'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { createEngineClient, type EngineClient } from '../../../src/lib/docker/client.ts'
+import { loginsFrom } from '../../../src/prune/apply/logins.ts'
 import { settle, type Settled } from '../../../src/prune/apply/settle.ts'
 import { recordLabels } from '../../../src/model/prune/record-names.ts'
 import type { RecordsContext } from '../../../src/prune/records/write.ts'
+import { registryAvailable, startRegistry } from '../../support/services/registry.ts'
 import { serviceOr } from '../../support/services/skip.ts'
 import { startSwarm, swarmAvailable, type Swarm as RealSwarm } from '../../support/services/swarm.ts'
 import { sqliteDatabase } from '../../support/databases.ts'
@@ -12,24 +14,27 @@ import { applyTest, changed, planTest, type Declared } from '../../support/swarm
 import { testController } from '../../support/swarm-controllers.ts'
 import { playDeath, type Death } from '../../support/swarm-deaths.ts'
 import { recordsOn, testContext, unrecorded } from '../../support/swarm-releases.ts'
-import { socketEngine } from '../../support/swarm-socket.ts'
+import { until } from '../../support/until.ts'
 
 serviceOr(
   'a Swarm',
-  swarmAvailable(),
-  'apt-get install docker.io iproute2, and run as root',
+  swarmAvailable() && registryAvailable(),
+  'apt-get install docker.io docker-registry iproute2, and run as root',
 )('on a real Swarm of three nodes', () => {
   let real: RealSwarm
-  let engine: EngineCalls
+  let engine: EngineClient
   let context: RecordsContext
   let image = ''
   beforeAll(async () => {
     real = await startSwarm(3)
     image = await real.loadImage()
-    engine = socketEngine(real.socket)
+    engine = createEngineClient({ kind: 'unix', path: real.socket })
     context = await testContext(engine)
   }, 180_000)
-  afterAll(() => real?.stop(), 60_000)
+  afterAll(async () => {
+    engine?.close()
+    await real?.stop()
+  }, 60_000)
 
   const web = (name: string): Declared => ({
     name,
@@ -94,6 +99,62 @@ volumes: {data: {}}
     ])
     expect(await applyTest(context, good, { drift: 'converge' })).toMatchObject({ kind: 'deployed', wrote: [{ name: 'web_app' }] })
     expect((await planTest(context, good)).drift.state).toBe('none')
+  }, 150_000)
+
+  const single = (name: string, app: object, more: object = {}): Declared => ({
+    name,
+    compose: JSON.stringify({ services: { app: { image, command: ['sleep', '1000'], stop_signal: 'SIGKILL', ...app } }, ...more }),
+    files: { site: 'content' },
+  })
+  const becomes = (declared: Declared, health: string): Promise<unknown> =>
+    until(
+      async () => (await planTest(context, declared)).health.health === health || sleep(200, false),
+      `${declared.name} is ${health}`,
+      60_000,
+    )
+  const quickly = { update_config: { monitor: '1s' }, rollback_config: { monitor: '1s' }, restart_policy: { delay: '1s' } }
+
+  it('a manual apply repairs a service that was rolled back to a deleted config', async () => {
+    const using = (key: string): Declared => single('back', { configs: [key], deploy: quickly }, { configs: { [key]: { file: 'site' } } })
+    for (const key of ['v1', 'v2']) {
+      await applyTest(context, using(key))
+      await becomes(using(key), 'healthy')
+    }
+    await real.docker(['config', 'rm', 'back_v1'])
+    await real.docker(['service', 'rollback', '--detach', 'back_app'])
+    await becomes(using('v2'), 'degraded')
+    expect(await applyTest(context, using('v2'), { drift: 'converge' })).toMatchObject({ kind: 'unchanged' })
+    expect(await applyTest(context, using('v2'), { drift: 'repair' })).toMatchObject({ wrote: [{ name: 'back_app' }] })
+    await becomes(using('v2'), 'healthy')
+  }, 150_000)
+
+  it('a worker runs a private image, pinned and without drift, and the password does not follow it to another registry', async () => {
+    const registry = await startRegistry(real, [1, 2])
+    onTestFinished(registry.stop)
+    const deploy = { ...quickly, placement: { constraints: [`node.hostname==${real.node(2).hostname}`] } }
+    const name = await registry.push(image, 'team/app:1')
+    const declared = single('private', { image: name, deploy })
+    const anonymous = await applyTest(context, declared, { logins: loginsFrom({}) })
+    expect(anonymous).toMatchObject({ kind: 'deployed', notes: [expect.stringContaining('no basic auth credentials')] })
+    await becomes(declared, 'degraded')
+
+    const logins = loginsFrom({ DOCKER_CONFIG: registry.dockerConfig })
+    expect(await applyTest(context, declared, { logins, drift: 'repair' })).toMatchObject({ wrote: [{ did: 'updated' }], notes: [] })
+    await becomes(declared, 'healthy')
+    const running = await real.docker(['service', 'inspect', '-f', '{{.Spec.TaskTemplate.ContainerSpec.Image}}', 'private_app'])
+    expect(running).toContain(`${name}@sha256:`)
+    expect(await planTest(context, declared)).toMatchObject({ sync: 'synced', drift: { state: 'none' } })
+
+    const created = single('private2', { image: await registry.push(image, 'team/other:1'), deploy })
+    expect(await applyTest(context, created, { logins })).toMatchObject({ kind: 'deployed', notes: [] })
+    await becomes(created, 'healthy')
+
+    // The same server under another name: the pull would succeed if the Engine reused the stored password.
+    const moved = changed(declared, '127.0.0.1', 'localhost')
+    await applyTest(context, moved, { logins })
+    await becomes(moved, 'degraded')
+    expect(await real.docker(['service', 'ps', '--no-trunc', 'private_app'])).toContain('No such image: localhost:5000/team/app:1')
+    await real.docker(['service', 'rm', 'private_app', 'private2_app'])
   }, 150_000)
 
   it('a record that is copied, forged or can not be read is reported, and disturbs nothing else (cases prune 4, prune 6; R78)', async () => {

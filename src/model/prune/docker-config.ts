@@ -1,0 +1,80 @@
+/** Registry credentials in Docker's `config.json` and in a credential helper's output. No result quotes its input in an error. */
+import { isMap, type Json, type JsonMap } from './document.ts'
+import { registryName } from './image.ts'
+
+/** In the Engine's field names. */
+export type RegistryCredential = Partial<Record<'username' | 'password' | 'identitytoken' | 'registrytoken', string>>
+
+export type ConfiguredLogin =
+  | { kind: 'none' }
+  | { kind: 'credential'; server: string; credential: RegistryCredential }
+  | { kind: 'helper'; server: string; helper: string }
+  | { kind: 'invalid'; why: string }
+
+const parseMap = (text: string): JsonMap | null => {
+  try {
+    const value = JSON.parse(text) as Json
+    return isMap(value) ? value : null
+  } catch {
+    return null
+  }
+}
+
+/** Keys may be URLs, such as `https://index.docker.io/v1/`. Host and port must match exactly. */
+const entryFor = (map: Json | undefined, registry: string): [string, Json] | undefined => {
+  const entries = Object.entries(isMap(map) ? map : {})
+  const hostOf = (key: string): string => registryName(key.replace(/^https?:\/\//, '').split('/', 1)[0] ?? '')
+  return entries.find(([key]) => key === registry) ?? entries.find(([key]) => hostOf(key) === registry)
+}
+
+const helperLogin = (server: string, helper: Json): ConfiguredLogin =>
+  typeof helper === 'string' && /^[\w.-]+$/.test(helper)
+    ? { kind: 'helper', server, helper }
+    : { kind: 'invalid', why: `the credential helper for ${server} has an invalid name` }
+
+const decodeAuth = (auth: string): RegistryCredential | null => {
+  try {
+    const text = new TextDecoder().decode(Uint8Array.from(atob(auth), (char) => char.charCodeAt(0)))
+    const at = text.indexOf(':')
+    return at < 0 ? null : { username: text.slice(0, at), password: text.slice(at + 1) }
+  } catch {
+    return null
+  }
+}
+
+const inlineLogin = (server: string, entry: Json): ConfiguredLogin => {
+  if (!isMap(entry)) return { kind: 'invalid', why: `the entry for ${server} is not an object` }
+  const credential: RegistryCredential = {}
+  for (const key of ['username', 'password', 'identitytoken', 'registrytoken'] as const) {
+    const value = entry[key]
+    if (typeof value === 'string' && value !== '') credential[key] = value
+  }
+  const { auth } = entry
+  const decoded = typeof auth === 'string' && auth !== '' ? decodeAuth(auth) : {}
+  if (decoded === null) return { kind: 'invalid', why: `"auth" for ${server} is not base64 of user:password` }
+  Object.assign(credential, decoded)
+  return Object.keys(credential).length === 0 ? { kind: 'none' } : { kind: 'credential', server, credential }
+}
+
+/**
+ * Uses Docker's precedence: `credHelpers`, `credsStore`, then `auths`. Unlike Docker, it asks `credsStore` only about registries listed in
+ * `auths`, because git chooses the host and a helper may return its token for any host.
+ */
+export const configuredLogin = (text: string, registry: string): ConfiguredLogin => {
+  const config = parseMap(text)
+  if (config === null) return { kind: 'invalid', why: 'it is not a JSON object' }
+  const helper = entryFor(config['credHelpers'], registry)
+  if (helper !== undefined && helper[1] !== '') return helperLogin(...helper)
+  const entry = entryFor(config['auths'], registry)
+  if (entry === undefined) return { kind: 'none' }
+  // An empty `credHelpers` value exempts the registry from the store.
+  const store = helper === undefined ? (config['credsStore'] ?? '') : ''
+  return store === '' ? inlineLogin(...entry) : helperLogin(entry[0], store)
+}
+
+/** Null if the output is not a credential. */
+export const helperCredential = (output: string): RegistryCredential | null => {
+  const { Username: username, Secret: secret } = parseMap(output) ?? {}
+  if (typeof username !== 'string' || typeof secret !== 'string') return null
+  return username === '<token>' ? { identitytoken: secret } : { username, password: secret }
+}

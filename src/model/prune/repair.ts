@@ -1,0 +1,55 @@
+/** Services that are broken although their declaration has not changed, and that a new update can fix. */
+import type { Observed, Seen, SeenObject, SeenTask } from './diff/observed.ts'
+import type { PlanEntry, ReleasePlan } from './diff/plan.ts'
+import { isMap, valueAt } from './document.ts'
+import { healthOf } from './health.ts'
+import { imageOf } from './image.ts'
+
+const reasons = {
+  rollback: 'it is broken after a rollback, so a manual apply deploys the declared spec again',
+  reference: 'it refers to a config or secret that no longer exists',
+  pull: 'its image could not be pulled',
+} as const
+
+export type Repair = keyof typeof reasons
+/** By service name. */
+export type Repairs = ReadonlyMap<string, Repair>
+
+/** A config that was deleted and created again has the same name but a new id, so comparing specs by name misses this. */
+const hasDeadReference = ({ Spec: spec }: SeenObject, { configs, secrets }: Observed): boolean => {
+  const isDead = (list: string, key: string, files: Seen<SeenObject>): boolean => {
+    const used = valueAt(spec, ['TaskTemplate', 'ContainerSpec', list])
+    return files.ok && Array.isArray(used) && used.some((one) => isMap(one) && !files.list.some(({ ID }) => ID === one[key]))
+  }
+  return isDead('Configs', 'ConfigID', configs) || isDead('Secrets', 'SecretID', secrets)
+}
+
+const pullError = /no such image|pull access denied|failed to resolve reference/i
+
+const failedToPull = (service: SeenObject, task: SeenTask): boolean =>
+  task.state === 'rejected' && pullError.test(task.message) && imageOf({ TaskTemplate: task.spec }) === imageOf(service.Spec)
+
+/** @param swarm all objects of the Swarm, because a rolled-back spec may use some that the release no longer names */
+export const repairsOf = (plan: ReleasePlan, swarm: Observed, tasksOf: (serviceIds: string[]) => Seen<SeenTask>): Repairs => {
+  const repairs = new Map<string, Repair>()
+  for (const { kind, name, action, id } of plan.entries) {
+    if (kind !== 'service' || (action !== 'unchanged' && action !== 'rolled-back') || !swarm.services.ok) continue
+    const service = swarm.services.list.find(({ ID }) => ID === id)
+    if (service === undefined) continue
+    const tasks = tasksOf([service.ID])
+    const isDegraded = (): boolean => healthOf([name], swarm.services, tasks).health === 'degraded'
+    if (hasDeadReference(service, swarm)) repairs.set(name, action === 'rolled-back' ? 'rollback' : 'reference')
+    else if (action === 'rolled-back' && isDegraded()) repairs.set(name, 'rollback')
+    else if (tasks.ok && tasks.list.some((task) => failedToPull(service, task)) && isDegraded()) repairs.set(name, 'pull')
+  }
+  return repairs
+}
+
+/** Turns each of these services into an update. */
+export const withRepairs = (plan: ReleasePlan, repairs: Repairs): ReleasePlan => ({
+  ...plan,
+  entries: plan.entries.map((entry): PlanEntry => {
+    const repair = entry.kind === 'service' ? repairs.get(entry.name) : undefined
+    return repair === undefined ? entry : { ...entry, action: 'update', why: reasons[repair] }
+  }),
+})

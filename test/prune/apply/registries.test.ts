@@ -1,0 +1,204 @@
+/** Which credentials and which image reach the Engine. The registry is simulated; `real-swarm.test.ts` uses a real one. */
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { registryOf } from '../../../src/model/prune/image.ts'
+import type { EngineCalls, EngineRequest } from '../../../src/providers/swarm/index.ts'
+import { loginsFrom } from '../../../src/prune/apply/logins.ts'
+import type { ApplyInput } from '../../../src/prune/apply/release.ts'
+import { scratchFolder } from '../../support/git.ts'
+import { imagesOn } from '../../support/prune-world.ts'
+import { applyTest, planTest, type Declared } from '../../support/swarm-apply.ts'
+import { EngineSaysNo, FakeSwarm } from '../../support/swarm-engine.ts'
+import { testContext } from '../../support/swarm-releases.ts'
+
+const password = 'pä:ss~~~???'
+const auth = Buffer.from(`ci:${password}`).toString('base64')
+const corp = { username: 'ci', password, serveraddress: 'corp.example' }
+const [first, second] = [`sha256:${'1'.repeat(64)}`, `sha256:${'2'.repeat(64)}`]
+
+const decode = (header: string | undefined): unknown => header && JSON.parse(Buffer.from(header, 'base64url').toString())
+
+const home = (config: unknown) => {
+  const { folder, remove } = scratchFolder()
+  onTestFinished(remove)
+  const write = (name: string, text: string): void => writeFileSync(join(folder, name), text, { mode: 0o755 })
+  mkdirSync(join(folder, '.docker'))
+  if (config !== null) write('.docker/config.json', typeof config === 'string' ? config : JSON.stringify(config))
+  const environment = { HOME: folder, CREDENTIALS_DIRECTORY: folder, PATH: folder }
+  const login = async (registry: string, secret?: string): Promise<unknown> => {
+    const result = await loginsFrom(environment, secret)(registry, new AbortController().signal)
+    return result.kind === 'found' ? decode(result.header) : result
+  }
+  return { environment, write, login, helper: (name: string, body: string) => write(`docker-credential-${name}`, `#!/bin/sh\n${body}`) }
+}
+
+const app = (image: string, replicas = 1): Declared => ({
+  name: 'web',
+  compose: JSON.stringify({ services: { app: { image, deploy: { replicas } } } }),
+})
+
+const world = async (config: unknown = { auths: { 'corp.example': { auth } } }) => {
+  const fake = new FakeSwarm()
+  const registry = { digest: first, error: null as string | null, warnings: null as string[] | null }
+  const sent: [string, unknown][] = []
+  const engine: EngineCalls = {
+    async call<T>(request: EngineRequest) {
+      const [call] = /^\/distribution|(?<=^\/services\/.*)(create|update)$/.exec(request.path) ?? []
+      if (call !== undefined || request.registryAuth !== undefined) sent.push([call ?? request.path, decode(request.registryAuth)])
+      if (call === undefined) return fake.engine.call<T>(request)
+      if (call === '/distribution' && registry.error !== null) throw new EngineSaysNo(401, registry.error)
+      const body =
+        call === '/distribution'
+          ? { Descriptor: { digest: registry.digest } }
+          : { ...(await fake.engine.call<object>(request)).body, Warnings: registry.warnings }
+      return { status: 200, body: body as T }
+    },
+  }
+  const context = await testContext(engine)
+  const logins = loginsFrom(home(config).environment)
+  const apply = (declared: Declared, drift: ApplyInput['drift'] = 'leave') => applyTest(context, declared, { logins, drift })
+  return { fake, context, registry, apply, sent: () => sent.splice(0) }
+}
+
+describe('the registry of an image', () => {
+  it.each([
+    ['nginx', 'docker.io'],
+    ['corp.example:5000', 'docker.io'],
+    ['team/corp.example/app:1', 'docker.io'],
+    ['index.docker.io/library/nginx', 'docker.io'],
+    [`corp.example/app:1@${first}`, 'corp.example'],
+    ['other.example/corp.example/app', 'other.example'],
+    ['localhost/app', 'localhost'],
+    ['Corp/app', 'Corp'],
+    ['[::1]:5000/app', '[::1]:5000'],
+    ['corp.example@other.example/app', null],
+    ['corp.example/../other.example/app', null],
+    ['corp.example/app\n', null],
+    [first, null],
+  ])('%j is %s', (image, registry) => expect(registryOf(image)).toBe(registry))
+})
+
+describe('registry credentials', () => {
+  const none = { kind: 'none' }
+
+  it('match host and port exactly', async () => {
+    const { login } = home({ auths: { 'corp.example': { auth }, 'https://index.docker.io/v1/': { identitytoken: 't' } } })
+    expect(await login('corp.example')).toEqual(corp)
+    expect(await login('docker.io')).toEqual({ identitytoken: 't', serveraddress: 'https://index.docker.io/v1/' })
+    for (const other of ['corp.example:5000', 'corp.example.org', 'a.corp.example', 'constructor']) expect(await login(other)).toEqual(none)
+  })
+
+  it('come from a helper, which is asked only about registries that the file lists', async () => {
+    const { login, helper } = home({ credsStore: 'any', auths: { 'a.example': {} }, credHelpers: { 'b.example': 'b', 'c.example': 'c' } })
+    helper('any', `read host; echo '{"Username":"'$host'","Secret":"s"}'`)
+    helper('b', `echo '{"Username":"<token>","Secret":"t"}'`)
+    helper('c', 'echo credentials not found in native keychain; exit 1')
+    expect(await login('a.example')).toEqual({ username: 'a.example', password: 's', serveraddress: 'a.example' })
+    expect(await login('b.example')).toEqual({ identitytoken: 't', serveraddress: 'b.example' })
+    expect([await login('c.example'), await login('other.example')]).toEqual([none, none])
+  })
+
+  it('come only from the referenced secret if there is one', async () => {
+    const { login, write } = home({ auths: { 'other.example': { auth } } })
+    write('team', JSON.stringify({ auths: { 'corp.example': { auth } } }))
+    expect([await login('corp.example', 'team'), await login('other.example', 'team')]).toEqual([corp, none])
+    expect(await login('other.example', 'missing')).toMatchObject({ kind: 'failed', why: expect.stringContaining('mount the secret') })
+    expect(await home(null).login('corp.example')).toEqual(none)
+  })
+
+  it.each([
+    ['{"auths": hunter2}', 'not a JSON object'],
+    [{ auths: { 'corp.example': { auth: 'hunter2!' } } }, 'not base64'],
+    [{ credHelpers: { 'corp.example': '../hunter2' } }, 'invalid name'],
+    [{ credHelpers: { 'corp.example': 'absent' } }, 'ENOENT'],
+    [{ credHelpers: { 'corp.example': 'failing' } }, 'exit status 3'],
+    [{ credHelpers: { 'corp.example': 'garbled' } }, 'invalid output'],
+  ])('fail without quoting the input: %j', async (config, why) => {
+    const { login, helper } = home(config)
+    helper('failing', 'echo hunter2; echo hunter2 >&2; exit 3')
+    helper('garbled', 'echo hunter2')
+    const result = await login('corp.example')
+    expect(result).toEqual({ kind: 'failed', why: expect.stringContaining(why) })
+    expect(JSON.stringify(result)).not.toContain('hunter2')
+  })
+
+  it('are sent with the lookup, the create and the update, and are not stored in records', async () => {
+    const w = await world()
+    await w.apply(app('corp.example/app:1'))
+    await w.apply(app('corp.example/app:1', 2))
+    expect(w.sent()).toEqual(['/distribution', 'create', 'update'].map((call) => [call, corp]))
+    const records = w.fake.objects('config').map(({ spec }) => {
+      const data = Buffer.from(String(spec['Data']), 'base64')
+      return (data[0] === 0x1f ? gunzipSync(data) : data).toString()
+    })
+    const stored = JSON.stringify([records, w.fake.objects('config'), await planTest(w.context, app('corp.example/app:2'))])
+    expect(stored).toContain('corp.example/app:1')
+    for (const secret of [password, auth]) expect(stored).not.toContain(secret)
+  })
+
+  it('are cleared when the image moves to another registry, and left alone within one', async () => {
+    const w = await world()
+    await w.apply(app('corp.example/app:1'))
+    w.sent()
+    await w.apply(app('other.example/app:1'))
+    await w.apply(app('other.example/app:2'))
+    expect(w.sent()).toEqual([
+      ['/distribution', undefined],
+      ['update', {}],
+      ['/distribution', undefined],
+      ['update', undefined],
+    ])
+  })
+
+  it('refuse the apply before any write if they cannot be read', async () => {
+    const w = await world('{')
+    expect(await w.apply(app('corp.example/app:1'))).toEqual({ kind: 'refused', why: [expect.stringContaining('registry corp.example')] })
+    expect(w.fake.objects('config').filter(({ name }) => name.startsWith('leasehold.re'))).toEqual([])
+  })
+})
+
+describe('a tag', () => {
+  it('is pinned without drift, and resolved again only when the image changes', async () => {
+    const w = await world()
+    await w.apply(app('app'))
+    w.registry.digest = second
+    w.sent()
+    expect(await planTest(w.context, app('app'))).toMatchObject({ sync: 'synced', drift: { state: 'none' } })
+    expect([await w.apply(app('app'), 'repair'), w.sent()]).toMatchObject([{ kind: 'unchanged' }, []])
+    await w.apply(app('app', 2))
+    expect(imagesOn(w.fake)).toEqual([expect.stringContaining(`@${first}`)])
+    await w.apply(app('app:2'))
+    expect(imagesOn(w.fake)).toEqual([`web_app app:2@${second}`])
+    await w.apply(app(`app:2@${first}`))
+    expect(imagesOn(w.fake)).toEqual([`web_app app:2@${first}`])
+    await w.apply(app('app:2'))
+    expect(imagesOn(w.fake)).toEqual([`web_app app:2@${second}`])
+  })
+
+  it('is deployed with a warning if the lookup fails, and the Engine’s warnings are reported', async () => {
+    const w = await world()
+    Object.assign(w.registry, { error: `denied for ${password}\nand ${auth}`, warnings: ['low\nmemory\n'] })
+    for (const image of ['corp.example/app:1', 'corp.example/app:2']) {
+      const notes = [expect.stringMatching(/^warning: .* \(denied for \*\*\* and \*\*\*\)$/), 'warning: service web_app: low memory']
+      expect(await w.apply(app(image))).toMatchObject({ kind: 'deployed', notes })
+      expect(imagesOn(w.fake)).toEqual([`web_app ${image}`])
+    }
+  })
+
+  it('is retried after a failed pull only by a manual apply, and only once it resolves', async () => {
+    const w = await world()
+    const declared = app('corp.example/app:1')
+    w.registry.error = 'unauthorized'
+    await w.apply(declared)
+    w.fake.tasks.set('web_app', [{ state: 'rejected', error: 'No such image: corp.example/app:1' }])
+    expect(await w.apply(declared, 'repair')).toMatchObject({ kind: 'unchanged', notes: [expect.stringContaining('unauthorized')] })
+    w.registry.error = null
+    expect(await w.apply(declared, 'converge')).toMatchObject({ kind: 'unchanged' })
+    expect(await w.apply(declared, 'repair')).toMatchObject({ kind: 'deployed', revision: 1, wrote: [{ name: 'web_app' }] })
+    expect([imagesOn(w.fake), w.sent().at(-1)]).toEqual([[`web_app corp.example/app:1@${first}`], ['update', corp]])
+    w.fake.tasks.set('web_app', [{ state: 'failed', error: 'task: non-zero exit (1)' }])
+    expect(await w.apply(declared, 'repair')).toMatchObject({ kind: 'unchanged' })
+  })
+})
