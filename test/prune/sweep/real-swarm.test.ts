@@ -249,6 +249,9 @@ onSwarm('prune on a real Swarm', () => {
       await w.reaches('residual')
       expect(await w.volumes()).toEqual(['share_data', 'share_data', 'share_data'])
       expect((await w.sweep())?.items[0]?.why).toContain('in the spec of tenant_app')
+      await docker('service update -d --mount-rm /data tenant_app')
+      await w.pass()
+      expect((await w.sweep())?.items[0]?.why).toContain('tenant_app (previous spec)')
       await docker('service rm tenant_app')
       await w.pass()
       expect([await w.volumes(), await w.rows()]).toEqual([

@@ -52,9 +52,11 @@ const mayName = (source: string, name: string): boolean =>
     ? name.startsWith(source.slice(0, source.indexOf('{{')).trim()) && name.endsWith(source.slice(source.lastIndexOf('}}') + 2).trim())
     : source === name
 
-/** Names of the services whose spec mounts the volume, at any number of replicas (prune R53). */
-export const servicesMounting = (services: readonly { name: string; spec: unknown }[], volume: string): string[] =>
-  services.filter(({ spec }) => mountsOf(fieldsOf(spec)['TaskTemplate']).some((one) => mayName(one.volume, volume))).map((one) => one.name)
+/** The services that mount the volume at any number of replicas, or would after a rollback. */
+export const servicesMounting = (services: readonly { name: string; spec: unknown; previous: unknown }[], volume: string): string[] => {
+  const mounts = (spec: unknown): boolean => mountsOf(fieldsOf(spec)['TaskTemplate']).some((one) => mayName(one.volume, volume))
+  return services.flatMap(({ name, spec, previous }) => (mounts(spec) ? [name] : mounts(previous) ? [`${name} (previous spec)`] : []))
+}
 
 export interface VolumeOwner extends Pick<VolumeFacts, 'release' | 'uid' | 'policy' | 'undeclaredForMs'> {
   /** The volumes that its verified records claim. */
