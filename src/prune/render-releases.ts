@@ -12,6 +12,7 @@ export interface RenderedRelease {
   entry: ReleaseEntry
   /** Without a stamp. */
   objects: ReleaseObjects
+  warnings: readonly Fault[]
 }
 
 export interface RenderReleasesInput {
@@ -22,7 +23,7 @@ export interface RenderReleasesInput {
   releaseFile: Document
 }
 
-/** Those that could be rendered, and everything that is wrong; both may be there. */
+/** Returns the releases that rendered, and the errors of all others. */
 export const renderReleases = async ({
   tree,
   releases,
@@ -33,7 +34,7 @@ export const renderReleases = async ({
   const rendered: RenderedRelease[] = []
   for (const entry of releases) {
     const result = await renderRelease({ tree, release: entry, stamp: null, allow, releaseFile })
-    if (result.ok) rendered.push({ entry, objects: result.objects })
+    if (result.ok) rendered.push({ entry, objects: result.objects, warnings: result.warnings })
     else faults.push(...result.faults)
   }
   for (const { kind, name, first, second } of collisions(rendered.map((one) => one.objects))) {

@@ -28,23 +28,28 @@ export interface FileReport {
   kind: 'app-set' | 'releases' | null
   ok: boolean
   faults: Fault[]
+  warnings: Fault[]
   applications: string[]
   releases: ReleaseSummary[]
 }
 
-/**
- * `path` is absolute. What a release file names is read beside it, and nowhere outside of its repository (or its folder, if it is in none). Files are
- * called as seen from `from`.
- */
+/** `path` is absolute. Referenced files must be inside its repository, or its folder if it has none. Reported paths are relative to `from`. */
 export const validateFile = async (path: string, from: string): Promise<FileReport> => {
   const root = repositoryRoot(dirname(path))
   const tree = folderTree(root)
   const inside = join(relative(root, dirname(path)), basename(path))
   const called = (file: string): string => relative(from, join(root, file)) || file
-  const report = (kind: FileReport['kind'], faults: readonly Fault[], more: Partial<FileReport> = {}): FileReport => {
-    const named = inOrder(faults).map((one) => ({ ...one, file: called(one.file) }))
-    return { file: called(inside), kind, ok: faults.length === 0, faults: named, applications: [], releases: [], ...more }
-  }
+  const named = (faults: readonly Fault[]): Fault[] => inOrder(faults).map((one) => ({ ...one, file: called(one.file) }))
+  const report = (kind: FileReport['kind'], faults: readonly Fault[], more: Partial<FileReport> = {}): FileReport => ({
+    file: called(inside),
+    kind,
+    ok: faults.length === 0,
+    faults: named(faults),
+    warnings: [],
+    applications: [],
+    releases: [],
+    ...more,
+  })
   const file = await tree.read(inside)
   const text = file.ok ? textOf(file.bytes) : null
   if (text === null) return report(null, [faultOf(inside, file.ok ? 'the file is not valid UTF-8' : file.message)])
@@ -63,7 +68,7 @@ export const validateFile = async (path: string, from: string): Promise<FileRepo
   if (!read.ok) return report('releases', read.faults)
   const { rendered, faults } = await renderReleases({ tree, releases: read.releases, allow: null, releaseFile: document })
   const releases = rendered.map(({ entry, objects }) => summaryOf(objects, entry.wave))
-  return report('releases', faults, { releases })
+  return report('releases', faults, { releases, warnings: named(rendered.flatMap((one) => one.warnings)) })
 }
 
 const neither = (document: Document): Fault => {

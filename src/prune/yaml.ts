@@ -1,19 +1,27 @@
 /**
- * YAML as `docker stack deploy` reads it (1.1: `0440` is octal, `<<` merges), and stricter where versions of it differ or a mistake would pass: no
- * duplicate keys, no tags, no `yes` that is a truth value to one program and a word to another, bounded aliases, one document.
+ * YAML as `docker stack deploy` reads it (`0440` is octal, `<<` merges), but strict: one document, no duplicate keys, no tags and a
+ * bounded number of aliases.
  */
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, type Node, type Pair, type Scalar, type Tags } from 'yaml'
 import type { Document, Json, Path } from '../model/prune/document.ts'
 import { faultAt, faultOf, type Fault, type Spot } from '../model/prune/fault.ts'
 
-export type ParseResult = { ok: true; document: Document } | { ok: false; faults: Fault[] }
+export type ParseResult = { ok: true; document: Document; warnings: Fault[] } | { ok: false; faults: Fault[] }
+
+/**
+ * How unquoted scalars are read.
+ * - `strict`: `yes`, `no`, `on` and `off` are errors.
+ * - `compose`: those words are strings, as in current Docker versions.
+ * - `verbatim`: numbers and booleans are strings too, exactly as written.
+ */
+export type Scalars = 'strict' | 'compose' | 'verbatim'
 
 export const longestFileBytes = 4 * 1024 * 1024
 const mostAliases = 100
 const deepest = 100
 
-/** `file` is what faults call it. An empty file reads as null. */
-export const parseYaml = (file: string, source: string): ParseResult => {
+/** `file` is the name used in errors. An empty file is null. */
+export const parseYaml = (file: string, source: string, scalars: Scalars = 'strict'): ParseResult => {
   if (Buffer.byteLength(source) > longestFileBytes) {
     return {
       ok: false,
@@ -24,9 +32,9 @@ export const parseYaml = (file: string, source: string): ParseResult => {
   }
   if (opensTooMuch(source)) return { ok: false, faults: [faultOf(file, 'the file is nested too deeply')] }
   try {
-    return parse(file, source)
+    return parse(file, source, scalars)
   } catch (error) {
-    // The parser recurses: what is nested far too deeply ends its stack rather than in a fault of its own.
+    // The parser is recursive, so extreme nesting overflows the stack.
     const why = error instanceof RangeError ? 'the file is nested too deeply' : error instanceof Error ? error.message : 'unknown'
     return { ok: false, faults: [faultOf(file, `invalid YAML: ${why}`)] }
   }
@@ -50,7 +58,7 @@ const plainTags = (tags: Tags): Tags =>
       typeof one === 'string' || !(one.tag.match(/:(timestamp|binary|omap|pairs|set)$/) || ('format' in one && one.format === 'TIME')),
   )
 
-const parse = (file: string, source: string): ParseResult => {
+const parse = (file: string, source: string, scalars: Scalars): ParseResult => {
   const lines = new LineCounter()
   const parsed = parseDocument(source, {
     version: '1.1',
@@ -75,7 +83,8 @@ const parse = (file: string, source: string): ParseResult => {
   })
   if (faults.length > 0) return { ok: false, faults }
   const spots = new Map<string, { key: number; value: number }>()
-  walk(parsed.contents, [], { spots, spot, faults })
+  const warnings: Fault[] = []
+  walk(parsed.contents, [], { spots, spot, faults, warnings, scalars })
   if (faults.length > 0) return { ok: false, faults }
   let value: Json
   try {
@@ -94,13 +103,15 @@ const parse = (file: string, source: string): ParseResult => {
     }
     return { file, line: 1, column: 1 }
   }
-  return { ok: true, document: { file, value: value ?? null, spotOf } }
+  return { ok: true, document: { file, value: value ?? null, spotOf }, warnings }
 }
 
 interface Walk {
   spots: Map<string, { key: number; value: number }>
   spot: (offset: number) => Spot
   faults: Fault[]
+  warnings: Fault[]
+  scalars: Scalars
 }
 
 const startOf = (node: unknown): number => (node as Node | null)?.range?.[0] ?? 0
@@ -115,11 +126,30 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
   } else if (isSeq(node)) {
     for (const [index, item] of node.items.entries()) walk(item, [...path, index], to)
   } else if (isScalar(node)) {
-    // A lone "." is a number by the letter of YAML 1.1, and a text to everybody who reads or writes Compose files.
-    if (typeof node.value === 'number' && node.source !== undefined && /^[-+._]+$/.test(node.source)) node.value = node.source
+    keepText(node, to.scalars)
     const problem = scalarProblem(node)
     if (problem) to.faults.push(faultAt(to.spot(startOf(node)), problem.message, problem.fix))
+    else if (typeof node.value === 'number' && String(node.value) !== node.source && !numericKeys.has(path.at(-1)))
+      to.warnings.push(
+        faultAt(
+          to.spot(startOf(node)),
+          'this unquoted number is not passed on as written (1.30 becomes 1.3, 010 becomes 8)',
+          'Quote the value',
+        ),
+      )
   }
+}
+
+/** Compose keys whose numbers are commonly written with extra zeros. */
+const numericKeys: ReadonlySet<unknown> = new Set(['mode', 'max_failure_ratio'])
+
+/** Replaces a parsed number or boolean with its source text where `scalars` says so. A lone "." is a number in YAML 1.1, but not to Docker. */
+const keepText = (node: Scalar, scalars: Scalars): void => {
+  const { value, source = '' } = node
+  const isWord = typeof value === 'boolean' && !/^(?:true|false)$/i.test(source)
+  const isPunctuation = typeof value === 'number' && /^[-+._]+$/.test(source)
+  const isVerbatim = scalars === 'verbatim' && (typeof value === 'number' || typeof value === 'boolean')
+  if (isVerbatim || isPunctuation || (isWord && scalars === 'compose')) node.value = source
 }
 
 const walkPair = (pair: Pair, path: Path, seen: Set<string>, to: Walk): void => {
@@ -127,6 +157,7 @@ const walkPair = (pair: Pair, path: Path, seen: Set<string>, to: Walk): void => 
   const at = startOf(key)
   if (isAlias(key) || !isScalar(key)) return void to.faults.push(faultAt(to.spot(at), 'a key must be a plain string'))
   if (key.value === '<<' || typeof key.value === 'symbol') return walk(pair.value, [...path, '<<'], to)
+  keepText(key, to.scalars)
   if (typeof key.value !== 'string')
     return void to.faults.push(faultAt(to.spot(at), `the key ${key.source ?? ''} is not a string`, 'Quote the key'))
   if (key.value === '__proto__') return void to.faults.push(faultAt(to.spot(at), 'the key __proto__ is not allowed'))

@@ -108,7 +108,7 @@ describe('the routes of applications', () => {
 
   test('a plan that can not be made says so, and is no empty plan', async () => {
     await controller.round()
-    scratch.repository('repo').commit({ 'web.yml': 'services: {app: {build: .}}' })
+    scratch.repository('repo').commit({ 'web.yml': 'services: {app: {image: x, pid: host}}' })
     // What was fetched a moment ago is not fetched again.
     controller.clock.ms += 2000
     const { body } = await bench.call<{ plans: PlanAnswerView[] }>('POST', '/v1/prune/plans', {})

@@ -171,12 +171,23 @@ describe('the commands of applications', () => {
     })
   })
 
+  it('show why an application is degraded', async () => {
+    fake.tasks.set('web_app', [{ state: 'failed', error: 'exit 7' }])
+    await controller.later(180_000)
+    const reason = 'service web_app: 0 of 1 running; 1 failed: exit 7'
+    expect((await prune('list')).out).toContain('service web_app')
+    expect((await prune('status', 'edge')).out).toContain(`web: degraded: ${reason}`)
+    expect((await prune('status', '--check')).err).toContain(reason)
+    expect((await json<ApplicationView>('status', 'edge')).releases).toMatchObject([{ healthReason: reason }])
+    fake.tasks.clear()
+  })
+
   it('end with 1 and every fault where a plan can not be made, which is no empty plan', async () => {
-    scratch.repository('repo').commit({ 'web.yml': 'services: {app: {build: .}}' })
+    scratch.repository('repo').commit({ 'web.yml': 'services: {app: {image: x, pid: host}}' })
     controller.clock.ms += 2000
     const { status, out } = await prune('plan', 'edge')
     expect(status).toBe(1)
-    expect(out).toMatch(/^edge: planning failed.*\n  web\.yml:1:\d+: build: /)
+    expect(out).toMatch(/^edge: planning failed.*\n  web\.yml:1:\d+: services\.app\.pid /)
     // And while what it declares now is not known, nothing that is left over is judged.
     await controller.later(180_000)
     expect((await prune('status')).out).toMatch(/blocked by:\n  edge on \w{25}: .*different commit/)

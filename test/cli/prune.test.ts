@@ -33,10 +33,21 @@ describe('prune validate', () => {
     })
   })
 
+  it('shows warnings and still ends with 0', async () => {
+    put({ 'releases.yaml': releases, 'compose.yml': 'services:\n  web: {image: x, mac_address: a}\n', 'values.yml': '' })
+    const { status, out } = await validate('--file', 'releases.yaml')
+    expect(status).toBe(0)
+    expect(out).toMatch(/^warning: compose.yml:2:19: services.web.mac_address is ignored by Swarm.*\nreleases.yaml: ok/)
+    expect(JSON.parse((await validate('--file', 'releases.yaml', '--json')).out)).toMatchObject({
+      ok: true,
+      files: [{ faults: [], warnings: [{ file: 'compose.yml', line: 2 }] }],
+    })
+  })
+
   it('ends with 2 and shows every fault of every file with line, column and remedy, as seen from where it is run', async () => {
     put({
       'deploy/releases.yaml': `${releases}- name: db\n  compose: [gone.yml]\n`,
-      'deploy/compose.yml': 'services:\n  web:\n    image: "web:${TAG}"\n    build: .\n',
+      'deploy/compose.yml': 'services:\n  web:\n    image: "web:${TAG}"\n    pid: host\n',
       'deploy/values.yml': 'TAX: 1\n',
       'shared/site.conf': 'x',
       'applications.yaml': 'application: []\n',
@@ -45,7 +56,7 @@ describe('prune validate', () => {
     expect(status).toBe(2)
     expect(out.split('\n')).toEqual([
       'deploy/compose.yml:3:12: the variable TAG has no value. Add it to a values file, or write ${TAG:-default}',
-      'deploy/compose.yml:4:5: build: Swarm does not build images. Set image instead',
+      'deploy/compose.yml:4:5: services.web.pid is not supported by Swarm, and the service would behave differently without it. Remove the key',
       "deploy/releases.yaml:6:13: deploy/gone.yml: file not found. Paths are relative to this file's directory",
       'deploy/releases.yaml: 3 errors',
       'applications.yaml:1:1: this is neither an app set (applications:) nor a release file (releases:). Add one of these keys at the top level',

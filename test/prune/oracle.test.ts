@@ -5,17 +5,24 @@
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { createEngineClient, type EngineClient } from '../../src/lib/docker/client.ts'
 import { byText } from '../../src/model/prune/compose/shapes.ts'
 import type { Json, JsonMap } from '../../src/model/prune/document.ts'
 import { planRelease } from '../../src/model/prune/diff/plan.ts'
 import type { Observed, Seen, SeenNetwork, SeenObject } from '../../src/model/prune/diff/observed.ts'
 import type { ReleaseObjects } from '../../src/model/prune/swarm/types.ts'
 import { folderTree } from '../../src/prune/folder-tree.ts'
+import type { RecordsContext } from '../../src/prune/records/write.ts'
 import { renderRelease } from '../../src/prune/render-release.ts'
 import { parsed, rendered } from '../support/releases.ts'
 import { serviceOr } from '../support/services/skip.ts'
 import { startSwarm, swarmAvailable, type Swarm } from '../support/services/swarm.ts'
+import { applyTest, planTest, type Declared } from '../support/swarm-apply.ts'
+import { testContext } from '../support/swarm-releases.ts'
+import { until } from '../support/until.ts'
+import { stacks, type StackFixture } from './fixtures/stacks.ts'
 
 const folder = join(import.meta.dirname, 'fixtures/full')
 
@@ -72,12 +79,23 @@ serviceOr(
   'apt-get install docker.io iproute2, and run as root',
 )('docker stack deploy as the oracle', () => {
   let swarm: Swarm
+  let client: EngineClient
+  let context: RecordsContext
+  let image = ''
+  let cli = 0
   beforeAll(async () => {
     swarm = await startSwarm()
+    image = await swarm.loadImage()
+    cli = Number.parseInt(await swarm.docker(['version', '--format', '{{.Client.Version}}']), 10)
+    client = createEngineClient({ kind: 'unix', path: swarm.socket })
+    context = await testContext(client)
     await swarm.docker(['network', 'create', '-d', 'overlay', 'foreign-net'])
     await swarm.docker(['secret', 'create', 'known-secret', '-'], 'x')
   }, 180_000)
-  afterAll(async () => await swarm?.stop(), 180_000)
+  afterAll(async () => {
+    client?.close()
+    await swarm?.stop()
+  }, 180_000)
 
   const render = async (name: string, files: string[], from = folder): Promise<ReleaseObjects> => {
     const releaseFile = parsed('releases: []')
@@ -227,6 +245,97 @@ serviceOr(
       rmSync(scratch, { recursive: true, force: true })
     }
   }, 180_000)
+
+  const declared = (name: string, { service, rest = '' }: StackFixture): Declared => ({
+    name,
+    compose: `version: '${cli < 28 ? '3.9' : '3.13'}'\nservices:\n  main:\n    image: ${image}\n${service.replaceAll(/^/gm, '    ')}\n${rest}\n`,
+  })
+
+  /** Reads the spec of a stack's service, without the stack's name, its network's id and ownership labels, and removes the service. */
+  const takeSpec = async (stack: string): Promise<JsonMap> => {
+    const { Spec } = (await swarm.get(`/services/${stack}_main`)) as SeenObject
+    const network = all(await list<SeenNetwork>('/networks')).find((one) => one.Name === `${stack}_default`)
+    await swarm.docker(['service', 'rm', `${stack}_main`])
+    const text = JSON.stringify(Spec, (key, value: Json) => (key.startsWith('leasehold.') ? undefined : value))
+    return JSON.parse(text.replaceAll(stack, 'STACK').replaceAll(network?.Id ?? stack, 'NETWORK')) as JsonMap
+  }
+
+  describe('on a paused node, which starts no containers', () => {
+    const setAvailability = async (to: string): Promise<void> =>
+      void (await swarm.docker(['node', 'update', '--availability', to, swarm.node(1).hostname]))
+    beforeAll(() => setAvailability('pause'))
+    afterAll(() => setAvailability('active'))
+
+    it.each(Object.entries(stacks))(
+      'deploys the fixture %s to the same service spec, and then plans no change',
+      async (name, fixture) => {
+        const ours = declared(`ours-${name}`, fixture)
+        expect(await applyTest(context, ours)).toMatchObject({ kind: 'deployed' })
+        const planned = await planTest(context, ours)
+        expect(planned.plan.entries.filter((one) => one.action !== 'unchanged')).toEqual([])
+        expect(planned).toMatchObject({ sync: 'synced', drift: { state: 'none' }, refusals: [] })
+        expect(await applyTest(context, ours, { drift: 'converge' })).toMatchObject({ kind: 'unchanged', wrote: [] })
+        const spec = await takeSpec(ours.name)
+        expect(spec['TaskTemplate']).toMatchObject(fixture.holds ?? {})
+        if (cli < (fixture.cli ?? 0)) return
+        await swarm.docker(['stack', 'deploy', '--resolve-image', 'never', '-c', '-', `docker-${name}`], ours.compose)
+        expect(leaves(spec)).toEqual(leaves(await takeSpec(`docker-${name}`)))
+      },
+      60_000,
+    )
+  })
+
+  const healthBecomes = (stack: Declared, health: string) =>
+    until(
+      async () => {
+        const planned = await planTest(context, stack)
+        return planned.health.health === health ? planned : sleep(200, undefined)
+      },
+      `${stack.name} is ${health}`,
+      60_000,
+    )
+  const tasksOf = async (stack: Declared): Promise<{ DesiredState: string }[]> =>
+    (await swarm.get(`/tasks?filters=${encodeURIComponent(JSON.stringify({ service: [`${stack.name}_main`] }))}`)) as {
+      DesiredState: string
+    }[]
+
+  it('runs a job without replicas once, also when the rest of its release changes', async () => {
+    const job = declared('once', { service: 'command: ["true"]\ndeploy: {mode: replicated-job}' })
+    await applyTest(context, job)
+    await healthBecomes(job, 'healthy')
+    const grown = { ...job, compose: `${job.compose}configs: {extra: {file: extra}}\n`, files: { extra: 'x' } }
+    expect(await applyTest(context, grown, { drift: 'converge' })).toMatchObject({ kind: 'deployed', wrote: [{ kind: 'config' }] })
+    expect(await tasksOf(job)).toHaveLength(1)
+  }, 90_000)
+
+  it('reports a global service as degraded after Swarm has stopped restarting it', async () => {
+    const stack = declared('spent', { service: 'command: [sh, -c, "exit 7"]\ndeploy: {mode: global, restart_policy: {condition: none}}' })
+    await applyTest(context, stack)
+    await until(async () => (await tasksOf(stack))[0]?.DesiredState === 'shutdown' || sleep(200, false), 'its task is given up', 60_000)
+    expect((await planTest(context, stack)).health).toMatchObject({
+      health: 'degraded',
+      services: [{ why: expect.stringContaining('exit (7)') as string }],
+    })
+  }, 90_000)
+
+  it('plans no change to a network that sets its own VXLAN id', async () => {
+    const rest = 'networks: {default: {driver_opts: {com.docker.network.driver.overlay.vxlanid_list: 5001}}}'
+    const stack = declared('numbered', { service: 'deploy: {replicas: 0}', rest })
+    await applyTest(context, stack)
+    expect((await planTest(context, stack)).plan.entries.map((one) => one.action)).toEqual(['unchanged', 'unchanged'])
+  })
+
+  it('refuses a recent key exactly if the negotiated API lacks it', async () => {
+    const version = await client.version(context.signal)
+    const { refusals } = await planTest(context, declared('recent', { service: 'oom_score_adj: 10' }))
+    expect(refusals).toEqual(version < '1.46' ? [expect.stringContaining(`the connection uses ${version}`)] : [])
+  })
+
+  it('accepts the largest config that the Engine accepts', async () => {
+    const stack = declared('large', { service: 'deploy: {replicas: 0}', rest: 'configs: {big: {file: big}}' })
+    expect(await applyTest(context, { ...stack, files: { big: 'x'.repeat(1_023_999) } })).toMatchObject({ kind: 'deployed' })
+    await expect(applyTest(context, { ...stack, files: { big: 'x'.repeat(1_024_000) } })).rejects.toThrow(/1 to 1023999 bytes/)
+  }, 60_000)
 })
 
 /** Creates all of it, as an apply will: names become ids. */

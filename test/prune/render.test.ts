@@ -1,45 +1,106 @@
 import { describe, expect, it } from 'vitest'
-import { rendered, renderFaults, service } from '../support/releases.ts'
+import { faultLine } from '../../src/model/prune/fault.ts'
+import { render, rendered, renderFaults, service } from '../support/releases.ts'
 
 const web = (more: string): string => `services:\n  web:\n    image: web:1\n${more.replace(/^(?=.)/gm, '    ')}`
 const said = (faults: readonly string[]): string[] => faults.map((one) => one.replace(/^[^ ]+ /, ''))
 
 describe('a release from Compose files', () => {
   it.each([
-    'build: .',
-    'cgroup_parent: x',
-    'container_name: x',
     'credential_spec: {registry: x}',
-    'depends_on: [db]',
     'devices: [/dev/x]',
-    'domainname: x',
-    'expose: [80]',
-    'external_links: [x]',
+    'external_links: ["x:other"]',
     'ipc: host',
-    'links: [x]',
-    'mac_address: x',
+    'links: ["x:other"]',
     'network_mode: host',
     'pid: host',
     'privileged: true',
-    'restart: always',
     'security_opt: [x]',
-    'shm_size: 1g',
-    'tmpfs: /run',
     'userns_mode: host',
     'extends: {service: x}',
     'mem_limit: 5m',
     'cpus: 1',
     'networks: {default: {ipv4_address: 10.0.0.5}}',
-    'volumes: [{type: bind, source: /a, target: /b, consistency: cached}]',
+    'volumes: [{type: volume, target: /b, volume: {subpath: x}}]',
+    'deploy: {mode: global-job, update_config: {delay: 1s}}',
     'volumes: [{type: npipe, source: /a, target: /b}]',
     'ports: ["127.0.0.1:80:80"]',
-    'volumes: ["data:/x:z"]',
+    'volumes: ["data:/x:readonly"]',
     'volumes: ["./here:/x"]',
     'volumes: ["~/here:/x"]',
-  ])('refuses "%s" by name, because a Swarm would ignore it or mean something else (decisions rule 10)', async (line) => {
+  ])('refuses "%s" by name, because Swarm cannot apply it as written', async (line) => {
     const faults = await renderFaults([web(`${line}\n`)])
     expect(faults).toHaveLength(1)
     expect(faults[0]).toMatch(/^a\.yml:4:\d+: .+\. .+/)
+  })
+
+  it.each([
+    ['build: .', 'build'],
+    ['depends_on: {db: {condition: service_started}}', 'depends_on'],
+    ['expose: [80]', 'expose'],
+    ['container_name: x', 'container_name'],
+    ['links: [db]', 'links'],
+    ['privileged: false', 'privileged'],
+    ['tmpfs: /run', 'tmpfs'],
+    ['restart: no', 'restart: no'],
+    ['extra_hosts: [lonely]', 'lonely'],
+    ['volumes: ["/a:/b:z"]', '"z"', 'volumes: ["/a:/b"]'],
+    ['volumes: [{type: tmpfs, target: /b, tmpfs: {mode: 0700}}]', 'tmpfs.mode', 'volumes: [{type: tmpfs, target: /b}]'],
+    ['volumes: [{type: volume, target: /b, volume: {nocopy: true}}]', 'nocopy', 'volumes: [/b]'],
+    ['restart: always\ndeploy: {restart_policy: {delay: 1s}}', 'restart is ignored', 'deploy: {restart_policy: {delay: 1s}}'],
+    ['environment: {V: 2.10}', 'not passed on as written', 'environment: {V: 2.1}'],
+  ])('warns about "%s" and deploys without it', async (line, named, same = '') => {
+    const result = await render([web(`${line}\n`)])
+    const plain = await render([web(`${same}\n`)])
+    if (!result.ok || !plain.ok) throw new Error('refused')
+    expect(result.warnings.map(faultLine)).toEqual([expect.stringMatching(new RegExp(`^a\\.yml:4:.*${named}`))])
+    expect(plain.warnings).toEqual([])
+    expect(result.objects).toEqual(plain.objects)
+  })
+
+  it.each([
+    ['restart: sometimes', 'restart must be no, always, unless-stopped, on-failure or on-failure:N'],
+    ['oom_score_adj: 1001', 'oom_score_adj must be between -1000 and 1000'],
+    ['ports: [{target: 1, protocol: http}]', 'ports[0].protocol must be one of tcp, udp, sctp'],
+    ['ports: [80, 80]', 'ports must not have duplicate entries'],
+    ['deploy: {replicas: -1}', 'deploy.replicas must not be negative'],
+    ['stop_grace_period: soon', 'stop_grace_period must be a duration'],
+    ['ulimits: {nofile: {soft: 1}}', 'ulimits.nofile must have soft and hard'],
+    ['tty: yes', 'tty must be true or false, not a string'],
+  ])('refuses the value in "%s"', async (line, message) => {
+    expect(await renderFaults([web(`${line}\n`)])).toEqual([expect.stringContaining(`services.web.${message}`)])
+  })
+
+  it('refuses a network of one node, unless it is external or unused', async () => {
+    const text = (uses: string, more = ''): string => `${web(uses)}networks: {lan: {driver: macvlan${more}}}\n`
+    expect(await renderFaults([text('networks: [lan]\n')])).toEqual([
+      expect.stringContaining('the macvlan driver creates a network on one node'),
+    ])
+    expect(await renderFaults([text('networks: [lan]\n', ', external: true')])).toEqual([])
+    expect(await renderFaults([text('')])).toEqual([])
+  })
+
+  it('substitutes values as they are written', async () => {
+    const text = `${web('environment: [A=$A, B=$B, C=$C, D=$D, E=$E]\nsecrets: [{source: s, mode: $B}]\n')}secrets: {s: {external: true}}\n`
+    const { objects } = await rendered([text], { values: 'A: 2.10\nB: 0440\nC: 12e3\nD: off\nE: True\n' })
+    expect(service(objects, 'app_web').TaskTemplate.ContainerSpec).toMatchObject({
+      Env: ['A=2.10', 'B=0440', 'C=12e3', 'D=off', 'E=True'],
+      Secrets: [{ File: { Mode: 0o440 } }],
+    })
+  })
+
+  it.each([
+    ['a YAML secret', 'secret', 'sops:\n    mac: ENC[AES256_GCM,data:eA==]\n'],
+    ['a JSON config', 'config', '{"sops": {"mac": "ENC[AES256_GCM,data:eA==]"}}'],
+    ['an env_file', 'env', 'sops_mac=ENC[AES256_GCM,data:eA==]\n'],
+    ['a values file', 'values.yml', 'sops:\n    mac: ENC[AES256_GCM,data:eA==]\n'],
+  ])('refuses %s that is encrypted with SOPS', async (_, file, content) => {
+    const text = `${web('env_file: env\n')}secrets: {s: {file: secret}}\nconfigs: {c: {file: config}}\n`
+    const files = { secret: 'sops: is only mentioned', config: 'mac: 02:00', env: 'A=1' }
+    expect(await renderFaults([text], { values: '', files })).toEqual([])
+    expect(await renderFaults([text], { values: '', files: { ...files, [file]: content } })).toEqual([
+      expect.stringContaining(`${file}: the file is encrypted with SOPS`),
+    ])
   })
 
   it('says every fault of a file with its place, and what to do', async () => {

@@ -172,6 +172,7 @@ export const Release = component(
     revision: wholeOrNull({ description: 'The current revision; null: none was committed.' }),
     sync: oneOf(syncs),
     health: oneOf(healths),
+    healthReason: textOrNull({ description: 'The services that are not healthy, each with its cause; null: none.' }),
     drift: oneOf(drifts),
     actions: Type.Unsafe<Partial<Record<(typeof planActions)[number], number>>>({
       type: 'object',

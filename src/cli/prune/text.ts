@@ -17,17 +17,21 @@ const axisStyle = (value: string): Style | null => {
   return ['degraded', 'missing', 'detected'].includes(value) ? 'red' : 'yellow'
 }
 
-/** The one thing that a person should know first. */
+const degradedReasons = (one: ApplicationView): string[] =>
+  one.releases.flatMap((each) => (each.health === 'degraded' && each.healthReason) || [])
+
+/** The most important note on an application. Warnings come last. */
 const firstWord = (one: ApplicationView): string | null => {
   if (one.error !== null) return one.failures > 1 ? `${one.error} (${one.failures} times)` : one.error
   if (one.state !== 'active') return one.state
   if (one.request !== null) return `sync requested by ${one.request.by}`
   if (one.waitsForPerson) return `waiting for "leasehold prune apply ${one.name}"`
-  const note = one.releases.flatMap((release) => release.notes.map(({ text }) => `${release.release}: ${text}`))[0]
+  const notes = one.releases.flatMap((release) => release.notes.map(({ code, text }) => ({ code, text: `${release.release}: ${text}` })))
+  const note = degradedReasons(one)[0] ?? notes.find(({ code }) => code !== 'warning')?.text
   if (note !== undefined) return note
   const [dropped] = one.releases.flatMap((release) => release.orphaned)
   if (dropped !== undefined) return `${dropped.kind} ${dropped.name} is no longer declared: "leasehold prune explain ${dropped.name}"`
-  return one.drift === 'detected' ? `drift detected: "leasehold prune plan ${one.name}"` : null
+  return one.drift === 'detected' ? `drift detected: "leasehold prune plan ${one.name}"` : (notes[0]?.text ?? null)
 }
 
 export const applicationColumns = (nowMs: number): Column<ApplicationView>[] => [
@@ -83,7 +87,7 @@ const leftLines = (one: LeftoversView, own: string): string[] => {
   ].map((line) => `  ${where}: ${line}\n`)
 }
 
-/** What is not as it is declared, or not known to be; empty: all is well. */
+/** Everything that differs from its declaration or is unknown. */
 export const notWell = (status: PruneStatusView): string[] => [
   ...(status.appSet.loadedAt === null ? ['the app set has not loaded yet'] : []),
   ...(status.appSet.faults.length === 0 ? [] : ['the app set failed to load']),
@@ -102,9 +106,10 @@ export const notWell = (status: PruneStatusView): string[] => [
   ),
   ...status.applications.flatMap((one) => {
     const axes = [one.sync === 'synced', one.health === 'healthy', one.drift === 'none']
+    const reasons = [...(one.error === null ? [] : [one.error]), ...degradedReasons(one)].join('; ')
     return axes.every(Boolean) && one.error === null
       ? []
-      : [`${one.name} is ${one.sync}, ${one.health}, drift ${one.drift}${one.error === null ? '' : `: ${one.error}`}`]
+      : [`${one.name} is ${one.sync}, ${one.health}, drift ${one.drift}${reasons && `: ${reasons}`}`]
   }),
 ]
 
@@ -188,6 +193,7 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
   )
   const notes = one.releases
     .flatMap((each) => [
+      ...(each.healthReason ? [`${each.release}: ${each.health}: ${each.healthReason}`] : []),
       ...each.notes.map(({ code, text }) => `${each.release}: ${code}: ${text}`),
       ...each.orphaned.map(
         ({ kind, name }) => `${each.release}: ${kind} ${name} is no longer declared; see "leasehold prune explain ${name}"`,

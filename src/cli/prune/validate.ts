@@ -13,7 +13,7 @@ export const defineValidate = (validate: Command, cli: Cli): void => {
   validate
     .summary('Validate app set and release files offline')
     .description(
-      'Validates app sets, release files and the files they reference, without contacting a Swarm or the network. Each error has a line, a column and a suggested fix. Exits with status 2 if there are errors.',
+      'Validates app sets, release files and the files they reference, without contacting a Swarm or the network. Each error has a line, a column and a suggested fix. Keys that Swarm ignores are warnings. Exits with status 2 if there are errors.',
     )
     .requiredOption('--file <file>', 'app set or release file (repeatable)', andAlso)
   withJson(validate)
@@ -33,15 +33,16 @@ export const defineValidate = (validate: Command, cli: Cli): void => {
 }
 
 const reportText = (report: FileReport, faultLine: (fault: FileReport['faults'][number]) => string): string => {
+  const warnings = report.warnings.map((one) => `warning: ${printable(faultLine(one))}\n`).join('')
   if (!report.ok) {
     const count = report.faults.length === 1 ? '1 error' : `${report.faults.length} errors`
-    return `${[...report.faults.map(faultLine), `${report.file}: ${count}`].map(printable).join('\n')}\n`
+    return `${warnings}${[...report.faults.map(faultLine), `${report.file}: ${count}`].map(printable).join('\n')}\n`
   }
   const what =
     report.kind === 'app-set'
       ? `app set of ${report.applications.length}${report.applications.length > 0 ? `: ${report.applications.join(', ')}` : ''}`
       : `releases: ${report.releases.length === 0 ? 'none' : report.releases.map(summaryText).join('; ')}`
-  return `${printable(`${report.file}: ok, ${what}`)}\n`
+  return `${warnings}${printable(`${report.file}: ok, ${what}`)}\n`
 }
 
 const summaryText = (one: ReleaseSummary): string => {

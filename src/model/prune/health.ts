@@ -31,6 +31,10 @@ export const healthOf = (names: readonly string[], services: Seen<SeenObject>, t
   return { health: worst(of.map((one) => one.health)), services: of }
 }
 
+/** Why each service that is not healthy is so; null if all are healthy. */
+export const healthReason = ({ services }: ReleaseHealth): string | null =>
+  services.flatMap(({ service, why }) => (why === null ? [] : [`service ${service}: ${why}`])).join('; ') || null
+
 export const worst = (all: readonly Health[]): Health => order.find((one) => all.includes(one)) ?? 'healthy'
 
 type Judged = Pick<ServiceHealth, 'health' | 'why'>
@@ -50,16 +54,16 @@ const healthOfService = (service: SeenObject, tasks: readonly SeenTask[]): Judge
       health: 'degraded',
       why: `${state === 'paused' ? 'update' : 'rollback'} paused: ${service.UpdateStatus?.Message ?? ''}`,
     }
-  // An old task may run on for as long as its update takes: it says nothing of what is wanted now.
+  // Tasks of an earlier template keep running during an update and do not count.
   const current = tasks.filter((one) => sameTask(one.spec, template))
   if (isMap(mode['ReplicatedJob']) || isMap(mode['GlobalJob'])) return healthOfJob(mode, current)
   const repeats = mapOf(template['RestartPolicy'])['Condition']
   const once = repeats === 'none' || repeats === 'on-failure'
   const up = current.filter((one) => one.state === 'running' && one.desiredState === 'running')
-  // What is to run once is well when it has run.
+  // A task that is not restarted after success is healthy once it has completed.
   const done = once ? current.filter((one) => one.state === 'complete') : []
-  const places = placesOf(mode, tasks)
   const well = new Set([...up, ...done].map(placeOf))
+  const places = isMap(mode['Global']) ? nodesOf(tasks, current, well) : countOf(mapOf(mode['Replicated'])['Replicas'], 1)
   if (well.size >= places) {
     if (state === 'updating' || state === 'rollback_started') return { health: 'progressing', why: 'update in progress' }
     return healthy
@@ -75,10 +79,16 @@ const healthOfService = (service: SeenObject, tasks: readonly SeenTask[]): Judge
 /** A replica, or for a service that has none of them a node. */
 const placeOf = (one: SeenTask): string => (one.slot > 0 ? `slot ${one.slot}` : `node ${one.nodeId}`)
 
-/** How many are to run. Of a global service the Swarm decides: one for each node that it made a task for. */
-const placesOf = (mode: JsonMap, tasks: readonly SeenTask[]): number => {
-  if (!isMap(mode['Global'])) return countOf(mapOf(mode['Replicated'])['Replicas'], 1)
-  return new Set(tasks.filter((one) => one.desiredState !== 'shutdown' && one.desiredState !== 'remove').map(placeOf)).size
+/**
+ * The number of nodes that should run a global service: those with a wanted task, and those where the task exited and was not replaced.
+ * While the service is healthy elsewhere, a node on which Swarm itself stopped a task (drained, down, no longer eligible) does not count.
+ */
+const nodesOf = (tasks: readonly SeenTask[], current: readonly SeenTask[], well: ReadonlySet<string>): number => {
+  const isWanted = (one: SeenTask): boolean => one.desiredState !== 'shutdown' && one.desiredState !== 'remove'
+  const hasExited = (one: SeenTask): boolean => ['failed', 'rejected', 'complete'].includes(one.state)
+  const vacated = new Set(well.size === 0 ? [] : current.filter((one) => !isWanted(one) && !hasExited(one)).map(placeOf))
+  const exited = current.filter((one) => hasExited(one) && !vacated.has(placeOf(one)))
+  return new Set([...well, ...[...tasks.filter(isWanted), ...exited].map(placeOf)]).size
 }
 
 const healthOfJob = (mode: JsonMap, tasks: readonly SeenTask[]): Judged => {

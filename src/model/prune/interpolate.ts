@@ -85,7 +85,7 @@ export interface InterpolationProblem {
   fix: string | null
 }
 
-/** A copy with every text substituted and, where Compose wants a number or truth value of a substituted text, turned into that. */
+/** Substitutes variables in every string, and converts the result where Compose expects a number or a boolean. */
 export const interpolate = (value: Json, values: Values): { value: Json; problems: InterpolationProblem[] } => {
   const problems: InterpolationProblem[] = []
   const go = (one: Json, path: Path): Json => {
@@ -101,7 +101,7 @@ export const interpolate = (value: Json, values: Values): { value: Json; problem
     if (!cast) return done.text
     const result = cast(done.text)
     if (result !== null) return result
-    const expected = cast === toWhole ? 'an integer' : cast === toNumber ? 'a number' : 'true or false'
+    const expected = cast === toTruth ? 'true or false' : cast === toNumber ? 'a number' : 'an integer'
     const message = `${pathText(path)} must be ${expected} after substituting ${variablesIn(one).join(', ')}`
     problems.push({ path, message, fix: 'Correct the value in the values file, or the default' })
     return done.text
@@ -116,16 +116,19 @@ const variablesIn = (text: string): string[] => [
 
 type Cast = (text: string) => Json
 const toWhole: Cast = (text) => (/^[-+]?\d+$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : null)
+/** A file mode with a leading zero is octal, as it is in YAML. */
+const toMode: Cast = (text) => (/^0[0-7]{1,4}$/.test(text) ? Number.parseInt(text, 8) : toWhole(text))
 const toNumber: Cast = (text) => (/^[-+]?(?:\d+\.?\d*|\.\d+)$/.test(text) ? Number(text) : null)
 const toTruth: Cast = (text) => (/^(?:y|yes|true|on)$/i.test(text) ? true : /^(?:n|no|false|off)$/i.test(text) ? false : null)
 
 /** `*` is any key, `#` any index. Those of `docker stack deploy`. */
 const casts: readonly [pattern: string, cast: Cast][] = [
-  ['services.*.configs.#.mode', toWhole],
-  ['services.*.secrets.#.mode', toWhole],
+  ['services.*.configs.#.mode', toMode],
+  ['services.*.secrets.#.mode', toMode],
   ['services.*.healthcheck.retries', toWhole],
   ['services.*.healthcheck.disable', toTruth],
   ['services.*.init', toTruth],
+  ['services.*.oom_score_adj', toWhole],
   ['services.*.deploy.replicas', toWhole],
   ['services.*.deploy.update_config.parallelism', toWhole],
   ['services.*.deploy.update_config.max_failure_ratio', toNumber],

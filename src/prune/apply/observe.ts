@@ -2,12 +2,23 @@
  * What is on a Swarm, by one listing of each kind: for all releases of a pass, so that a pass without changes makes no more calls for more objects
  * (services, networks, configs, secrets, tasks: five).
  */
+import type { EngineClient } from '../../lib/docker/client.ts'
 import { byRelease, type ByRelease } from '../../model/prune/diff/by-release.ts'
-import { nameIn, type Observed, type Seen, type SeenNetwork, type SeenObject, type SeenTask } from '../../model/prune/diff/observed.ts'
+import {
+  labelOf,
+  nameIn,
+  networksIn,
+  type Observed,
+  type Seen,
+  type SeenNetwork,
+  type SeenObject,
+  type SeenTask,
+} from '../../model/prune/diff/observed.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
 import { pretends } from '../../model/prune/record-names.ts'
+import { uidLabel } from '../../model/prune/swarm/stamp.ts'
 import type { NamedObject } from '../../model/prune/twins.ts'
-import type { FileSpec, ListOutcome, Swarm, SwarmObject, SwarmService, SwarmTask } from '../../providers/swarm/index.ts'
+import type { EngineCalls, FileSpec, ListOutcome, Swarm, SwarmObject, SwarmService, SwarmTask } from '../../providers/swarm/index.ts'
 import type { KnownKey } from '../records/keys.ts'
 import { type SwarmRecords, readRecords } from '../records/read.ts'
 
@@ -18,6 +29,8 @@ export interface Observation {
   releases: ByRelease
   /** As they were listed: the records are among them. */
   configs: ListOutcome<SwarmObject<FileSpec>>
+  /** The Engine API version of the connection, such as `1.41`; null: unknown. */
+  apiVersion: string | null
 }
 
 const seen = <From, To>(listed: ListOutcome<From>, to: (one: From) => To): Seen<To> =>
@@ -47,25 +60,58 @@ export const observeServices = async (
   return { services: seen(services, seenService), tasks: seen(tasks, seenTask) }
 }
 
+/** Names by id, for each Swarm. A network's name never changes. */
+const unlistedNetworks = new WeakMap<Swarm, Map<string, string>>()
+
+/**
+ * Services refer to `host` and `bridge` by a Swarm-wide id that no listing shows, so each such id is inspected once.
+ * A failed lookup makes the networks unknown; otherwise the service would appear to have drifted.
+ */
+const withUnlisted = async (
+  swarm: Swarm,
+  listed: Seen<SeenNetwork>,
+  services: Seen<SeenObject>,
+  signal: AbortSignal,
+): Promise<{ networks: Seen<SeenNetwork>; unlisted: ReadonlyMap<string, string> }> => {
+  const unlisted = unlistedNetworks.get(swarm) ?? new Map<string, string>()
+  unlistedNetworks.set(swarm, unlisted)
+  if (!listed.ok || !services.ok) return { networks: listed, unlisted }
+  const known = new Set(listed.list.map((one) => one.Id))
+  for (const id of new Set(services.list.flatMap(({ Spec }) => (labelOf(Spec, uidLabel) === null ? [] : networksIn(Spec))))) {
+    if (known.has(id) || unlisted.has(id)) continue
+    const found = await swarm.networks.inspect(id, { signal })
+    if (found.kind === 'unknown') return { networks: { ok: false, why: found.error }, unlisted }
+    if (found.kind === 'present') unlisted.set(id, found.object.name)
+  }
+  return { networks: listed, unlisted }
+}
+
+/** The client negotiated the version before its first request, so this makes no call. */
+const apiVersionOf = async (engine: EngineCalls & Partial<Pick<EngineClient, 'version'>>, signal: AbortSignal): Promise<string | null> =>
+  (await engine.version?.(signal).catch(() => null)) ?? null
+
 export const observe = async (swarm: Swarm, signal: AbortSignal): Promise<Observation> => {
   const context = { signal }
-  const [{ services, tasks }, networks, configs, secrets] = await Promise.all([
+  const [{ services, tasks }, listed, configs, secrets, apiVersion] = await Promise.all([
     observeServices(swarm, signal),
     swarm.networks.list({}, context),
     swarm.configs.list({}, context),
     swarm.secrets.list({}, context),
+    apiVersionOf(swarm.engine, signal),
   ])
+  const seenNetworks = seen(listed, ({ id, name, spec }): SeenNetwork => ({ ...jsonOf(spec), Id: id, Name: name }))
+  const { networks, unlisted } = await withUnlisted(swarm, seenNetworks, services, signal)
   const objects: Observed = {
     services,
-    networks: seen(networks, ({ id, name, spec }): SeenNetwork => ({ ...jsonOf(spec), Id: id, Name: name })),
-    // Records are configs too, and no objects of a release.
+    networks,
+    // Records are stored as configs, but belong to no release.
     configs: seen(
       configs.kind === 'complete' ? { ...configs, objects: configs.objects.filter((one) => !pretends(one)) } : configs,
       seenObject,
     ),
     secrets: seen(secrets, seenObject),
   }
-  return { objects, tasks, releases: byRelease(objects, tasks), configs }
+  return { objects, tasks, releases: byRelease(objects, tasks, unlisted), configs, apiVersion }
 }
 
 /** All records of the Swarm, without a call. Unknown where the configs could not be listed: nothing follows from it then. */

@@ -5,6 +5,7 @@ import { healthOf, type ReleaseHealth } from '../../model/prune/health.ts'
 import { asDeclared, digestless, readManifest } from '../../model/prune/manifest.ts'
 import { declaredButUnclaimed } from '../../model/prune/owner.ts'
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
+import { apiRefusals } from '../../model/prune/swarm/api-version.ts'
 import type { Observation } from './observe.ts'
 import { declaredBy, isRecorded, situationOf, type PlanInput, type Situation } from './situation.ts'
 import { whyRefused } from './why-refused.ts'
@@ -48,11 +49,11 @@ export const planFor = (observation: Observation, input: PlanInput): PlannedRele
     sync: syncOf(situation, input),
     drift: driftIn(situation, observation, input),
     health: healthOf(services, observed.services, observation.releases.tasksOf(ids)),
-    refusals: whyRefused(situation, input),
+    refusals: [...whyRefused(situation, input), ...apiRefusals(input.objects.services, observation.apiVersion)],
     unclaimed: records?.revisions.length ? declaredButUnclaimed(records.stamp, isRecorded(situation) === 'whole') : false,
     notes: [
       ...(records?.doubts.map((doubt) => doubt.why) ?? []),
-      // What does not differ as far as can be told.
+      // Objects that could not be compared completely.
       ...plan.entries.flatMap((one) => (one.action === 'unchanged' && one.why !== null ? [`${one.kind} ${one.name}: ${one.why}`] : [])),
     ],
   }

@@ -22,7 +22,7 @@ import { renderApplication } from './render.ts'
 import type { EndedRequestView, RequestView } from './service.ts'
 import type { Sources } from './sources.ts'
 import type { SwarmPlace, Swarms } from './swarm-place.ts'
-import { about, changesTold, synced, syncStarted } from './told.ts'
+import { about, changesTold, newlyUnhealthy, synced, syncStarted } from './told.ts'
 import { applyWaves, type WavesOutcome } from './waves.ts'
 import type { Sweeper } from '../sweep/index.ts'
 
@@ -58,8 +58,8 @@ interface End {
   prunesFirstAt?: string
 }
 
-/** Status, events and audit of one step, together or not at all. @throws HoldLostError */
-const record = async ({ holder }: PassContext, entry: Entry, next: Shown, more?: (tx: Tx) => Promise<NewEvent[]>): Promise<void> => {
+/** Writes the status, events and audit records of one step in one transaction. @throws HoldLostError */
+const record = async ({ holder, loop }: PassContext, entry: Entry, next: Shown, more?: (tx: Tx) => Promise<NewEvent[]>): Promise<void> => {
   const before = entry.shown
   const written = await holder.write(async (tx, holding) => {
     await saveApplication(tx, holding, statusOf({ ...entry, shown: next }))
@@ -68,6 +68,8 @@ const record = async ({ holder }: PassContext, entry: Entry, next: Shown, more?:
   })
   if (written === undefined) throw new HoldLostError()
   entry.shown = next
+  const reason = newlyUnhealthy(before, next)
+  if (reason !== null) loop.log.warn({ application: entry.application.name, reason }, 'an application is unhealthy')
 }
 
 const planShown = (specHash: string, planned: PlannedApplication, plannedAt: number): Partial<Shown> => {

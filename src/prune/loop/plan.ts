@@ -4,7 +4,8 @@ import type { Application } from '../../model/prune/app-set.ts'
 import { driftOfAll, syncOf, type Drift, type Health, type Note, type Sync } from '../../model/prune/application.ts'
 import { applicationPlanHash } from '../../model/prune/diff/plan-hash.ts'
 import { planText } from '../../model/prune/diff/plan-text.ts'
-import { worst } from '../../model/prune/health.ts'
+import { faultLine } from '../../model/prune/fault.ts'
+import { healthReason, worst } from '../../model/prune/health.ts'
 import { contested, type DeclaredRelease } from '../../model/prune/places.ts'
 import { planFor, type PlannedRelease } from '../apply/plan.ts'
 import type { Signer } from '../records/keys.ts'
@@ -75,6 +76,7 @@ export const planApplication = (application: Application, rendered: Rendered, lo
       ...planned.drift.entries.flatMap((each): Note[] => (each.drift === 'rolled-back' ? [{ code: 'rolled-back', text: each.why }] : [])),
       ...(planned.unclaimed ? [unclaimedNote(application.name, one.entry.name)] : []),
       ...planned.notes.map((text): Note => ({ code: 'doubt', text })),
+      ...one.warnings.map((each): Note => ({ code: 'warning', text: faultLine(each) })),
     ]
     return { ...one, planned, notes, refusals }
   })
@@ -120,7 +122,7 @@ export const releasePlanView = (part: PlannedPart): ReleasePlanView => {
     missing: planned.plan.missing,
     unknown: planned.plan.unknown,
     notes,
-    text: planText(planned.plan),
+    text: planText(planned.plan) + part.warnings.map((one) => `. warning   ${faultLine(one)}\n`).join(''),
   }
 }
 
@@ -133,6 +135,7 @@ export const releaseView = ({ entry, planned, notes }: PlannedPart): ReleaseView
     revision: planned.revision,
     sync: planned.sync,
     health: planned.health.health,
+    healthReason: healthReason(planned.health),
     drift: planned.drift.state,
     actions: Object.fromEntries([...Map.groupBy(entries, (one) => one.action)].map(([action, all]) => [action, all.length])),
     orphaned: entries.filter((one) => one.action === 'delete').map(({ kind, name }) => ({ kind, name })),

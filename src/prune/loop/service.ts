@@ -117,6 +117,8 @@ export interface ReleaseView {
   revision: number | null
   sync: Sync
   health: Health
+  /** The services that are not healthy, each with its cause; null: none. */
+  healthReason: string | null
   drift: Drift
   /** How many objects of each. */
   actions: Partial<Record<PlanAction, number>>

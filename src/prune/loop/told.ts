@@ -39,7 +39,14 @@ const driftText = (now: Shown): string =>
     .map((one) => [one.release, ...one.notes.filter(({ code }) => code === 'rolled-back').map(({ text }) => text)].join(': '))
     .join('; ')
 
-/** Unknown is no change: what was said last stands until something else is known. */
+/** The releases that became degraded or missing, with their reasons; null if none did. */
+export const newlyUnhealthy = (before: Shown, now: Shown): string | null =>
+  illIn(now)
+    .filter((one) => !illIn(before).some(({ release }) => release === one.release))
+    .map((one) => `${one.release} is ${one.health}${one.healthReason ? ` (${one.healthReason})` : ''}`)
+    .join('; ') || null
+
+/** The events for a change of status. An unknown status emits none. */
 export const changesTold = (tx: Tx, name: string, before: Shown, now: Shown): NewEvent[] => {
   const on = about(name)
   const told: NewEvent[] = []
@@ -50,11 +57,8 @@ export const changesTold = (tx: Tx, name: string, before: Shown, now: Shown): Ne
     told.push(event(tx, 'application.out-of-sync', { commit: short(now.commit), releases: pending(now.releases) }, on))
   if (now.drift === 'detected' && before.drift !== 'detected') told.push(event(tx, 'application.drifted', { what: driftText(now) }, on))
   if (now.drift === 'none' && before.drift === 'detected') told.push(event(tx, 'application.drift-ended', {}, on))
-  const sick = illIn(now)
-  if (sick.length > 0 && illIn(before).length === 0)
-    told.push(
-      event(tx, 'application.degraded', { health: now.health, what: sick.map((one) => `${one.release} is ${one.health}`).join('; ') }, on),
-    )
+  const what = newlyUnhealthy(before, now)
+  if (what !== null) told.push(event(tx, 'application.degraded', { health: now.health, what }, on))
   if (now.health === 'healthy' && illIn(before).length > 0) told.push(event(tx, 'application.healthy', {}, on))
   return told
 }

@@ -26,7 +26,8 @@ export const applicationView = (row: ApplicationRow): ApplicationView => {
     error: body.error,
     faults: body.faults,
     failures: row.failures,
-    releases: body.releases,
+    // Rows written by earlier versions have no reason.
+    releases: body.releases.map((one) => ({ ...one, healthReason: one.healthReason ?? null })),
     declared: parsed<string[]>(row.declared),
     planHash: row.plan_hash,
     plannedAt: row.planned_at,

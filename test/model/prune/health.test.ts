@@ -78,6 +78,19 @@ describe('the health of a release (prune 2.4)', () => {
     expect(of(global, task(0, 'running', { nodeId: 'a' }), task(0, 'running', { nodeId: 'b', desiredState: 'shutdown' }))).toBe('healthy')
   })
 
+  it('of a global service counts a node whose task failed for good, unless Swarm vacated that node', () => {
+    const global = service({ Global: {} })
+    const [up, down] = [task(0, 'running', { nodeId: 'a' }), task(0, 'failed', { nodeId: 'b', message: 'exit 7' })]
+    const stopped = task(0, 'shutdown', { nodeId: 'b', desiredState: 'shutdown' })
+    expect(of(global, down)).toBe('degraded: 0 of 1 running; 1 failed: exit 7')
+    expect(of(global, stopped, down)).toMatch(/^degraded/)
+    expect(of(global, up, down)).toBe('degraded: 1 of 2 running; 1 failed: exit 7')
+    expect(of(global, up, down, stopped)).toBe('healthy')
+    expect(of(global, up, down, task(0, 'running', { nodeId: 'b' }))).toBe('healthy')
+    expect(of(global, up, { ...down, ...old })).toBe('healthy')
+    expect(of(global, task(0, 'complete'))).toBe('progressing: 0 of 1 running')
+  })
+
   it('of a job counts what has run to its end in its last run', () => {
     const job = service({ ReplicatedJob: { MaxConcurrent: 2, TotalCompletions: 2 } })
     const run = (state: string, jobIteration = 1): SeenTask => task(0, state, { jobIteration })

@@ -23,7 +23,7 @@ eachStore('a hold', (open) => {
     await one.round()
     return { store, fake, one }
   }
-  const broken = { 'a.yml': 'services: {app: {build: .}}' }
+  const broken = { 'a.yml': 'services: {app: {image: x, pid: host}}' }
 
   it('is of one whose newest commit can’t be planned, and ends with one that can (prune R21, R30)', { timeout: 60_000 }, async () => {
     const { one } = await world()

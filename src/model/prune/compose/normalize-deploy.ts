@@ -19,7 +19,7 @@ export const normalizeDeploy = (given: JsonMap, path: At, problems: Problem[]): 
   const rollback = within(given, 'rollback_config')
   const resources = within(given, 'resources')
   return compact<DeployDef>({
-    mode: text(given, 'mode'),
+    mode: text(given, 'mode') || undefined,
     replicas: number(given, 'replicas'),
     endpoint_mode: text(given, 'endpoint_mode'),
     labels: given['labels'] === undefined || given['labels'] === null ? undefined : textMap(given['labels']),

@@ -21,7 +21,7 @@ interface Named {
   name: string | undefined
 }
 
-/** `external: true` takes the key as name; `external: {name: …}` is the old way to say `name`. */
+/** An external resource is named by `external.name` (the older syntax), `name` or its key. */
 const externalOf = (value: JsonMap, path: string[], key: string, others: readonly string[], problems: Problem[]): Named => {
   const given = value['external']
   const name = text(value, 'name')
@@ -38,7 +38,7 @@ const externalOf = (value: JsonMap, path: string[], key: string, others: readonl
   for (const other of others) {
     if (!(other in value)) continue
     const message = `${other} has no effect on an external resource`
-    problems.push({ path: [...path, other], message, fix: 'Remove this key, or remove external', of: 'key' })
+    problems.push({ path: [...path, other], message, fix: 'Remove this key, or remove external', of: 'key', warning: true })
   }
   return { external: true, name: old ?? name ?? key }
 }

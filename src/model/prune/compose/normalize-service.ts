@@ -32,6 +32,8 @@ export const normalizeService = (value: JsonMap, path: At, around: Surroundings,
     stop_signal: read('stop_signal', text),
     stop_grace_period: read('stop_grace_period', (given) => goDuration(said(given)) ?? undefined),
     isolation: read('isolation', text),
+    restart: read('restart', text),
+    oom_score_adj: read('oom_score_adj', Number),
     tty: read('tty', flag),
     stdin_open: read('stdin_open', flag),
     read_only: read('read_only', flag),
@@ -39,7 +41,7 @@ export const normalizeService = (value: JsonMap, path: At, around: Surroundings,
     environment: environmentOf(value, around),
     labels: read('labels', textMap),
     sysctls: read('sysctls', textMap),
-    extra_hosts: read('extra_hosts', hostsOf),
+    extra_hosts: read('extra_hosts', (given, at) => hostsOf(given, at, problems)),
     dns: read('dns', stringList),
     dns_search: read('dns_search', stringList),
     cap_add: read('cap_add', stringList),
@@ -89,12 +91,20 @@ const environmentOf = (value: JsonMap, around: Surroundings): Record<string, str
   return result
 }
 
-const hostsOf = (given: Json): string[] =>
-  isMap(given)
+/** An entry is `host=address` or `host:address`; an IPv6 address may be in brackets. */
+const hostsOf = (given: Json, path: At, problems: Problem[]): NonNullable<ServiceDef['extra_hosts']> => {
+  const entries = isMap(given)
     ? Object.entries(given)
-        .flatMap(([host, address]) => (address === null ? [] : [`${host}:${said(address)}`]))
+        .map(([host, address]) => (address === null ? host : `${host}:${said(address)}`))
         .toSorted(byText)
     : stringList(given)
+  return entries.flatMap((entry) => {
+    const at = entry.indexOf(entry.includes('=') ? '=' : ':')
+    if (at >= 0) return [{ host: entry.slice(0, at), address: entry.slice(at + 1).replace(/^\[(.*)\]$/, '$1') }]
+    problems.push({ path, message: `the extra host "${entry}" has no address and is ignored`, fix: 'Write host=address', warning: true })
+    return []
+  })
+}
 
 const healthCheckOf = (given: JsonMap): HealthCheckDef => {
   const time = (key: string): number | undefined => (given[key] === undefined ? undefined : (goDuration(said(given[key])) ?? undefined))
@@ -104,6 +114,7 @@ const healthCheckOf = (given: JsonMap): HealthCheckDef => {
     interval: time('interval'),
     timeout: time('timeout'),
     start_period: time('start_period'),
+    start_interval: time('start_interval'),
     retries: typeof given['retries'] === 'number' ? given['retries'] : undefined,
     disable: given['disable'] === true ? true : undefined,
   })
@@ -112,7 +123,12 @@ const healthCheckOf = (given: JsonMap): HealthCheckDef => {
 const networksOf = (given: Json): NonNullable<ServiceDef['networks']> =>
   Object.fromEntries(
     isMap(given)
-      ? Object.entries(given).map(([name, one]) => [name, isMap(one) ? { aliases: stringList(one['aliases'] ?? []) } : null])
+      ? Object.entries(given).map(([name, one]) => [
+          name,
+          isMap(one)
+            ? { aliases: stringList(one['aliases'] ?? []), ...(isMap(one['driver_opts']) && { driver_opts: textMap(one['driver_opts']) }) }
+            : null,
+        ])
       : stringList(given).map((name) => [name, null]),
   )
 
@@ -132,11 +148,8 @@ const mountOf = (given: Json, path: At, problems: Problem[]): MountDef[] => {
   if (isMap(given)) {
     const text = (key: string): string | undefined => (typeof given[key] === 'string' ? given[key] : undefined)
     const inner = (key: string, name: string): Json | undefined => (isMap(given[key]) ? given[key][name] : undefined)
-    const type = text('type') ?? ''
-    if (type !== 'volume' && type !== 'bind' && type !== 'tmpfs') {
-      problems.push({ path: [...path, 'type'], message: `"${type}" is not a valid mount type`, fix: 'Use volume, bind or tmpfs' })
-      return []
-    }
+    const type = text('type') as MountDef['type']
+    const subpath = inner('volume', 'subpath')
     const propagation = inner('bind', 'propagation')
     const size = inner('tmpfs', 'size')
     for (const other of ['bind', 'volume', 'tmpfs']) {
@@ -157,14 +170,19 @@ const mountOf = (given: Json, path: At, problems: Problem[]): MountDef[] => {
         readOnly: typeof given['read_only'] === 'boolean' ? given['read_only'] : undefined,
         propagation: typeof propagation === 'string' ? propagation : undefined,
         nocopy: inner('volume', 'nocopy') === true ? true : undefined,
+        subpath: typeof subpath === 'string' && subpath !== '' ? subpath : undefined,
         tmpfsBytes: typeof size === 'number' ? size : undefined,
       }),
     ]
   }
   const parsed = parseMount(said(given))
-  if (parsed.ok) return [parsed.mount]
-  problems.push({ path, message: parsed.message, fix: parsed.fix })
-  return []
+  if (!parsed.ok) {
+    problems.push({ path, message: parsed.message, fix: parsed.fix })
+    return []
+  }
+  for (const option of parsed.ignored)
+    problems.push({ path, message: `the mount option "${option}" is ignored by Swarm`, fix: 'Remove the option', warning: true })
+  return [parsed.mount]
 }
 
 const fileRefOf = (given: Json): FileRef => {

@@ -5,19 +5,17 @@ export type PortsResult = { ok: true; ports: Port[] } | { ok: false; message: st
 
 const refuse = (message: string, fix: string | null = null): PortsResult => ({ ok: false, message, fix })
 
-/** One entry may be several ports. An address of the host is refused: a Swarm listens on all of them. */
+/** One entry may be several ports. A specific host address is refused, because Swarm listens on all addresses. */
 export const parsePorts = (text: string): PortsResult => {
   const [spec = '', protocol = 'tcp', more] = text.split('/')
   if (more !== undefined || !/^(?:tcp|udp|sctp)$/i.test(protocol))
     return refuse(`"${text}" has an unknown protocol`, 'Use tcp, udp or sctp')
-  const parts = spec.startsWith('[')
-    ? [spec.slice(0, spec.indexOf(']') + 1), ...spec.slice(spec.indexOf(']') + 2).split(':')]
-    : spec.split(':')
+  const parts = spec.replace(/^(?:0\.0\.0\.0|\[::\]|):(?=.*:)/, '').split(':')
   if (parts.length > 2) {
     return refuse(`"${text}" includes a host address, but Swarm publishes ports on all addresses`, 'Remove the address')
   }
   const target = range(parts.at(-1) ?? '')
-  const host = parts.length === 2 ? (parts[0] ?? '') : ''
+  const host = parts.length === 2 && parts[0] !== '0' ? (parts[0] ?? '') : ''
   const published = host === '' ? null : range(host)
   if (!target || (host !== '' && !published))
     return refuse(`"${text}" is not a valid port`, 'Use a form such as 8080:80 or 8000-8002:80-82')

@@ -18,6 +18,7 @@ export interface MountDef {
   readOnly?: boolean
   propagation?: string
   nocopy?: boolean
+  subpath?: string
   tmpfsBytes?: number
 }
 
@@ -35,6 +36,7 @@ export interface HealthCheckDef {
   interval?: number
   timeout?: number
   start_period?: number
+  start_interval?: number
   retries?: number
   disable?: boolean
 }
@@ -73,6 +75,8 @@ export interface ServiceDef {
   stop_signal?: string
   stop_grace_period?: number
   isolation?: string
+  restart?: string
+  oom_score_adj?: number
   tty?: boolean
   stdin_open?: boolean
   read_only?: boolean
@@ -81,8 +85,7 @@ export interface ServiceDef {
   environment?: Record<string, string | null>
   labels?: Record<string, string>
   sysctls?: Record<string, string>
-  /** `host:address`. */
-  extra_hosts?: string[]
+  extra_hosts?: { host: string; address: string }[]
   dns?: string[]
   dns_search?: string[]
   cap_add?: string[]
@@ -90,7 +93,7 @@ export interface ServiceDef {
   healthcheck?: HealthCheckDef
   logging?: { driver?: string; options?: Record<string, string> }
   /** Null: only named, so that an override leaves the aliases as they are. */
-  networks?: Record<string, { aliases: string[] } | null>
+  networks?: Record<string, { aliases: string[]; driver_opts?: Record<string, string> } | null>
   ports?: Port[]
   volumes?: MountDef[]
   configs?: FileRef[]
@@ -146,4 +149,8 @@ export interface Problem {
   fix: string | null
   /** Whether its key is to be shown rather than its value. */
   of?: 'key'
+  /** Reported, but the release is still deployed. */
+  warning?: true
 }
+
+export type Blame = (path: Problem['path'], message: string, fix?: string | null) => void

@@ -39,7 +39,8 @@ const indexOf = <T>(seen: Seen<T>, specOf: (one: T) => JsonMap): Index<T> => {
   }
 }
 
-export const byRelease = (observed: Observed, tasks: Seen<SeenTask>): ByRelease => {
+/** `unlisted` has the names of networks that the listing omits, by id. */
+export const byRelease = (observed: Observed, tasks: Seen<SeenTask>, unlisted: ReadonlyMap<string, string> = new Map()): ByRelease => {
   const specOf = (one: SeenObject): JsonMap => one.Spec
   const services = indexOf(observed.services, specOf)
   const networks = indexOf<SeenNetwork>(observed.networks, (one) => one)
@@ -55,6 +56,6 @@ export const byRelease = (observed: Observed, tasks: Seen<SeenTask>): ByRelease 
       secrets: secrets.of(concern, concern.names.secrets),
     }),
     tasksOf: (ids) => (tasks.ok ? { ok: true, list: ids.flatMap((id) => ofService.get(id) ?? []) } : tasks),
-    networkName: (id) => networkNames.get(id) ?? id,
+    networkName: (id) => networkNames.get(id) ?? unlisted.get(id) ?? id,
   }
 }

@@ -48,7 +48,8 @@ const shown = (value: Json | undefined, path: readonly string[]): string | null 
   if (value === undefined) return null
   if (path.at(-1) === 'there') return 'there'
   const inEnvironment = path.includes('Env')
-  if ((inEnvironment || path.includes('Options') || path.includes('Labels')) && isHushed(path.at(-1) ?? '')) return '***'
+  if ((inEnvironment || path.includes('Options') || path.includes('DriverOpts') || path.includes('Labels')) && isHushed(path.at(-1) ?? ''))
+    return '***'
   const masked = hushCommand(path.at(-1) ?? '', value, () => '***')
   const text = redact(typeof value === 'string' ? (inEnvironment ? value.replace(/^=/, '') : value) : JSON.stringify(masked))
   return text.length > longest ? `${text.slice(0, longest)}…` : text

@@ -39,9 +39,12 @@ const withImage = (before: JsonMap, after: JsonMap): JsonMap => {
   return { ...before, TaskTemplate: { ...task, ContainerSpec: { ...(task['ContainerSpec'] as JsonMap), Image: wants } } }
 }
 
+/** The Engine sets this option unless the network declares it. */
+const assignedOption = 'com.docker.network.driver.overlay.vxlanid_list'
+
 export const compareNetwork = (want: NetworkSpec, seen: JsonMap): Compared => {
   const options = isMap(seen['Options'])
-    ? Object.entries(seen['Options']).filter(([key]) => key !== 'com.docker.network.driver.overlay.vxlanid_list')
+    ? Object.entries(seen['Options']).filter(([key]) => key !== assignedOption || want.Options?.[key] !== undefined)
     : []
   const view = (of: JsonMap, opts: [string, Json][]): JsonMap => ({
     Driver: of['Driver'] ?? '',
@@ -49,8 +52,8 @@ export const compareNetwork = (want: NetworkSpec, seen: JsonMap): Compared => {
     Attachable: of['Attachable'] ?? false,
     Labels: of['Labels'] ?? {},
     Options: Object.fromEntries(opts),
-    // Subnets that nobody asked for were chosen by the Engine.
-    ...(want.IPAM?.Config && { Subnets: subnetsOf(of['IPAM']) }),
+    // The Engine chooses a subnet if none is declared.
+    ...((want.IPAM?.Config ?? []).length > 0 && { Subnets: subnetsOf(of['IPAM']) }),
   })
   const wanted = want as unknown as JsonMap
   const changes = changesBetween(view(seen, options), view(wanted, Object.entries(want.Options ?? {})))

@@ -1,5 +1,5 @@
 /** What an Engine tells of the objects of a Swarm, as far as a plan needs it. Unknown fields are kept: they may be a difference. */
-import { isMap, type JsonMap } from '../document.ts'
+import { isMap, valueAt, type JsonMap } from '../document.ts'
 
 /** What an Engine calls it; '': it does not say. */
 export const nameIn = (spec: JsonMap): string => (typeof spec['Name'] === 'string' ? spec['Name'] : '')
@@ -53,4 +53,12 @@ export interface Observed {
   networks: Seen<SeenNetwork>
   configs: Seen<SeenObject>
   secrets: Seen<SeenObject>
+}
+
+/** The ids of the networks that a service spec is attached to. */
+export const networksIn = (spec: JsonMap): string[] => {
+  const networks = valueAt(spec, ['TaskTemplate', 'Networks'])
+  return (Array.isArray(networks) ? networks : []).flatMap((one) =>
+    isMap(one) && typeof one['Target'] === 'string' ? [one['Target']] : [],
+  )
 }

@@ -1,7 +1,6 @@
 /** The mounts of one service. A volume takes its labels from here: the node that first needs it makes it with them. */
-import type { Path } from '../document.ts'
 import { compact } from '../compose/shapes.ts'
-import type { MountDef, VolumeDef } from '../compose/types.ts'
+import type { Blame, MountDef, VolumeDef } from '../compose/types.ts'
 import { scopedName } from '../names.ts'
 import { stamped, type Stamp } from './stamp.ts'
 import type { Mount } from './types.ts'
@@ -11,7 +10,8 @@ export interface MountInput {
   release: string
   volumes: Record<string, VolumeDef>
   stamp: Stamp | null
-  blame: (path: Path, message: string, fix?: string | null) => void
+  blame: Blame
+  warn: Blame
 }
 
 export const convertMounts = (input: MountInput): Mount[] => {
@@ -38,7 +38,10 @@ const convert = (one: MountDef, index: number, input: MountInput): Mount => {
       if (one.source !== undefined) input.blame(['volumes', index], 'a tmpfs mount cannot have a source', 'Remove the source')
       return { ...plain, ...(one.tmpfsBytes !== undefined && { TmpfsOptions: { SizeBytes: one.tmpfsBytes } }) }
     case 'volume':
-      return one.source === undefined ? plain : named(plain, one, one.source, index, input)
+      if (one.source !== undefined) return named(plain, one, one.source, index, input)
+      if (one.subpath !== undefined) input.blame(['volumes', index], 'subpath needs a named volume', 'Set source')
+      if (one.nocopy) input.warn(['volumes', index], 'nocopy is ignored for an anonymous volume', 'Set source, or remove nocopy')
+      return plain
   }
 }
 
@@ -46,8 +49,8 @@ const named = (plain: Mount, one: MountDef, source: string, index: number, input
   const def = Object.hasOwn(input.volumes, source) ? input.volumes[source] : undefined
   if (!def) input.blame(['volumes', index], `undefined volume "${source}"`, 'Declare it in the top-level volumes section')
   const name = scopedName(input.release, source, def?.name)
-  const copy = one.nocopy === undefined ? {} : { NoCopy: one.nocopy }
-  if (def?.external) return { ...plain, Source: name, VolumeOptions: copy }
+  const options = compact<NonNullable<Mount['VolumeOptions']>>({ NoCopy: one.nocopy, Subpath: one.subpath })
+  if (def?.external) return { ...plain, Source: name, VolumeOptions: options }
   const driver =
     def?.driver !== undefined || def?.driver_opts !== undefined
       ? { DriverConfig: compact<{ Name?: string; Options?: Record<string, string> }>({ Name: def.driver, Options: def.driver_opts }) }
@@ -55,6 +58,6 @@ const named = (plain: Mount, one: MountDef, source: string, index: number, input
   return {
     ...plain,
     Source: name,
-    VolumeOptions: { ...copy, Labels: stamped(def?.labels, input.release, input.stamp, 'volume', name), ...driver },
+    VolumeOptions: { ...options, Labels: stamped(def?.labels, input.release, input.stamp, 'volume', name), ...driver },
   }
 }

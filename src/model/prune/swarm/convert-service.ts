@@ -1,7 +1,6 @@
 /** One service, as `docker stack deploy` would create it. */
-import type { Path } from '../document.ts'
 import { byText, compact } from '../compose/shapes.ts'
-import type { Compose, DeployDef, FileRef, HealthCheckDef, Port, Problem, ServiceDef, UpdateDef } from '../compose/types.ts'
+import type { Blame, Compose, DeployDef, FileRef, HealthCheckDef, Port, Problem, ServiceDef, UpdateDef } from '../compose/types.ts'
 import { convertMounts } from './convert-mounts.ts'
 import { scopedName } from '../names.ts'
 import { imageLabel, namespaceLabel, stamped, type Stamp } from './stamp.ts'
@@ -18,17 +17,19 @@ export interface ServiceInput {
 export const convertService = (input: ServiceInput): ServiceSpec => {
   const { name, release, compose, stamp, problems } = input
   const service = compose.services[name] as ServiceDef
-  const blame = (path: Path, message: string, fix: string | null = null): void =>
-    void problems.push({ path: ['services', name, ...path], message, fix, of: 'key' })
+  const blame: Blame = (path, message, fix = null) => void problems.push({ path: ['services', name, ...path], message, fix, of: 'key' })
+  const warn: Blame = (path, message, fix = null) =>
+    void problems.push({ path: ['services', name, ...path], message, fix, of: 'key', warning: true })
   if (service.image === undefined || service.image === '') blame([], `the service ${name} has no image`, 'Set image')
   const deploy = service.deploy ?? {}
+  const restart = restartPolicyOf(service, warn)
   const scoped = scopedName(release, name, undefined)
   const task: ServiceSpec['TaskTemplate'] = {
-    ContainerSpec: containerOf(input, service, blame),
+    ContainerSpec: containerOf(input, service, blame, warn),
     Resources: resourcesOf(deploy),
     Placement: placementOf(deploy),
     Networks: networksOf(input, service, blame),
-    ...(deploy.restart_policy && { RestartPolicy: restartOf(deploy.restart_policy) }),
+    ...(restart && { RestartPolicy: restartOf(restart) }),
     ...(service.logging && {
       LogDriver: compact<{ Name?: string; Options?: Record<string, string> }>({
         Name: service.logging.driver,
@@ -47,9 +48,7 @@ export const convertService = (input: ServiceInput): ServiceSpec => {
   }
 }
 
-type Blame = (path: Path, message: string, fix?: string | null) => void
-
-const containerOf = (input: ServiceInput, service: ServiceDef, blame: Blame): ContainerSpec => {
+const containerOf = (input: ServiceInput, service: ServiceDef, blame: Blame, warn: Blame): ContainerSpec => {
   const { release, compose } = input
   const caps = capabilities(service.cap_add ?? [], service.cap_drop ?? [])
   const secrets = referencesOf(service.secrets ?? [], 'secrets', input, blame).map(({ name, file }) => ({ ...file, SecretName: name }))
@@ -72,16 +71,13 @@ const containerOf = (input: ServiceInput, service: ServiceDef, blame: Blame): Co
     Isolation: service.isolation,
     StopSignal: service.stop_signal,
     StopGracePeriod: service.stop_grace_period,
-    Hosts: (service.extra_hosts ?? []).flatMap((one) => {
-      const at = one.indexOf(':')
-      return at < 0 ? [] : [`${one.slice(at + 1)} ${one.slice(0, at)}`]
-    }),
+    Hosts: (service.extra_hosts ?? []).map(({ host, address }) => `${address} ${host}`),
     DNSConfig:
       service.dns || service.dns_search
         ? compact<NonNullable<ContainerSpec['DNSConfig']>>({ Nameservers: service.dns, Search: service.dns_search })
         : undefined,
     Healthcheck: healthOf(service.healthcheck, blame),
-    Mounts: convertMounts({ mounts: service.volumes ?? [], release, volumes: compose.volumes, stamp: input.stamp, blame }),
+    Mounts: convertMounts({ mounts: service.volumes ?? [], release, volumes: compose.volumes, stamp: input.stamp, blame, warn }),
     Secrets: secrets,
     Configs: configs,
     Sysctls: service.sysctls,
@@ -90,6 +86,7 @@ const containerOf = (input: ServiceInput, service: ServiceDef, blame: Blame): Co
     Ulimits: Object.entries(service.ulimits ?? {})
       .map(([name, { soft, hard }]) => ({ Name: name, Soft: soft, Hard: hard }))
       .toSorted((a, b) => byText(a.Name, b.Name)),
+    OomScoreAdj: service.oom_score_adj,
     Privileges: {},
   })
 }
@@ -103,9 +100,13 @@ const networksOf = (input: ServiceInput, service: ServiceDef, blame: Blame): Ser
       if (!def && key !== 'default') blame(['networks', key], `undefined network "${key}"`, 'Declare it in the top-level networks section')
       const target = scopedName(release, key, def?.name)
       const aliases = attachment?.aliases ?? []
-      // The networks that every node has by itself know no names.
+      // Predefined networks do not support aliases.
       const userDefined = !['bridge', 'default', 'host', 'none', 'nat'].includes(target) && !target.startsWith('container:')
-      return { Target: target, Aliases: userDefined ? [...aliases, name] : aliases }
+      return {
+        Target: target,
+        Aliases: userDefined ? [...aliases, name] : aliases,
+        ...(attachment?.driver_opts && { DriverOpts: attachment.driver_opts }),
+      }
     })
     .toSorted((a, b) => byText(a.Target, b.Target))
 }
@@ -141,6 +142,7 @@ const healthOf = (health: HealthCheckDef | undefined, blame: Blame): ContainerSp
     Interval: health.interval,
     Timeout: health.timeout,
     StartPeriod: health.start_period,
+    StartInterval: health.start_interval,
     Retries: health.retries,
   })
 }
@@ -166,6 +168,8 @@ const modeOf = (deploy: DeployDef, blame: Blame): ServiceMode => {
   const { mode = 'replicated', replicas } = deploy
   if (mode.startsWith('global') && replicas !== undefined)
     blame(['deploy', 'replicas'], `a service in ${mode} mode cannot set replicas`, 'Remove replicas')
+  if (mode.endsWith('-job') && deploy.update_config)
+    blame(['deploy', 'update_config'], `a service in ${mode} mode cannot set update_config`, 'Remove update_config')
   const count = replicas === undefined ? {} : { Replicas: replicas }
   switch (mode) {
     case 'replicated':
@@ -180,6 +184,21 @@ const modeOf = (deploy: DeployDef, blame: Blame): ServiceMode => {
       blame(['deploy', 'mode'], `"${mode}" is not a valid mode`, 'Use replicated, global, replicated-job or global-job')
       return { Replicated: count }
   }
+}
+
+/** `deploy.restart_policy` if set, otherwise the policy that `docker stack deploy` derives from `restart`. */
+const restartPolicyOf = ({ restart = '', deploy }: ServiceDef, warn: Blame): DeployDef['restart_policy'] => {
+  if (restart === '') return deploy?.restart_policy
+  if (deploy?.restart_policy) {
+    warn(['restart'], 'restart is ignored because deploy.restart_policy is set', 'Remove restart')
+    return deploy.restart_policy
+  }
+  if (restart === 'no') {
+    warn(['restart'], '"restart: no" is ignored by Swarm, which restarts the tasks', 'Set deploy.restart_policy.condition to none')
+    return undefined
+  }
+  const [condition, attempts = 0] = restart.split(':')
+  return condition === 'on-failure' ? { condition, max_attempts: Number(attempts) } : { condition: 'any' }
 }
 
 const restartOf = (policy: NonNullable<DeployDef['restart_policy']>): NonNullable<ServiceSpec['TaskTemplate']['RestartPolicy']> =>

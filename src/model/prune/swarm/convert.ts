@@ -5,7 +5,7 @@
 import type { Path } from '../document.ts'
 import { caseTwins, nameProblem, scopedName, type SwarmKind } from '../names.ts'
 import { byText, compact } from '../compose/shapes.ts'
-import type { Compose, FileObjectDef, Problem, VolumeDef } from '../compose/types.ts'
+import type { Blame, Compose, FileObjectDef, Problem, VolumeDef } from '../compose/types.ts'
 import { convertService } from './convert-service.ts'
 import { isReserved, stamped, type Stamp } from './stamp.ts'
 import {
@@ -36,7 +36,7 @@ export const convertRelease = (input: ConvertInput): { objects: ReleaseObjects; 
   const objects: ReleaseObjects = {
     release,
     services: services.map((name) => convertService({ name, release, compose, stamp, problems })),
-    networks: networksOf(input, external),
+    networks: networksOf(input, external, blame),
     configs: fileObjects(input, 'config', external, blame),
     secrets: fileObjects(input, 'secret', external, blame),
     volumes: volumesOf(input, external),
@@ -47,12 +47,12 @@ export const convertRelease = (input: ConvertInput): { objects: ReleaseObjects; 
   return { objects, problems }
 }
 
-type Blame = (path: Path, message: string, fix?: string | null) => void
-
 const ownOf = <T>(record: Record<string, T>, key: string): T | undefined => (Object.hasOwn(record, key) ? record[key] : undefined)
 
-/** Only those that a service is in are made; a service that names none is in `default`. */
-const networksOf = ({ release, compose, stamp }: ConvertInput, external: External): NetworkSpec[] => {
+const localDrivers: ReadonlySet<string> = new Set(['bridge', 'host', 'ipvlan', 'macvlan', 'nat', 'null'])
+
+/** Only networks that a service uses are created. A service without networks uses `default`. */
+const networksOf = ({ release, compose, stamp }: ConvertInput, external: External, blame: Blame): NetworkSpec[] => {
   const used = new Set(
     Object.values(compose.services).flatMap((one) =>
       one.networks && Object.keys(one.networks).length > 0 ? Object.keys(one.networks) : ['default'],
@@ -65,10 +65,16 @@ const networksOf = ({ release, compose, stamp }: ConvertInput, external: Externa
       external.networks.push(name)
       return []
     }
+    if (localDrivers.has(def.driver ?? ''))
+      blame(
+        ['networks', key, 'driver'],
+        `the ${def.driver} driver creates a network on one node, which services cannot use`,
+        'Use overlay, or create the network with --scope swarm and declare it as external',
+      )
     const ipam = def.ipam
     return compact<NetworkSpec>({
       Name: name,
-      Driver: def.driver ?? 'overlay',
+      Driver: def.driver || 'overlay',
       Options: def.driver_opts,
       Internal: def.internal ?? false,
       Attachable: def.attachable ?? false,
@@ -81,8 +87,8 @@ const networksOf = ({ release, compose, stamp }: ConvertInput, external: Externa
   })
 }
 
-/** Measured (docker facts 3.3): what an Engine takes. */
-const mostBytes = { config: 500 * 1024, secret: 500 * 1024 - 1 } as const
+/** The Engine's size limits. */
+const mostBytes = { config: 1000 * 1024 - 1, secret: 500 * 1024 - 1 } as const
 
 const fileObjects = (input: ConvertInput, kind: 'config' | 'secret', external: External, blame: Blame): FileObjectSpec[] => {
   const { release, compose, stamp } = input

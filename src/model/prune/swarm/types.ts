@@ -8,7 +8,7 @@ export interface Mount {
   Target: string
   ReadOnly?: boolean
   BindOptions?: { Propagation: string }
-  VolumeOptions?: { NoCopy?: boolean; Labels?: Labels; DriverConfig?: { Name?: string; Options?: Labels } }
+  VolumeOptions?: { NoCopy?: boolean; Subpath?: string; Labels?: Labels; DriverConfig?: { Name?: string; Options?: Labels } }
   TmpfsOptions?: { SizeBytes: number }
 }
 
@@ -49,7 +49,7 @@ export interface ContainerSpec {
   StopGracePeriod?: number
   Hosts?: string[]
   DNSConfig?: { Nameservers?: string[]; Search?: string[] }
-  Healthcheck?: { Test?: string[]; Interval?: number; Timeout?: number; StartPeriod?: number; Retries?: number }
+  Healthcheck?: { Test?: string[]; Interval?: number; Timeout?: number; StartPeriod?: number; StartInterval?: number; Retries?: number }
   Mounts?: Mount[]
   Secrets?: SecretReference[]
   Configs?: ConfigReference[]
@@ -57,6 +57,7 @@ export interface ContainerSpec {
   CapabilityAdd?: string[]
   CapabilityDrop?: string[]
   Ulimits?: { Name: string; Soft: number; Hard: number }[]
+  OomScoreAdj?: number
   Privileges?: Record<never, never>
 }
 
@@ -87,7 +88,7 @@ export interface ServiceSpec {
     Resources?: Resources
     RestartPolicy?: { Condition?: string; Delay?: number; MaxAttempts?: number; Window?: number }
     Placement?: { Constraints?: string[]; Preferences?: { Spread: { SpreadDescriptor: string } }[]; MaxReplicas?: number }
-    Networks: { Target: string; Aliases?: string[] }[]
+    Networks: { Target: string; Aliases?: string[]; DriverOpts?: Labels }[]
     LogDriver?: { Name?: string; Options?: Labels }
   }
   Mode: ServiceMode
