@@ -64,7 +64,7 @@ export const playDeath = async (engine: EngineCalls, name: string, death: Death)
     const plan = await planTest(context, then)
     check(plan.sync === 'synced', 'it is not synced')
     check(
-      plan.plan.entries.every((one) => one.action === 'unchanged' || one.action === 'delete'),
+      plan.plan.entries.every((one) => ['unchanged', 'delete', 'kept'].includes(one.action)),
       `its plan: ${JSON.stringify(plan.plan.entries)}`,
     )
     const { releases, poison } = await recordsOn(context)

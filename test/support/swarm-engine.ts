@@ -222,6 +222,7 @@ export class FakeSwarm {
       CreatedAt: one.createdAt,
       UpdatedAt: one.updatedAt,
       Spec: { ...spec, ...task },
+      ...(one.previous && { PreviousSpec: one.previous }),
       ...update,
     }
   }

@@ -51,6 +51,11 @@ onSwarm('applications on a real Swarm', () => {
     const json = async <T>(...args: string[]): Promise<T> => JSON.parse((await run(...args, '--json')).stdout) as T
     return { run, json }
   }
+  /** The lab has no route to a registry. */
+  const appliedAs = (revision: number): unknown =>
+    expect.stringMatching(
+      `^edge: applied: web deployed as revision ${revision}, warning: the registry lookup of image hello:\\d failed.*\n$`,
+    )
   const images = async (): Promise<string[]> => {
     const services = (await swarm.get('/services')) as { Spec: { TaskTemplate: { ContainerSpec: { Image: string } } } }[]
     return services.map((one) => one.Spec.TaskTemplate.ContainerSpec.Image)
@@ -73,7 +78,7 @@ onSwarm('applications on a real Swarm', () => {
       const [fresh] = await first.json<PlanAnswerView[]>('plan', 'edge')
       if (fresh?.kind !== 'plan') throw new Error(JSON.stringify(fresh))
       const applied = await first.run('apply', 'edge', '--approve', fresh.plan.hash)
-      expect(applied).toMatchObject({ status: 0, stdout: 'edge: applied: web deployed as revision 1\n', stderr: '' })
+      expect(applied).toMatchObject({ status: 0, stdout: appliedAs(1), stderr: '' })
       expect(await images()).toEqual(['hello:2'])
       expect((await first.run('status', '--check')).status).toBe(0)
       expect((await first.run('history', 'edge')).stdout).toMatch(/web +1 +committed, \w+ +cd\/default\/edge/)
@@ -91,7 +96,7 @@ onSwarm('applications on a real Swarm', () => {
       expect(refused.status).toBe(1)
       expect(await images()).toEqual(['hello:2'])
       // And the first goes on.
-      expect(await first.run('apply', 'edge')).toMatchObject({ status: 0, stdout: 'edge: applied: web deployed as revision 2\n' })
+      expect(await first.run('apply', 'edge')).toMatchObject({ status: 0, stdout: appliedAs(2) })
       expect(await images()).toEqual(['hello:3'])
     },
   )

@@ -4,6 +4,7 @@ import { join, resolve as resolvePath } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import type { EngineContext } from '../../engine/context.ts'
 import { createEngineClient } from '../../lib/docker/client.ts'
+import { loginsFrom } from '../../prune/apply/logins.ts'
 import type { Prune } from '../../prune/loop/index.ts'
 import { appSetIntervalMs, PruneSettingsError, type PruneSettings } from '../../prune/loop/options.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
@@ -62,7 +63,7 @@ const readWebhookSecret = (file: string | null): string | undefined => {
   return secret
 }
 
-/** Checked whole and not started yet. @throws CliError */
+/** Validates the settings and builds the controller without starting it. @throws CliError */
 export const openPrune = async (
   settings: PruneSettings,
   { store, log, replicaId, limits }: Pick<EngineContext, 'limits' | 'store' | 'log' | 'replicaId'>,
@@ -77,7 +78,7 @@ export const openPrune = async (
     unlock()
   }
   try {
-    // YAML, the schema of Compose and the rest of it: only where there are applications.
+    // Loaded lazily, because only installations with applications need YAML and Compose.
     const { createPrune } = await import('../../prune/loop/index.ts')
     const prune = await createPrune({
       store,
@@ -94,6 +95,7 @@ export const openPrune = async (
       credentials: readSetting('git credentials', settings.credentialsFile),
       knownHostsFile: readable('known hosts', settings.knownHostsFile),
       webhookSecret: readWebhookSecret(settings.webhookSecretFile),
+      logins: (secret) => loginsFrom(environment, secret),
       environment,
       time: { monotonic: () => performance.now(), pause },
     })

@@ -82,7 +82,7 @@ export interface SyncQuestion {
   /** Something that was deployed is gone or changed, and could be put right: not what the Swarm rolled back, nor what is only too much. */
   repairable: boolean
   /** A service is broken in a way that a manual apply may repair. */
-  broken?: boolean
+  broken: boolean
   /** Drift is put right without being asked (`driftDetection: live`). */
   converges: boolean
   /** Why nothing of it may be written. */
@@ -108,7 +108,7 @@ export const decideSync = (ask: SyncQuestion): SyncDecision => {
   if (ask.requested !== null && ask.requested.approve !== null && ask.requested.approve !== ask.hash) return { kind: 'changed' }
   if (ask.sync === 'unknown' || ask.unread) return { kind: 'unknown' }
   const drifted = ask.drift === 'detected' && ask.repairable
-  const wanted = ask.sync === 'out-of-sync' || (drifted && ask.converges) || (ask.requested !== null && (drifted || ask.broken === true))
+  const wanted = ask.sync === 'out-of-sync' || (drifted && ask.converges) || (ask.requested !== null && (drifted || ask.broken))
   if (ask.refusals.length > 0 && (wanted || ask.requested !== null)) return { kind: 'refused', why: ask.refusals }
   if (!wanted) return { kind: 'nothing' }
   if (!ask.automated && ask.requested === null) return { kind: 'wait-for-person' }

@@ -7,6 +7,7 @@ import type { JsonMap } from './document.ts'
 import type { Manifest } from './manifest.ts'
 import type { SwarmKind } from './names.ts'
 import { namespaceLabel, uidLabel } from './swarm/stamp.ts'
+import { specUses } from './sweep/specs.ts'
 
 export type DriftKind = 'modified' | 'missing' | 'unexpected' | 'rolled-back'
 
@@ -90,8 +91,11 @@ const driftOfKind = (kind: ListedKind, there: readonly There[], input: DriftInpu
     return driftOfService(one.object, claim.name, input, entry)
   })
   const names = new Set(declared.map((claim) => claim.name))
+  const services = input.observed.services.ok ? input.observed.services.list : []
+  const isForRollback = ({ id, name }: There): boolean => services.some((one) => specUses(one.PreviousSpec, { kind, id, name }))
   const unexpected = there
     .filter((one) => !names.has(one.name) && (one.labels[uidLabel] === input.uid || one.labels[namespaceLabel] === input.release))
+    .filter((one) => !isForRollback(one))
     .map((one) =>
       entry(
         one.name,

@@ -47,6 +47,7 @@ export const seenObject = ({ id, version, spec }: Pick<SwarmObject<unknown>, 'id
 export const seenService = (one: SwarmService): SeenObject => ({
   ...seenObject(one),
   ...(one.update !== null && { UpdateStatus: one.update }),
+  ...(one.previous !== null && { PreviousSpec: jsonOf(one.previous) }),
 })
 
 const seenTask = ({ spec, labels: _, ...rest }: SwarmTask): SeenTask => ({ ...rest, spec: jsonOf(spec) })

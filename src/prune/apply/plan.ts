@@ -27,6 +27,8 @@ export interface PlannedRelease {
   sync: Sync
   drift: Drift
   health: ReleaseHealth
+  /** A manual apply may be able to repair one of its services. */
+  broken: boolean
   /** Why an apply would be refused before any change; empty: it would not. */
   refusals: string[]
   /** Declared as it is on record, and its current revision carries no stamp (prune R11): told, and nothing is written for it. */
@@ -49,6 +51,7 @@ export const planFor = (observation: Observation, input: PlanInput): PlannedRele
     sync: syncOf(situation, input),
     drift: driftIn(situation, observation, input),
     health: healthOf(services, observed.services, observation.releases.tasksOf(ids)),
+    broken: situation.repairs.size > 0,
     refusals: [...whyRefused(situation, input), ...apiRefusals(input.objects.services, observation.apiVersion)],
     unclaimed: records?.revisions.length ? declaredButUnclaimed(records.stamp, isRecorded(situation) === 'whole') : false,
     notes: [

@@ -9,6 +9,7 @@ import { currentOf, newestOf } from '../../model/prune/history.ts'
 import { manifestText, readManifest, sameService, type Manifest } from '../../model/prune/manifest.ts'
 import { ownerId } from '../../model/prune/owner.ts'
 import { repairsOf, withRepairs, type Repairs } from '../../model/prune/repair.ts'
+import { keepForRollback } from '../../model/prune/rollback.ts'
 import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { sha256 } from '../../lib/sha256.ts'
@@ -104,7 +105,8 @@ export const situationOf = (observation: Observation, input: PlanInput): Situati
   }
   const diff = planRelease(stamped, observed, uid, facts)
   const repairs = repairsOf(diff, observation.objects, observation.releases.tasksOf)
-  const plan = withRepairs(diff, new Map([...repairs].filter(([, repair]) => repair !== 'pull')))
+  const shown = new Map([...repairs].filter(([, repair]) => repair !== 'pull'))
+  const plan = keepForRollback(withRepairs(diff, shown), observed)
   const hash = planHash({ clusterId: input.clusterId, owner, uid, manifestHash: sha256(manifest), plan })
   return {
     owner,

@@ -2,6 +2,7 @@
 import type { Log } from '../../engine/context.ts'
 import type { EngineCalls } from '../../providers/swarm/index.ts'
 import type { Store } from '../../store/store.ts'
+import type { Logins } from '../apply/logins.ts'
 import type { Identity } from '../controller/identity.ts'
 import type { GitLimits } from '../git/run.ts'
 import type { LimitPolicy } from '../../model/sweep/limits.ts'
@@ -39,11 +40,13 @@ export interface LoopOptions {
   environment: Readonly<Record<string, string | undefined>>
   time: LoopTime
   gitLimits?: GitLimits
+  /** Registry credentials for an application's `registryAuth`. If absent, no registry is consulted. */
+  logins?: ((secret: string | undefined) => Logins) | undefined
   /** Missing: the defaults, with the controller's opt-ins off. */
   pruning?: Pruning
 }
 
-export interface LoopContext {
+export interface LoopContext extends Pick<LoopOptions, 'logins'> {
   store: Store
   log: Log
   replicaId: string

@@ -52,7 +52,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
   const { store, log, replicaId, controllerId, appSet, time } = options
   const ended = new AbortController()
   const identity = await identityOf(store, controllerId)
-  const context: LoopContext = { store, log, replicaId, controllerId, identity, time, signal: ended.signal }
+  const context: LoopContext = { store, log, replicaId, controllerId, identity, time, logins: options.logins, signal: ended.signal }
   const sources = createSources({
     cache: options.cache,
     credentials: linesOf(options.credentials),

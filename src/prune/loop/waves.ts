@@ -3,20 +3,18 @@
  * earlier pass wrote and left unhealthy is waited for too, so that a crash at the barrier does not open it.
  */
 import type { SyncPolicy } from '../../model/prune/app-set.ts'
-import { applyRelease, type ReleaseOutcome } from '../apply/release.ts'
+import { applyRelease, type ApplyInput, type ReleaseOutcome } from '../apply/release.ts'
 import { settle, type Settled, type Settling } from '../apply/settle.ts'
 import type { RecordsContext } from '../records/write.ts'
 import type { PlannedPart } from './plan.ts'
 import type { Slots } from './slots.ts'
 
-export interface WavesInput {
+export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins'> {
   application: string
   commit: string
   /** In the order in which they are applied. */
   parts: readonly PlannedPart[]
   policy: Pick<SyncPolicy, 'historyMax' | 'timeoutMs' | 'wait'>
-  /** Whether what drifted is put right. */
-  drift: 'converge' | 'leave'
   /** Exactly what was planned, or nothing. */
   exactly: boolean
   slots: Slots
@@ -38,7 +36,8 @@ export type WavesOutcome =
 
 const needsWrite = ({ planned }: PlannedPart, drift: WavesInput['drift']): boolean =>
   planned.sync === 'out-of-sync' ||
-  (drift === 'converge' && planned.drift.entries.some((one) => one.drift === 'modified' || one.drift === 'missing'))
+  (drift === 'repair' && planned.broken) ||
+  (drift !== 'leave' && planned.drift.entries.some((one) => one.drift === 'modified' || one.drift === 'missing'))
 
 const settlingOf = ({ entry, objects }: PlannedPart): Settling => ({
   release: entry.name,
@@ -77,7 +76,7 @@ interface Progress {
 }
 
 const applyWave = async (context: RecordsContext, input: WavesInput, wave: readonly PlannedPart[], progress: Progress): Promise<void> => {
-  const { application, commit, policy, drift, exactly } = input
+  const { application, commit, policy, drift, logins, exactly } = input
   for (const part of wave) {
     if (!needsWrite(part, drift)) continue
     const release = part.entry.name
@@ -89,6 +88,7 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
         wave: part.entry.wave,
         historyMax: policy.historyMax,
         drift,
+        logins,
         approved: exactly ? part.planned.hash : null,
       }),
     )

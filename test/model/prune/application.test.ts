@@ -12,6 +12,7 @@ const ask = (changed: Partial<SyncQuestion>): string =>
     drift: 'none',
     unread: false,
     repairable: false,
+    broken: false,
     converges: false,
     refusals: [],
     barred: null,

@@ -45,7 +45,7 @@ const everywhere = async (
       where,
     ).toEqual([])
     expect(
-      plan.plan.entries.filter((one) => one.action !== 'unchanged' && one.action !== 'delete'),
+      plan.plan.entries.filter((one) => !['unchanged', 'delete', 'kept'].includes(one.action)),
       where,
     ).toEqual([])
     const { releases, poison } = await recordsOn(again)

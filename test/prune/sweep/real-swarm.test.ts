@@ -216,6 +216,29 @@ onSwarm('prune on a real Swarm', () => {
       expect(await services('drop')).toEqual(before)
     })
 
+    it('keeps a rollback working after a config was rotated and pruned', async () => {
+      const w = await world('roll')
+      const deploy = { ...on(2), update_config: { monitor: '1s' } }
+      const using = (key: string) => ({
+        services: { app: w.service({ configs: [{ source: key, target: `/${key}` }], deploy }) },
+        configs: { [key]: { file: 'file.txt' } },
+      })
+      const runsWith = (key: string) =>
+        w.polled(async () => {
+          const container = (await docker('ps -q -f name=roll_app', 2)).trim()
+          return (await docker(`exec ${container} cat /${key}`, 2).catch(() => '')) === 'of git'
+        }, `a task runs with ${key}`)
+      for (const key of ['v1', 'v2', 'v3']) {
+        await w.deploy(using(key), 1, { policy: { pruneResources: true } })
+        await runsWith(key)
+      }
+      await w.passUntil(async () => !(await w.names()).includes('roll_v1'), 'the oldest config is pruned')
+      await w.pass(3)
+      expect(await w.names()).toEqual(['roll_app', 'roll_default', 'roll_v2', 'roll_v3'])
+      await docker('service rollback --detach roll_app')
+      await runsWith('v2')
+    })
+
     it('concludes nothing from an HTML page, a git outage or a denied list, and asks before the empty set (cases C1, C3, C4, C6)', async () => {
       const w = await world('blind')
       await w.deploy(w.idle, 0)

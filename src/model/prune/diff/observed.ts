@@ -21,6 +21,8 @@ export interface SeenObject {
   Version?: { Index: number }
   /** Of a service: how its last update went; missing where there was none. */
   UpdateStatus?: { State: string; Message: string }
+  /** The spec that a rollback of the service restores. */
+  PreviousSpec?: JsonMap
 }
 
 export interface SeenNetwork extends JsonMap {

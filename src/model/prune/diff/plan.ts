@@ -20,7 +20,7 @@ export type ListedKind = Exclude<SwarmKind, 'volume'>
  * - `taken`: the name is there and is not of this release. It is never touched.
  * - `unmanaged`: it carries the release's name, and nothing proves that we made it. It is never touched.
  * - `rolled-back`: the Swarm put the service back from exactly what is wanted. It is not pushed again (prune 2.4).
- * - `kept`: a volume that no file declares any more: nothing that goes on takes it away (prune R65).
+ * - `kept`: no longer declared and not deleted: a volume, or an object that a rollback needs.
  * - `unknown`: its kind could not be listed, or nobody can tell. Nothing is concluded.
  */
 export type PlanAction =

@@ -19,15 +19,23 @@ const uses = (template: JsonMap, { kind, id, name }: UnitObject): boolean => {
   return kind === 'secret' ? has(container['Secrets'], 'SecretID') : has(container['Configs'], 'ConfigID')
 }
 
+/** Old clients write a service's networks beside its task template. */
+export const specUses = (spec: JsonMap | undefined, object: UnitObject): boolean =>
+  spec !== undefined && (uses(templateOf(spec), object) || uses(spec, object))
+
 const ended: ReadonlySet<string> = new Set(['complete', 'shutdown', 'failed', 'rejected', 'orphaned', 'remove'])
 
-/** Who uses an object (P4): a service by its spec, whatever it is scaled to, or a task that still runs an older spec. `id` is the service's in both cases. */
+/**
+ * The users of an object: services at any scale, services that a rollback would point at it, and tasks that still run an older spec.
+ * `id` is always the service's. Swarm does not protect objects that only a previous spec names.
+ */
 export const referencesTo = (object: UnitObject, services: readonly SeenObject[], tasks: readonly SeenTask[]): Reference[] => {
-  // Old clients write a service's networks beside its task template.
-  const using = services.filter(({ Spec }) => uses(templateOf(Spec), object) || uses(Spec, object))
+  const using = services.filter(({ Spec }) => specUses(Spec, object))
+  const formerly = services.filter((one) => specUses(one.PreviousSpec, object) && !using.includes(one))
   const running = tasks.filter((one) => !ended.has(one.state) && uses(one.spec, object) && !using.some(({ ID }) => ID === one.serviceId))
   return [
     ...using.map(({ ID, Spec }): Reference => ({ by: 'service', id: ID, name: nameIn(Spec) })),
+    ...formerly.map(({ ID, Spec }): Reference => ({ by: 'previous spec of service', id: ID, name: nameIn(Spec) })),
     ...running.map((one): Reference => ({ by: 'task', id: one.serviceId, name: one.id })),
   ]
 }

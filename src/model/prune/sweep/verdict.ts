@@ -26,9 +26,9 @@ export interface Inspected {
   created: boolean
 }
 
-/** What uses it: another service's spec, a container, a task. */
+/** A user of an object. */
 export interface Reference {
-  by: 'service' | 'container' | 'task'
+  by: 'service' | 'previous spec of service' | 'container' | 'task'
   id: string
   name: string
 }
