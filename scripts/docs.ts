@@ -96,6 +96,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     text: 'A file of [repository credentials](../guide/git.md), read at startup.',
   },
   gitKnownHosts: { flag: '--git-known-hosts', text: 'A `known_hosts` file with the pinned keys of SSH remotes.' },
+  sopsAgeKeyFile: { flag: '--sops-age-key-file', text: 'The age key that decrypts [SOPS files](../guide/secrets.md#encrypt-with-sops).' },
   webhookSecretFile: {
     flag: '--webhook-secret-file',
     text: 'A file with the secret of the [push webhook](../guide/git.md#sync-on-push). Without it the webhook is off.',

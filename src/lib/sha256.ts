@@ -1,4 +1,4 @@
 import { createHash } from 'node:crypto'
 
-/** Of the text in UTF-8, as hex. */
-export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex')
+/** As hex. A string is hashed as UTF-8. */
+export const sha256 = (data: string | Uint8Array): string => createHash('sha256').update(data).digest('hex')

@@ -7,6 +7,7 @@ import { collisions } from '../model/prune/swarm/collisions.ts'
 import type { ReleaseObjects } from '../model/prune/swarm/types.ts'
 import type { FileTree } from './file-tree.ts'
 import { renderRelease } from './render-release.ts'
+import type { Decrypt } from './sops.ts'
 
 export interface RenderedRelease {
   entry: ReleaseEntry
@@ -21,6 +22,7 @@ export interface RenderReleasesInput {
   /** Null: what the application may reach is not known here, and not checked. */
   allow: Allow | null
   releaseFile: Document
+  decrypt?: Decrypt | undefined
 }
 
 /** Returns the releases that rendered, and the errors of all others. */
@@ -29,11 +31,12 @@ export const renderReleases = async ({
   releases,
   allow,
   releaseFile,
+  decrypt,
 }: RenderReleasesInput): Promise<{ rendered: RenderedRelease[]; faults: Fault[] }> => {
   const faults: Fault[] = []
   const rendered: RenderedRelease[] = []
   for (const entry of releases) {
-    const result = await renderRelease({ tree, release: entry, stamp: null, allow, releaseFile })
+    const result = await renderRelease({ tree, release: entry, stamp: null, allow, releaseFile, decrypt })
     if (result.ok) rendered.push({ entry, objects: result.objects, warnings: result.warnings })
     else faults.push(...result.faults)
   }

@@ -47,6 +47,9 @@ eachStore('applications of a coordinator', (open, database) => {
       volumeJobImage: null,
       nodeEngines: [],
       credentialsFile: null,
+      knownHostsFile: null,
+      ageKeyFile: null,
+      webhookSecretFile: null,
       pruning: noPruning,
       ...changed,
     }

@@ -53,6 +53,7 @@ describe('the generated pages', () => {
       nodeEngines: 'a=unix:///a',
       gitCredentials: '/g',
       gitKnownHosts: '/k',
+      sopsAgeKeyFile: '/a',
       webhookSecretFile: '/w',
       swarms: 'unix:///s',
     } as const

@@ -106,7 +106,7 @@ describe('a release file', () => {
   it('names its files from its own folder', async () => {
     const loaded = await load('apiVersion: v1\nreleases:\n- {name: web, compose: [c.yml, ../base.yml], values: [v/a.yml], wave: 2}\n')
     expect(loaded.ok && loaded.releases).toEqual([
-      { name: 'web', compose: ['deploy/c.yml', 'base.yml'], values: ['deploy/v/a.yml'], wave: 2, index: 0 },
+      { name: 'web', compose: ['deploy/c.yml', 'base.yml'], values: ['deploy/v/a.yml'], wave: 2, adopt: false, index: 0 },
     ])
   })
 

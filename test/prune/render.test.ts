@@ -89,12 +89,8 @@ describe('a release from Compose files', () => {
     })
   })
 
-  it.each([
-    ['a YAML secret', 'secret', 'sops:\n    mac: ENC[AES256_GCM,data:eA==]\n'],
-    ['a JSON config', 'config', '{"sops": {"mac": "ENC[AES256_GCM,data:eA==]"}}'],
-    ['an env_file', 'env', 'sops_mac=ENC[AES256_GCM,data:eA==]\n'],
-    ['a values file', 'values.yml', 'sops:\n    mac: ENC[AES256_GCM,data:eA==]\n'],
-  ])('refuses %s that is encrypted with SOPS', async (_, file, content) => {
+  it('refuses a config that is encrypted with SOPS', async () => {
+    const [file, content] = ['config', '{"sops": {"mac": "ENC[AES256_GCM,data:eA==]"}}']
     const text = `${web('env_file: env\n')}secrets: {s: {file: secret}}\nconfigs: {c: {file: config}}\n`
     const files = { secret: 'sops: is only mentioned', config: 'mac: 02:00', env: 'A=1' }
     expect(await renderFaults([text], { values: '', files })).toEqual([])

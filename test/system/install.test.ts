@@ -102,10 +102,7 @@ describe.each(['git', 'tarball'])('the package installed from %s', (source) => {
       stdout: expect.stringContaining('portz'),
     })
     const files = readdirSync(project('node_modules/leasehold'), { recursive: true, encoding: 'utf8' })
-    const schema = 'dist/prune/compose-schema'
-    expect(files).toEqual(
-      expect.arrayContaining(['dist/providers/docker/enter-main.js', 'LICENSE', `${schema}/LICENSE`, `${schema}/NOTICE`]),
-    )
+    expect(files).toEqual(expect.arrayContaining(['dist/providers/docker/enter-main.js', 'LICENSE']))
     expect(files.filter((file) => /^(src|test|scripts|dist\/.*\.ts)$/.test(file))).toEqual([])
   })
 

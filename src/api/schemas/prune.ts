@@ -24,7 +24,19 @@ const syncs = ['synced', 'out-of-sync', 'unknown'] as const
 const healths = ['healthy', 'progressing', 'degraded', 'missing', 'unknown'] as const
 const drifts = ['none', 'detected', 'unknown'] as const
 const kinds = ['service', 'network', 'config', 'secret', 'volume'] as const
-const planActions = ['create', 'update', 'unchanged', 'delete', 'blocked', 'taken', 'rolled-back', 'unmanaged', 'kept', 'unknown'] as const
+const planActions = [
+  'create',
+  'update',
+  'adopt',
+  'unchanged',
+  'delete',
+  'blocked',
+  'taken',
+  'rolled-back',
+  'unmanaged',
+  'kept',
+  'unknown',
+] as const
 const listOrNull = <T extends TSchema>(schema: T) => orNull(Type.Array(schema))
 
 // --- what is asked ------------------------------------------------------------------------------------------------

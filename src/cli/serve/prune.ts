@@ -94,6 +94,7 @@ export const openPrune = async (
       pruning: { ...settings.pruning, limits },
       credentials: readSetting('git credentials', settings.credentialsFile),
       knownHostsFile: readable('known hosts', settings.knownHostsFile),
+      ageKeyFile: readable('age key', settings.ageKeyFile),
       webhookSecret: readWebhookSecret(settings.webhookSecretFile),
       logins: (secret) => loginsFrom(environment, secret),
       environment,

@@ -64,6 +64,7 @@ const settingFlags = (flags: Flags): SettingFlags => {
     nodeEngines: text('nodeEngines'),
     gitCredentials: text('gitCredentials'),
     gitKnownHosts: text('gitKnownHosts'),
+    sopsAgeKeyFile: text('sopsAgeKeyFile'),
     webhookSecretFile: text('webhookSecretFile'),
     swarms: text('swarms'),
     prune: flags['prune'] === true ? 'on' : undefined,

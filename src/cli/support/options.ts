@@ -82,6 +82,7 @@ export const withAppSet = (command: Command): Command =>
     .addOption(new Option('--node-engines <list>', 'comma-separated name=address Engines of nodes that the volume job cannot reach'))
     .addOption(new Option('--git-credentials <file>', 'file of "https://user:password@host" and "ssh://user@host KEY_FILE" lines'))
     .addOption(new Option('--git-known-hosts <file>', 'known_hosts file with the host keys of SSH remotes'))
+    .addOption(new Option('--sops-age-key-file <file>', 'age key that decrypts SOPS files'))
     .addOption(new Option('--webhook-secret-file <file>', 'enable the push webhook with the secret in this file'))
     .addOption(new Option('--prune', 'delete the releases of applications that left the app set or moved (default: only report them)'))
     .addOption(new Option('--prune-volumes', 'also delete their volumes; requires --prune'))

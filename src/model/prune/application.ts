@@ -1,6 +1,7 @@
 /** The words for where an application stands: three axes that say nothing of one another, and "unknown" on each, which never leads to a write (prune 2.4). */
 
 import { sha256 } from '../../lib/sha256.ts'
+import { needsApproval } from './adoption.ts'
 import type { Application } from './app-set.ts'
 import { canonical, type Json } from './canonical.ts'
 import type { Drift as ReleaseDrift } from './drift.ts'
@@ -83,6 +84,8 @@ export interface SyncQuestion {
   repairable: boolean
   /** A service is broken in a way that a manual apply may repair. */
   broken: boolean
+  /** The plan takes over existing objects, which needs an approval by hash. */
+  adopts?: boolean
   /** Drift is put right without being asked (`driftDetection: live`). */
   converges: boolean
   /** Why nothing of it may be written. */
@@ -111,6 +114,7 @@ export const decideSync = (ask: SyncQuestion): SyncDecision => {
   const wanted = ask.sync === 'out-of-sync' || (drifted && ask.converges) || (ask.requested !== null && (drifted || ask.broken))
   if (ask.refusals.length > 0 && (wanted || ask.requested !== null)) return { kind: 'refused', why: ask.refusals }
   if (!wanted) return { kind: 'nothing' }
-  if (!ask.automated && ask.requested === null) return { kind: 'wait-for-person' }
+  if ((!ask.automated || ask.adopts) && ask.requested === null) return { kind: 'wait-for-person' }
+  if (ask.adopts && ask.requested?.approve === null) return { kind: 'refused', why: [needsApproval] }
   return ask.barred === null ? { kind: 'apply' } : { kind: 'barred', why: ask.barred }
 }

@@ -8,6 +8,7 @@ import type { Manifest } from './manifest.ts'
 import type { SwarmKind } from './names.ts'
 import { namespaceLabel, uidLabel } from './swarm/stamp.ts'
 import { specUses } from './sweep/specs.ts'
+import { isSuperseded } from './swarm/versions.ts'
 
 export type DriftKind = 'modified' | 'missing' | 'unexpected' | 'rolled-back'
 
@@ -85,7 +86,9 @@ const driftOfKind = (kind: ListedKind, there: readonly There[], input: DriftInpu
   const found = declared.flatMap((claim): DriftEntry[] => {
     const one = there.find((each) => each.name === claim.name)
     if (one === undefined) return [entry(claim.name, 'missing', 'was created but no longer exists')]
-    if ((claim.object !== null && one.id !== claim.object) || one.labels[uidLabel] !== input.uid)
+    // An adopted network has no ownership labels.
+    const isLabelled = one.labels[uidLabel] === input.uid || (kind === 'network' && one.id === claim.object)
+    if ((claim.object !== null && one.id !== claim.object) || !isLabelled)
       return [entry(claim.name, 'modified', 'was replaced by a different object with the same name')]
     if (kind !== 'service') return []
     return driftOfService(one.object, claim.name, input, entry)
@@ -94,6 +97,7 @@ const driftOfKind = (kind: ListedKind, there: readonly There[], input: DriftInpu
   const services = input.observed.services.ok ? input.observed.services.list : []
   const isForRollback = ({ id, name }: There): boolean => services.some((one) => specUses(one.PreviousSpec, { kind, id, name }))
   const unexpected = there
+    .filter((one) => !isSuperseded(declared, kind, one.name))
     .filter((one) => !names.has(one.name) && (one.labels[uidLabel] === input.uid || one.labels[namespaceLabel] === input.release))
     .filter((one) => !isForRollback(one))
     .map((one) =>

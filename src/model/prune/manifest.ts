@@ -6,6 +6,7 @@ import { holdsSecret } from '../../lib/redact.ts'
 import { hushCommand, isHushed } from './diff/changes.ts'
 import { withoutDigests, type Digest } from './digest.ts'
 import { isMap, type Json, type JsonMap } from './document.ts'
+import { encryptedNames } from './swarm/encrypted.ts'
 import { claimLabel, uidLabel } from './swarm/stamp.ts'
 import { secretDigest } from './swarm/stamp-objects.ts'
 import type { FileObjectSpec, ReleaseObjects } from './swarm/types.ts'
@@ -27,16 +28,17 @@ const sortedText = (value: Json): string => {
   return `{${keys.map((key) => `${JSON.stringify(key)}:${sortedText(value[key] as Json)}`).join(',')}}`
 }
 
-const maps = new Set(['Labels', 'Options'])
+const maps = new Set(['Labels', 'Options', 'DriverOpts'])
 const encoder = new TextEncoder()
 
-/** Values that look like secrets by name or by form, in variables, labels, options and commands, are replaced by digests for just that place. */
+/** Replaces decrypted values, and values that look like secrets, with keyed digests that differ from place to place. */
 export const hush = (spec: JsonMap, where: string, digest: Digest): JsonMap => {
   const of = (name: string, value: string): string => digest(`${where} ${name}`, encoder.encode(value))
+  const encrypted = encryptedNames(spec)
   const text = (one: Json): Json => {
     if (typeof one !== 'string' || !one.includes('=')) return one
     const name = one.slice(0, one.indexOf('='))
-    return isHushed(name) || holdsSecret(one) ? `${name}=${of(name, one.slice(name.length + 1))}` : one
+    return encrypted.includes(name) || isHushed(name) || holdsSecret(one) ? `${name}=${of(name, one.slice(name.length + 1))}` : one
   }
   const entry = (name: string, value: Json, inMap: boolean): Json => {
     if (inMap)

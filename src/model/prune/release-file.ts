@@ -2,7 +2,7 @@
 import type { Document } from './document.ts'
 import type { Fault } from './fault.ts'
 import { caseTwins, nameProblem, releaseName } from './names.ts'
-import { blame, listAt, mapping, readerOf, text, texts, whole, type Reader } from './reader.ts'
+import { blame, flag, listAt, mapping, readerOf, text, texts, whole, type Reader } from './reader.ts'
 import { folderOf, joinPath } from './repository-path.ts'
 
 export interface ReleaseEntry {
@@ -13,6 +13,8 @@ export interface ReleaseEntry {
   values: readonly string[]
   /** Lower ones are applied first. */
   wave: number
+  /** Objects of an existing stack with this name may be adopted. */
+  adopt: boolean
   /** Where it stands in its file. */
   index: number
 }
@@ -51,7 +53,8 @@ export const readReleaseFile = (document: Document, file: string): ReleaseFileRe
 
 const readRelease = (reader: Reader, index: number, folder: string): ReleaseEntry | null => {
   const path = ['releases', index]
-  if (!mapping(reader, path, ['name', 'compose', 'values', 'wave'], { chart: notYet, version: 'charts are not supported yet' })) return null
+  if (!mapping(reader, path, ['name', 'compose', 'values', 'wave', 'adopt'], { chart: notYet, version: 'charts are not supported yet' }))
+    return null
   const name = text(reader, [...path, 'name'], 'Give the release a name')
   if (name !== undefined) {
     const problem = releaseName.test(name) ? nameProblem('config', `${name}_x`) : `"${name}" is not a valid release name`
@@ -75,5 +78,5 @@ const readRelease = (reader: Reader, index: number, folder: string): ReleaseEntr
   const compose = given === null ? [] : files('compose')
   const values = files('values')
   const wave = whole(reader, [...path, 'wave'], { least: -1000, most: 1000, otherwise: 0 })
-  return name === undefined ? null : { name, compose, values, wave, index }
+  return name === undefined ? null : { name, compose, values, wave, adopt: flag(reader, [...path, 'adopt'], false), index }
 }

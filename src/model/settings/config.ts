@@ -252,6 +252,7 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
   },
   gitCredentials: path('LEASEHOLD_GIT_CREDENTIALS', '--git-credentials', 'a file'),
   gitKnownHosts: path('LEASEHOLD_GIT_KNOWN_HOSTS', '--git-known-hosts', 'a file'),
+  sopsAgeKeyFile: path('LEASEHOLD_SOPS_AGE_KEY_FILE', '--sops-age-key-file', 'a file'),
   webhookSecretFile: path('LEASEHOLD_WEBHOOK_SECRET_FILE', '--webhook-secret-file', 'a file'),
   swarms: {
     environment: 'LEASEHOLD_SWARMS',

@@ -64,6 +64,7 @@ export interface Settings {
   controllerId: Setting<string>
   gitCredentials: Setting<string | null>
   gitKnownHosts: Setting<string | null>
+  sopsAgeKeyFile: Setting<string | null>
   webhookSecretFile: Setting<string | null>
   /** For the job that reaches volumes on other nodes; null: none is run. */
   volumeJobImage: Setting<string | null>

@@ -6,6 +6,7 @@ import { asDeclared, digestless, readManifest } from '../../model/prune/manifest
 import { declaredButUnclaimed } from '../../model/prune/owner.ts'
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
 import { apiRefusals } from '../../model/prune/swarm/api-version.ts'
+import type { Versionable } from '../../model/prune/swarm/types.ts'
 import type { Observation } from './observe.ts'
 import { declaredBy, isRecorded, situationOf, type PlanInput, type Situation } from './situation.ts'
 import { whyRefused } from './why-refused.ts'
@@ -17,6 +18,8 @@ export type Sync = 'synced' | 'out-of-sync' | 'unknown'
 
 export interface PlannedRelease {
   release: string
+  /** The configs and secrets that have versioned names on this Swarm. */
+  versioned: Versionable[]
   /** Null: it is not on record yet. */
   uid: ReleaseUid | null
   /** The newest revision that was committed; null: none was. */
@@ -44,6 +47,7 @@ export const planFor = (observation: Observation, input: PlanInput): PlannedRele
   const ids = observed.services.ok ? observed.services.list.map((one) => one.ID) : []
   return {
     release: input.objects.release,
+    versioned: situation.objects.versionable?.filter(({ name, base }) => name !== base) ?? [],
     uid: records?.uid ?? null,
     revision: current?.number ?? null,
     plan,

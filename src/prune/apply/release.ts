@@ -2,6 +2,7 @@
  * One release onto a Swarm: a fresh look, a fresh plan, the records' intent, then networks, configs, secrets and services. Nothing is ever deleted here,
  * nothing that is not ours is changed, and every refusal comes before the first change (prune 2.3, 2.4).
  */
+import { adopts, needsApproval } from '../../model/prune/adoption.ts'
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
 import { withRepairs, type Repairs } from '../../model/prune/repair.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
@@ -72,6 +73,7 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
   if (input.approved !== null && input.approved !== situation.hash) return { kind: 'changed', hash: situation.hash }
   const why = whyRefused(situation, asked)
   if (why.length > 0) return { kind: 'refused', why }
+  if (input.approved === null && adopts(situation.diff)) return { kind: 'refused', why: [needsApproval] }
   const notes: string[] = []
   const images = createImages(context, input.logins, notes)
   const repairs = await chooseRepairs(situation, input, images)
@@ -99,7 +101,7 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
     wave: input.wave,
     ...(input.commit === undefined ? {} : { commit: input.commit }),
     records: read.records,
-    claims: (uid) => plannedClaims(input.objects, uid),
+    claims: (uid) => plannedClaims(situation.objects, uid),
     present: presentIn(situation.observed),
     historyMax: input.historyMax,
     ...(writing && { gone: goneClaims(situation) }),
@@ -110,7 +112,6 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
         uid,
         situation: { ...situation, plan, repairs },
         images,
-        objects: input.objects,
         writing,
         exactly: input.approved !== null,
         told,

@@ -11,7 +11,8 @@ import { ownerId } from '../../model/prune/owner.ts'
 import { repairsOf, withRepairs, type Repairs } from '../../model/prune/repair.ts'
 import { keepForRollback } from '../../model/prune/rollback.ts'
 import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
-import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
+import type { ReleaseObjects, Versionable } from '../../model/prune/swarm/types.ts'
+import { isVersionedIn, withVersions } from '../../model/prune/swarm/versions.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { isEmpty } from '../records/deploy.ts'
 import type { Signer } from '../records/keys.ts'
@@ -31,6 +32,8 @@ export interface PlanInput {
 }
 
 export interface Situation {
+  /** The declared objects, with the names that their configs and secrets have on this Swarm. */
+  objects: ReleaseObjects
   owner: string
   /** The same text is the same declaration. */
   manifest: string
@@ -79,8 +82,22 @@ const volumesOn = (one: ReleaseRecords | null): Map<string, 'made' | 'begun'> =>
 export const declaredBy = (revision: RevisionRecord): HeldClaim[] =>
   standing({ number: revision.number, claims: revision.body.claims, carried: [], objects: revision.objects })
 
+/** A config or secret gets a versioned name if it has one already, or if its content differs from the object with its plain name. */
 export const situationOf = (observation: Observation, input: PlanInput): Situation => {
-  const { objects, signer } = input
+  if (input.records === null) return situationWith(input.objects, observation, input)
+  const claims = newestOf(recordsOf(input)?.revisions ?? [])?.body.claims ?? []
+  const named = (isChanged: (one: Versionable) => boolean): Situation => {
+    const objects = withVersions(input.objects, input.signer.digest, (one) => isChanged(one) || isVersionedIn(claims, one))
+    return situationWith(objects, observation, input)
+  }
+  const first = named(() => false)
+  const isBlocked = ({ kind, base }: Versionable): boolean =>
+    first.diff.entries.some((one) => one.action === 'blocked' && one.kind === kind && one.name === base)
+  return input.objects.versionable?.some(isBlocked) ? named(isBlocked) : first
+}
+
+const situationWith = (objects: ReleaseObjects, observation: Observation, input: PlanInput): Situation => {
+  const { signer } = input
   const owner = ownerId(input.controllerId, input.application)
   const records = recordsOf(input)
   const newest = records === null ? null : newestOf(records.revisions)
@@ -109,6 +126,7 @@ export const situationOf = (observation: Observation, input: PlanInput): Situati
   const plan = keepForRollback(withRepairs(diff, shown), observed)
   const hash = planHash({ clusterId: input.clusterId, owner, uid, manifestHash: sha256(manifest), plan })
   return {
+    objects,
     owner,
     manifest,
     records,
@@ -134,11 +152,13 @@ export const isRecorded = ({ records, newest, owner, manifest }: Situation): 'wh
   return declaredBy(newest).some((claim) => claim.kind !== 'volume' && claim.object === null) ? 'without-ids' : 'whole'
 }
 
-/** Of what is to be made anew: the claims whose objects were on record and, by the whole listing that the plan stands on, are not there any more. */
+/** The claims whose recorded object no longer exists, and that this plan gives a new or an adopted one. */
 export const goneClaims = ({ records, plan }: Situation): Set<string> => {
-  const anew = new Set(plan.entries.filter((one) => one.action === 'create').map(({ kind, name }) => `${kind} ${name}`))
+  const anew = plan.entries.filter((one) => one.action === 'create' || one.action === 'adopt')
   const live = records === null ? [] : claimsOf(records)
-  return new Set(live.filter(({ kind, name, object }) => object !== null && anew.has(`${kind} ${name}`)).map((claim) => claim.id))
+  const isGone = ({ kind, name, object }: HeldClaim): boolean =>
+    object !== null && anew.some((one) => one.kind === kind && one.name === name && one.id !== object)
+  return new Set(live.filter(isGone).map((claim) => claim.id))
 }
 
 /** All names that the release has or uses, of what a manager lists. */

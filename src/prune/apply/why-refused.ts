@@ -7,13 +7,13 @@ import { plannedNames } from './claims.ts'
 import { presentIn } from './observe.ts'
 import { groupOf, type PlanInput, type Situation } from './situation.ts'
 
-/** Each a sentence; empty: nothing does. */
-export const whyRefused = ({ plan, records, observed }: Situation, input: PlanInput): string[] => {
+/** One sentence for each reason to refuse the apply. */
+export const whyRefused = ({ plan, records, observed, objects }: Situation, input: PlanInput): string[] => {
   const { release } = input.objects
   if (input.records === null) return ['the records on the Swarm could not be read']
   const names = nameProblems({
     release,
-    planned: plannedNames(input.objects),
+    planned: plannedNames(objects),
     releases: input.records.releases.map((one) => one.release),
     present: presentIn(observed),
   })

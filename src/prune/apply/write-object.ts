@@ -2,6 +2,7 @@
  * One object made or changed, each as exactly the one that the plan saw. An answer that did not come, or that names another's work, is looked up before
  * anything follows from it; so each may be repeated after a crash. Nothing that is not ours is ever changed.
  */
+import { labelsFor } from '../../model/prune/adoption.ts'
 import { serviceChanges, wasRolledBack } from '../../model/prune/diff/compare.ts'
 import type { ListedKind, PlanEntry } from '../../model/prune/diff/plan.ts'
 import type { SeenObject } from '../../model/prune/diff/observed.ts'
@@ -91,19 +92,19 @@ export const makeObject = async (target: Target, spec: NamedSpec | FileSpec, reg
   return failed(made.kind === 'uncertain' ? `failed to create ${kind} ${name}: ${made.error}` : `${kind} ${name}: ${made.why}`)
 }
 
-/** Of a config or secret only its labels; that of a content stays what it was made with. */
+/** Updates the labels of a config or secret. The label with the digest of its content is kept as it is. */
 export const relabelObject = async (target: Target, entry: PlanEntry, labels: Labels): Promise<ObjectOutcome> => {
   const { context, kind, name } = target
   if (kind !== 'config' && kind !== 'secret') return failed(`the labels of a ${kind} cannot be updated`)
   const id = entry.id ?? ''
   const now = await context.swarm[places[kind]].inspect(id, context)
   if (now.kind !== 'present') return failed(`${kind} ${name} no longer exists or cannot be read`)
-  const { [contentLabel]: _, ...rest } = labels
+  const { [contentLabel]: _, ...rest } = labelsFor(kind, labels, seenObject(now.object).Spec)
   const content = now.object.labels[contentLabel]
   const wanted = content === undefined ? rest : { ...rest, [contentLabel]: content }
   if (sameLabels(now.object.labels, wanted)) return done(id, null)
   if (!context.stands()) return { kind: 'lost' }
-  // As the version that the plan saw: what came in between is another plan's.
+  // Conditional on the version that the plan saw.
   const updated = await context.swarm[places[kind]].update(id, entry.version ?? 0, { Name: name, Labels: wanted }, context)
   if (updated.kind === 'updated') return done(id, 'updated')
   const after = await context.swarm[places[kind]].inspect(id, context)
@@ -154,8 +155,8 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
   for (let left = update.tries; ; left--) {
     const now = await context.swarm.services.inspect(id, context)
     if (now.kind !== 'present') return failed(`service ${name} no longer exists or cannot be read`)
-    if (now.object.labels[uidLabel] !== uid)
-      return failed(`service ${name} was not updated because it no longer has this release's ownership label`)
+    if (now.object.labels[uidLabel] !== (entry.action === 'adopt' ? undefined : uid))
+      return failed(`service ${name} was not updated because its ownership label changed`)
     const seen = seenService(now.object)
     const current = seen.Version?.Index ?? null
     if (current !== version) {

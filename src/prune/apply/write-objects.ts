@@ -3,7 +3,6 @@ import type { ListedKind, PlanEntry, PlannedKind } from '../../model/prune/diff/
 import { nameIn, type Seen, type SeenObject } from '../../model/prune/diff/observed.ts'
 import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
 import { claimId } from '../../model/prune/swarm/stamp.ts'
-import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import type { FileSpec, Labels, NamedSpec } from '../../providers/swarm/index.ts'
 import type { Applied } from '../records/deploy.ts'
 import type { RecordsContext } from '../records/write.ts'
@@ -13,14 +12,13 @@ import { fileSpec, networkSpec, serviceSpec, type Ids } from './specs.ts'
 import { makeObject, relabelObject, updateService, type ObjectOutcome, type Target } from './write-object.ts'
 
 /** Whether an apply would write for it. Volumes are a node's to make. */
-export const isWriting = ({ kind, action }: PlanEntry): boolean => kind !== 'volume' && (action === 'create' || action === 'update')
+export const isWriting = ({ kind, action }: PlanEntry): boolean => kind !== 'volume' && ['create', 'update', 'adopt'].includes(action)
 
 export interface Writing {
   context: RecordsContext
   uid: string
   situation: Situation
   images: Images
-  objects: ReleaseObjects
   /** False: nothing is made or changed, and what is there as it should be is only named. */
   writing: boolean
   /** Whether exactly this plan was approved: then what changed since is not written over. */
@@ -34,7 +32,7 @@ const tries = 3
 
 export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 'lost' }> => {
   const { context, uid, situation, told } = writing
-  const objects = stampObjects(writing.objects, { uid }, context.signer.digest)
+  const objects = stampObjects(situation.objects, { uid }, context.signer.digest)
   const made = new Map<string, string>()
   const ids = idsOf(situation)
   const planned = new Map(situation.plan.entries.map((one) => [`${one.kind} ${one.name}`, one]))
@@ -47,14 +45,20 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
     const entry = planned.get(`${kind} ${name}`)
     const target: Target = { context, uid, kind, name }
     if (entry === undefined) return { kind: 'failed', error: `the plan has no entry for ${kind} ${name}` }
-    if (entry.action === 'unchanged' || entry.action === 'rolled-back' || !writing.writing)
+    // An adopted network cannot be labelled, so only its id is recorded.
+    if (
+      entry.action === 'unchanged' ||
+      entry.action === 'rolled-back' ||
+      !writing.writing ||
+      (entry.action === 'adopt' && kind === 'network')
+    )
       return { kind: 'done', id: entry.id ?? '', did: null, notes: [] }
     if (entry.action === 'create') {
       if (kind !== 'service') return makeObject(target, make())
       const { spec, registryAuth } = await writing.images.request(make() as NamedSpec)
       return makeObject(target, spec, registryAuth)
     }
-    if (entry.action !== 'update') return { kind: 'failed', error: `cannot apply ${kind} ${name}: ${entry.why ?? entry.action}` }
+    if (!isWriting(entry)) return { kind: 'failed', error: `cannot apply ${kind} ${name}: ${entry.why ?? entry.action}` }
     return kind === 'service'
       ? updateService(target, entry, updateOf(writing, name, make() as NamedSpec))
       : relabelObject(target, entry, labels)

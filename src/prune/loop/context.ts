@@ -35,6 +35,8 @@ export interface LoopOptions {
   credentials: string | null
   /** The pinned host keys of SSH remotes. */
   knownHostsFile?: string | undefined
+  /** The age key for SOPS files. */
+  ageKeyFile?: string | undefined
   /** Without it the push webhook is off. */
   webhookSecret?: string | undefined
   environment: Readonly<Record<string, string | undefined>>

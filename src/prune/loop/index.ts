@@ -57,6 +57,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
     cache: options.cache,
     credentials: linesOf(options.credentials),
     knownHostsFile: options.knownHostsFile,
+    ageKeyFile: options.ageKeyFile,
     environment: options.environment,
     monotonic: () => time.monotonic(),
     ...(options.gitLimits && { limits: options.gitLimits }),

@@ -28,6 +28,7 @@ export interface PruneSettings {
   /** Read at startup. */
   credentialsFile: string | null
   knownHostsFile: string | null
+  ageKeyFile: string | null
   webhookSecretFile: string | null
   /** The limits are those of all sweeps. */
   pruning: Omit<Pruning, 'limits'>

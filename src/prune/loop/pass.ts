@@ -5,6 +5,7 @@
 import { auditOperator } from '../../engine/admin/operator-audit.ts'
 import { event, systemActor } from '../../engine/record.ts'
 import { errorText } from '../../lib/redact.ts'
+import { adopts } from '../../model/prune/adoption.ts'
 import { decideSync, nextPassMs, type RequestOutcome } from '../../model/prune/application.ts'
 import type { Fault } from '../../model/prune/fault.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
@@ -245,6 +246,9 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
   }
   entry.rendered = rendered.rendered
   const planned = planApplication(application, rendered.rendered, await look(place), around())
+  // Sweeps must see the versioned names of configs and secrets as the declared ones.
+  const releases = planned.parts.map((part) => ({ entry: part.entry, objects: part.objects, warnings: part.warnings }))
+  entry.rendered = { ...rendered.rendered, releases }
   signal.throwIfAborted()
   const writer = await swarms.writer(place, () => context.holder.holds(), signal)
   // Its source, its Swarm or its policy may be another by now: the old plan is neither shown nor applied (prune R30).
@@ -258,6 +262,7 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
     unread: planned.parts.some((part) => part.planned.plan.unknown.length > 0),
     repairable: planned.repairable,
     broken: planned.parts.some((part) => part.planned.broken),
+    adopts: planned.parts.some((part) => adopts(part.planned.plan)),
     converges: application.driftDetection === 'live',
     refusals: planned.refusals,
     barred: writer.kind === 'may' ? null : writer.why,

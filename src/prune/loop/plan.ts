@@ -7,6 +7,7 @@ import { planText } from '../../model/prune/diff/plan-text.ts'
 import { faultLine } from '../../model/prune/fault.ts'
 import { healthReason, worst } from '../../model/prune/health.ts'
 import { contested, type DeclaredRelease } from '../../model/prune/places.ts'
+import { withVersions } from '../../model/prune/swarm/versions.ts'
 import { planFor, type PlannedRelease } from '../apply/plan.ts'
 import type { Signer } from '../records/keys.ts'
 import type { RenderedRelease } from '../render-releases.ts'
@@ -78,7 +79,10 @@ export const planApplication = (application: Application, rendered: Rendered, lo
       ...planned.notes.map((text): Note => ({ code: 'doubt', text })),
       ...one.warnings.map((each): Note => ({ code: 'warning', text: faultLine(each) })),
     ]
-    return { ...one, planned, notes, refusals }
+    const objects = withVersions(one.objects, signer.digest, ({ kind, base }) =>
+      planned.versioned.some((each) => each.kind === kind && each.base === base),
+    )
+    return { ...one, objects, planned, notes, refusals }
   })
   const names = new Set(own.map((one) => one.release.toLowerCase()))
   const orphaned = (records?.releases ?? [])
@@ -106,7 +110,7 @@ export const planApplication = (application: Application, rendered: Rendered, lo
 const actionOf = ({ planned, refusals }: PlannedPart): ReleasePlanView['action'] => {
   if (refusals.length > 0) return 'refused'
   if (planned.sync === 'unknown') return 'unknown'
-  const writes = planned.plan.entries.some((one) => one.action === 'create' || one.action === 'update')
+  const writes = planned.plan.entries.some((one) => ['create', 'update', 'adopt'].includes(one.action))
   if (planned.sync === 'synced' && !writes) return 'unchanged'
   return planned.revision === null ? 'install' : 'upgrade'
 }

@@ -43,6 +43,7 @@ export const renderApplication = async (
       releases: loaded.releases,
       allow: application.allow,
       releaseFile: loaded.document,
+      decrypt: sources.decrypt,
     })
     signal.throwIfAborted()
     if (faults.length > 0) return failed(commit, faults)

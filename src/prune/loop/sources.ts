@@ -8,6 +8,7 @@ import { sha256 } from '../../lib/sha256.ts'
 import { credentialFor, type CredentialLine } from '../git/credentials.ts'
 import { defaultLimits, openRepository, type FetchResult, type Repository } from '../git/repository.ts'
 import type { GitCall, GitLimits } from '../git/run.ts'
+import { sopsDecrypter, type Decrypt } from '../sops.ts'
 import { createSlots, type Slots } from './slots.ts'
 
 /** ms: an answer that was asked for this long ago is still the answer of now. */
@@ -20,6 +21,7 @@ export interface SourcesOptions {
   cache: string
   credentials: readonly CredentialLine[]
   knownHostsFile?: string | undefined
+  ageKeyFile?: string | undefined
   environment: GitCall['environment']
   monotonic(): number
   limits?: GitLimits
@@ -31,6 +33,7 @@ export interface Sources {
   fetch(url: string, revision: string, signal: AbortSignal, afterMs?: number | null): Promise<FetchResult>
   /** For what reads the files of a commit: each file is a process of git. */
   rendering: Slots
+  decrypt: Decrypt
   /** Caches that were in nobody's use at two calls in a row are deleted (prune 2.4). */
   reclaim(urls: ReadonlySet<string>): Promise<void>
   stop(): void
@@ -77,6 +80,7 @@ export const createSources = (options: SourcesOptions): Sources => {
   return {
     repository,
     rendering: createSlots(rendersAtOnce),
+    decrypt: sopsDecrypter(options.ageKeyFile, options.environment['PATH']),
     async fetch(url, revision, signal, afterMs = null) {
       signal.throwIfAborted()
       const { promise, reject } = Promise.withResolvers<never>()

@@ -21,7 +21,7 @@ const pending = (releases: readonly ReleaseView[]): string =>
   releases
     .filter((one) => one.sync === 'out-of-sync')
     .map((one) => {
-      const counts = (['create', 'update'] as const).flatMap((action) => {
+      const counts = (['create', 'update', 'adopt'] as const).flatMap((action) => {
         const count = one.actions[action]
         return count === undefined ? [] : [`${count} ${action}`]
       })

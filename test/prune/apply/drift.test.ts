@@ -173,7 +173,7 @@ describe('a service that the Swarm rolled back', () => {
 })
 
 describe('what a secret holds', () => {
-  const other = changed(shop, '', '', { token: 'other-content' })
+  const other = changed(shop, 'token: {file', 'token: {name: shop_token, file', { token: 'other-content' })
 
   it('is seen to have changed, and is blocked like a config, though no Engine tells it (prune 7.1)', async () => {
     const { context } = await world()

@@ -216,7 +216,7 @@ configs: {c: {external: true, name: given}}
   it('what somebody else made under the name: it is not adopted (prune R40; case B12)', async () => {
     const { fake, context } = await world()
     await make(context, 'secrets', 'shop_token')
-    await refused(fake, context, shop, /secret shop_token: already exists.*not adopted/)
+    await refused(fake, context, shop, /secret shop_token: already exists/)
   })
 
   it('a stack of that name that runs and is not on record (prune 2.4)', async () => {
@@ -236,8 +236,18 @@ configs: {c: {external: true, name: given}}
     const { fake, context } = await world()
     await applyTest(context, shop)
     await refused(fake, context, changed(shop, 'back: {}', 'back: {attachable: true}'), /network shop_back: .*immutable/)
-    await refused(fake, context, changed(shop, '', '', { site: 'other' }), /config shop_site: .*immutable/)
-    await refused(fake, context, changed(shop, '', '', { token: 'other' }), /secret shop_token: .*immutable/)
+    await refused(
+      fake,
+      context,
+      changed(shop, 'site: {file', 'site: {name: shop_site, file', { site: 'other' }),
+      /config shop_site: .*immutable/,
+    )
+    await refused(
+      fake,
+      context,
+      changed(shop, 'token: {file', 'token: {name: shop_token, file', { token: 'other' }),
+      /secret shop_token: .*immutable/,
+    )
     expect(await applyTest(context, changed(shop, 'token: {file', 'token: {name: token-2, file', { token: 'other' }))).toMatchObject({
       kind: 'deployed',
     })

@@ -235,7 +235,7 @@ describe('a removal', slow, () => {
     expect([w.names('b_'), w.replicas('a_app'), (await w.sweep()).plan?.why]).toEqual([
       [],
       1,
-      expect.stringContaining('1 of 1 removals a day'),
+      expect.stringContaining('1 of the 1 removals'),
     ])
     await w.pass(2, 86_400_000)
     expect(w.names('a_')).toEqual([])

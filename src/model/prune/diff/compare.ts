@@ -1,6 +1,7 @@
 /** One wanted object beside the one that is there: what differs, and whether that can be changed. */
 import { compareDigests } from '../digest.ts'
 import { isMap, type Json, type JsonMap } from '../document.ts'
+import { encryptedNames } from '../swarm/encrypted.ts'
 import { contentLabel } from '../swarm/stamp.ts'
 import type { FileObjectSpec, NetworkSpec } from '../swarm/types.ts'
 import { canonicalService } from './canonical.ts'
@@ -17,10 +18,13 @@ export interface Compared {
   doubt?: string
 }
 
-/** Field by field, whatever an Engine adds. */
+/** Compares field by field and ignores the Engine's defaults. Decrypted values are masked. */
 export const serviceChanges = (seen: JsonMap, want: JsonMap, networkName: (id: string) => string): Change[] => {
   const [before, after] = [canonicalService(seen, networkName), canonicalService(want, networkName)]
-  return changesBetween(withImage(before, after), after)
+  const encrypted = new Set([...encryptedNames(seen), ...encryptedNames(want)].map((name) => `Env.${name}`))
+  return changesBetween(withImage(before, after), after).map(({ field, from, to }) =>
+    encrypted.has(field) ? { field, from: from === null ? null : '***', to: to === null ? null : '***' } : { field, from, to },
+  )
 }
 
 /** The Swarm put back, or is putting back, the spec that it had before its last update (prune 2.4). */
@@ -71,7 +75,8 @@ const fileObject = (of: JsonMap): JsonMap => {
   return { Labels: of['Labels'] ?? {}, ...driver, ...template }
 }
 
-const immutable = (what: string): string => `the content of a ${what} is immutable: rename it, for example with a version suffix`
+const immutable = (what: string): string =>
+  `the content of a ${what} is immutable: change its "name", or remove that key to get versioned names`
 
 export const compareConfig = (want: FileObjectSpec, seen: JsonMap): Compared => {
   const changes = changesBetween(fileObject(seen), fileObject(want as unknown as JsonMap))

@@ -26,7 +26,7 @@ export const planHash = ({ clusterId, owner, uid, manifestHash, plan }: HashedPl
       // What is dropped is prune's business: with `pruneFirst` it goes while an approved apply waits.
       entries: plan.entries
         .filter(({ action }) => action !== 'delete')
-        .map(({ kind, name, action, id, version }) => [kind, name, action, id, action === 'update' ? version : null]),
+        .map(({ kind, name, action, id, version }) => [kind, name, action, id, action === 'update' || action === 'adopt' ? version : null]),
       missing: plan.missing.map(({ kind, name }) => [kind, name]),
       unknown: plan.unknown.map(({ kind }) => kind),
     }),

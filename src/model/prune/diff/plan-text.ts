@@ -4,6 +4,7 @@ import type { PlanAction, PlanEntry, ReleasePlan } from './plan.ts'
 const signs: Readonly<Record<PlanAction, string>> = {
   create: '+ create',
   update: '~ update',
+  adopt: '> adopt',
   delete: '- delete',
   blocked: '! blocked',
   taken: '! taken',

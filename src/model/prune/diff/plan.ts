@@ -2,9 +2,10 @@
  * What would have to change so that a Swarm holds what a release declares: shown before anything is done, and the ground that an apply stands on.
  * It gives no permission to delete: what it calls `delete` is a candidate, whose proof is another's work (prune R56).
  */
+import { adoptionNotes, isAdoptable, labelsFor } from '../adoption.ts'
 import type { SwarmKind } from '../names.ts'
 import { namespaceLabel, uidLabel } from '../swarm/stamp.ts'
-import type { ReleaseObjects } from '../swarm/types.ts'
+import type { Labels, ReleaseObjects } from '../swarm/types.ts'
 import { byText } from '../compose/shapes.ts'
 import type { JsonMap } from '../document.ts'
 import type { Change } from './changes.ts'
@@ -16,6 +17,7 @@ export type PlannedKind = SwarmKind
 export type ListedKind = Exclude<SwarmKind, 'volume'>
 
 /**
+ * - `adopt`: an object of a stack that was deployed by hand becomes the release's, and keeps its id.
  * - `blocked`: what is there can't become what is wanted: `why` says it. Nothing is written.
  * - `taken`: the name is there and is not of this release. It is never touched.
  * - `unmanaged`: it carries the release's name, and nothing proves that we made it. It is never touched.
@@ -26,6 +28,7 @@ export type ListedKind = Exclude<SwarmKind, 'volume'>
 export type PlanAction =
   | 'create'
   | 'update'
+  | 'adopt'
   | 'unchanged'
   | 'delete'
   | 'blocked'
@@ -74,7 +77,7 @@ export interface OnRecord {
 export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: string | null, record?: OnRecord): ReleasePlan => {
   const names = new Map(observed.networks.ok ? observed.networks.list.map((one) => [one.Id, one.Name]) : [])
   const nameOf = (id: string): string => names.get(id) ?? record?.networkName(id) ?? id
-  const about: About = { release: wanted.release, uid, objectId: record?.objectId ?? (() => null) }
+  const about: About = { release: wanted.release, adopt: wanted.adopt === true, uid, objectId: record?.objectId ?? (() => null) }
   const networks = asObjects(observed.networks)
   const entries = [
     ...entriesOf('network', wanted.networks, networks, about, (want, { Spec }) => compareNetwork(want, Spec)),
@@ -87,8 +90,9 @@ export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: str
       const back = wasRolledBack(seen) && record?.wasPushed(want.Name, seen) === true
       return back ? { changes, why: rolledBackText(seen), refusal: 'rolled-back' } : { changes, why: null }
     }),
-    ...(record === undefined ? [] : volumeEntries(wanted, record.volumes)),
   ]
+  const adopting = entries.some(({ action }) => action === 'adopt')
+  if (record !== undefined) entries.push(...volumeEntries(wanted, record.volumes, adopting))
   const lists = { network: networks, config: observed.configs, secret: observed.secrets, service: observed.services } as const
   const unknown = (Object.keys(lists) as ListedKind[]).flatMap((kind) => {
     const list = lists[kind]
@@ -110,11 +114,12 @@ const nodeNetworks: ReadonlySet<string> = new Set(['host', 'bridge', 'none'])
 
 interface About {
   release: string
+  adopt: boolean
   uid: string | null
   objectId: OnRecord['objectId']
 }
-/** A node makes a volume when it first needs it, and a manager can list no other node's: what is on record is all that is known. */
-const volumeEntries = (wanted: ReleaseObjects, claimed: OnRecord['volumes']): PlanEntry[] => {
+/** A node creates a volume when it first needs it. A manager cannot list other nodes' volumes, so only the records are used. */
+const volumeEntries = (wanted: ReleaseObjects, claimed: OnRecord['volumes'], adopting: boolean): PlanEntry[] => {
   const entry = (name: string, action: PlanAction, why: string | null): PlanEntry => ({
     kind: 'volume',
     name,
@@ -127,7 +132,8 @@ const volumeEntries = (wanted: ReleaseObjects, claimed: OnRecord['volumes']): Pl
   const declared = wanted.volumes.map(({ Name: name }) => {
     const known = claimed?.get(name)
     if (claimed === null) return entry(name, 'unknown', 'the release records could not be read')
-    if (known === undefined) return entry(name, 'create', 'created on each node when a task first needs it')
+    if (known === undefined)
+      return entry(name, 'create', adopting ? adoptionNotes.volume : 'created on each node when a task first needs it')
     return known === 'made'
       ? entry(name, 'unchanged', null)
       : entry(name, 'unknown', 'part of an unfinished deployment, so it may exist on a node')
@@ -142,11 +148,11 @@ const volumeEntries = (wanted: ReleaseObjects, claimed: OnRecord['volumes']): Pl
 export const asObjects = (seen: Seen<SeenNetwork>): Seen<SeenObject> =>
   seen.ok ? { ok: true, list: seen.list.map((one) => ({ ID: one.Id, Spec: one })) } : seen
 
-const entriesOf = <Want extends { Name: string }>(
+const entriesOf = <Want extends { Name: string; Labels: Labels }>(
   kind: ListedKind,
   wanted: readonly Want[],
   seen: Seen<SeenObject>,
-  { release, uid, objectId }: About,
+  { release, adopt, uid, objectId }: About,
   compare: (want: Want, seen: SeenObject) => Compared,
 ): PlanEntry[] => {
   const entry = (
@@ -165,16 +171,25 @@ const entriesOf = <Want extends { Name: string }>(
     why,
   })
   if (!seen.ok) return wanted.map((one) => entry(one.Name, 'unknown', null, [], seen.why))
-  // As a Swarm compares names (prune R80).
+  // Swarm compares names without case.
   const there = new Map(seen.list.map((one) => [nameIn(one.Spec).toLowerCase(), one]))
   const carriesOurs = (one: SeenObject): boolean => uid !== null && labelsIn(one.Spec)[uidLabel] === uid
-  // Labels can be copied, and a Swarm uses no id twice.
-  const isOurs = (one: SeenObject): boolean => carriesOurs(one) && (objectId(kind, nameIn(one.Spec)) ?? one.ID) === one.ID
+  // Labels can be copied, but Swarm never reuses an id. An adopted network has only its recorded id.
+  const isOurs = (one: SeenObject): boolean => {
+    const recorded = objectId(kind, nameIn(one.Spec))
+    return carriesOurs(one) ? (recorded ?? one.ID) === one.ID : kind === 'network' && recorded === one.ID
+  }
   const found = wanted.map((want) => {
     const one = there.get(want.Name.toLowerCase())
     if (!one) return entry(want.Name, 'create', null)
-    if (!isOurs(one)) return entry(want.Name, 'taken', one, [], carriesOurs(one) ? notTheOne : takenBy(one.Spec, release))
-    const { changes, why, refusal = 'blocked', doubt = null } = compare(want, one)
+    const adoptable = !isOurs(one) && isAdoptable(one.Spec, want.Name, release)
+    if (!isOurs(one) && !(adoptable && adopt)) {
+      const why = carriesOurs(one) ? notTheOne : takenBy(one.Spec, release)
+      return entry(want.Name, 'taken', one, [], adoptable ? `${why} (set "adopt: true" on the release to take it over)` : why)
+    }
+    const { changes, why, refusal = 'blocked', doubt = null } = compare({ ...want, Labels: labelsFor(kind, want.Labels, one.Spec) }, one)
+    if (adoptable && (changes.length === 0 || why === null))
+      return entry(want.Name, 'adopt', one, changes, kind === 'secret' ? adoptionNotes.secret : null)
     if (changes.length === 0) return entry(want.Name, 'unchanged', one, [], doubt)
     return entry(want.Name, why === null ? 'update' : refusal, one, changes, why)
   })

@@ -15,6 +15,7 @@ import {
   type Labels,
   type NetworkSpec,
   type ReleaseObjects,
+  type Versionable,
   type VolumeUse,
 } from './types.ts'
 
@@ -41,6 +42,7 @@ export const convertRelease = (input: ConvertInput): { objects: ReleaseObjects; 
     secrets: fileObjects(input, 'secret', external, blame),
     volumes: volumesOf(input, external),
     external,
+    versionable: [...versionableOf(input, 'config'), ...versionableOf(input, 'secret')],
   }
   checkLabels(compose, blame)
   checkNames(objects, compose, blame)
@@ -122,6 +124,12 @@ const fileObjects = (input: ConvertInput, kind: 'config' | 'secret', external: E
       })
     })
 }
+
+const versionableOf = ({ release, compose }: ConvertInput, kind: Versionable['kind']): Versionable[] =>
+  Object.entries(compose[`${kind}s`]).flatMap(([key, def]) => {
+    const base = scopedName(release, key, undefined)
+    return def.external || def.name !== undefined || def.driver !== undefined ? [] : [{ kind, base, name: base }]
+  })
 
 const dataOf = (input: ConvertInput, def: FileObjectDef): Uint8Array | undefined =>
   def.driver !== undefined ? new Uint8Array() : def.file === undefined ? undefined : input.content(def.file)

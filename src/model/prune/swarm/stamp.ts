@@ -10,7 +10,7 @@ export const namespaceLabel = 'com.docker.stack.namespace'
 export const imageLabel = 'com.docker.stack.image'
 export const uidLabel = 'leasehold.uid'
 export const claimLabel = 'leasehold.claim'
-/** On configs and secrets only, which can be adopted: this controller made it (prune R64). */
+/** Prune deletes a config or secret only with this label: this controller created it, or adopted a config whose content equals git's. */
 export const createdLabel = 'leasehold.created'
 
 /** On secrets only: the keyed digest of what it was made with, written with it in one call. */

@@ -137,6 +137,13 @@ export interface External {
   volumes: string[]
 }
 
+/** A config or secret without an explicit `name`. `base` is its plain name and `name` its current one. */
+export interface Versionable {
+  kind: 'config' | 'secret'
+  base: string
+  name: string
+}
+
 /** All that a release declares, by name. */
 export interface ReleaseObjects {
   release: string
@@ -146,6 +153,9 @@ export interface ReleaseObjects {
   secrets: FileObjectSpec[]
   volumes: VolumeUse[]
   external: External
+  versionable?: Versionable[]
+  /** Existing objects of the stack may be adopted. */
+  adopt?: boolean
 }
 
 export const contentOf = (data: Uint8Array): Content => ({

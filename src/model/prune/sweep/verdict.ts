@@ -117,7 +117,8 @@ export const against = (facts: StandingFacts, inspected: Inspected | null): Spar
     if (recorded !== null && recorded !== inspected.id)
       return spare('stranger', 'it has the name of an object that this release created, but is a different object')
     if (inspected.uid === null && claim.read && recorded === null) return spare('stranger', 'no record shows that this release created it')
-    if (marked.has(target.kind) && !inspected.created) return spare('adopted', 'it existed before this release used it')
+    if (marked.has(target.kind) && !inspected.created)
+      return spare('adopted', `it existed before this release used it; to delete it, run "docker ${target.kind} rm ${target.id}"`)
   }
   if (claim.read && claim.value === null) return spare('stranger', 'no record of this release claims it')
   const staying = references.read ? references.value.filter((one) => !leaving.has(one.id)) : []

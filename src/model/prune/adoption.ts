@@ -1,0 +1,33 @@
+/** Taking over a stack that `docker stack deploy` created. It needs `adopt: true` on the release and a plan that is approved by its hash. */
+import { labelsIn, nameIn } from './diff/observed.ts'
+import type { JsonMap } from './document.ts'
+import type { SwarmKind } from './names.ts'
+import { claimLabel, createdLabel, namespaceLabel, uidLabel } from './swarm/stamp.ts'
+import type { Labels } from './swarm/types.ts'
+
+/** It has exactly the declared name, is part of the stack, and has no label of any Leasehold controller. */
+export const isAdoptable = (spec: JsonMap, name: string, release: string): boolean =>
+  nameIn(spec) === name &&
+  labelsIn(spec)[namespaceLabel] === release &&
+  !Object.keys(labelsIn(spec)).some((key) => key.startsWith('leasehold.'))
+
+/**
+ * The labels that an existing object should have. A network's labels are immutable, so an adopted one never gets ownership labels.
+ * An adopted secret is never marked as created, which keeps prune away from it: git may not have its content.
+ */
+export const labelsFor = (kind: SwarmKind, wanted: Labels, seen: JsonMap): Labels => {
+  const lacks = (label: string): boolean => labelsIn(seen)[label] === undefined
+  const omitted =
+    kind === 'network' && lacks(uidLabel) ? [uidLabel, claimLabel] : kind === 'secret' && lacks(createdLabel) ? [createdLabel] : []
+  return Object.fromEntries(Object.entries(wanted).filter(([label]) => !omitted.includes(label)))
+}
+
+export const adoptionNotes = {
+  secret: 'its content was not compared with git, and it will not be pruned',
+  volume: 'where it already exists, it keeps its data and will not be pruned; the tasks that mount it restart',
+}
+
+export const adopts = ({ entries }: { entries: readonly { action: string }[] }): boolean => entries.some(({ action }) => action === 'adopt')
+
+export const needsApproval =
+  'adopting existing objects needs an approved plan: run "leasehold prune plan", then apply it with --approve HASH'

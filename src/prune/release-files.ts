@@ -1,0 +1,129 @@
+/** Reads the files of one release from its tree, and decrypts those that may be encrypted. Each failure adds a fault. */
+import { parseEnvFile, type EnvLine } from '../model/prune/compose/env-file.ts'
+import { isSopsFile, sopsFormat } from '../model/prune/compose/sops.ts'
+import { isMap, type Document, type Json } from '../model/prune/document.ts'
+import { faultAt, faultOf, type Fault, type Spot } from '../model/prune/fault.ts'
+import type { ReleaseEntry } from '../model/prune/release-file.ts'
+import { folderOf, joinPath } from '../model/prune/repository-path.ts'
+import { addPlaceholder, type Placeholders } from '../model/prune/swarm/encrypted.ts'
+import { textOf, type FileTree } from './file-tree.ts'
+import type { Decrypt } from './sops.ts'
+import { parseYaml } from './yaml.ts'
+
+export interface Reading {
+  tree: FileTree
+  release: ReleaseEntry
+  /** The release file, for faults about the files that it names. */
+  releaseFile: Document
+  /** Absent in offline validation, which checks encrypted files without their values. */
+  decrypt?: Decrypt | undefined
+  faults: Fault[]
+  warnings: Fault[]
+  placeholders: Placeholders
+}
+
+interface File {
+  path: string
+  bytes: Uint8Array
+  /** The file as stored, if it is encrypted. */
+  encrypted: string | null
+}
+
+type Role = 'compose' | 'values' | 'env' | 'secrets' | 'configs'
+
+const readFile = async (
+  from: Reading,
+  role: Role,
+  path: string | null,
+  named: { as: string; spot: Spot; base: string },
+): Promise<File | null> => {
+  const fail = (message: string, fix = `Paths are relative to ${named.base}`): null => {
+    from.faults.push(faultAt(named.spot, `${named.as}: ${message}`, fix))
+    return null
+  }
+  if (path === null) return fail('the path points outside the repository')
+  const file = await from.tree.read(path)
+  if (!file.ok) return fail(file.message)
+  const text = textOf(file.bytes) ?? ''
+  if (!isSopsFile(text)) return { path, bytes: file.bytes, encrypted: null }
+  if (role === 'compose' || role === 'configs')
+    return fail(
+      'the file is encrypted with SOPS, but its content would be readable on the Swarm',
+      'Encrypt only secrets, values files and env files',
+    )
+  const plain = (await from.decrypt?.(path, text)) ?? file
+  return plain.ok ? { path, bytes: plain.bytes, encrypted: text } : fail(plain.message, plain.fix)
+}
+
+/** Reads a file that a Compose file references. */
+export const readReferenced = (from: Reading, role: Role, file: string, spot: Spot): Promise<File | null> =>
+  readFile(from, role, joinPath(folderOf(from.release.compose[0] ?? ''), file), {
+    as: file,
+    spot,
+    base: 'the directory of the first Compose file',
+  })
+
+const decode = ({ faults }: Reading, { path, bytes }: File): string | null => {
+  const text = textOf(bytes)
+  if (text === null) faults.push(faultOf(path, 'the file is not valid UTF-8'))
+  return text
+}
+
+/** SOPS can leave chosen keys unencrypted; those may be used anywhere. */
+const conceal = <T extends Json>(from: Reading, name: string, value: T, stored: Json | undefined): T | string => {
+  if (value === '' || typeof value === 'object') return value
+  return value === stored && !String(value).startsWith('ENC[') ? value : addPlaceholder(from.placeholders, name, String(value))
+}
+
+/** A parser's message could quote plain text, so it is not passed on. */
+const encryptedValues = (from: Reading, { path, encrypted }: File, text: string): Document | null => {
+  const [plain, stored] = [text, encrypted ?? ''].map((one) => parseYaml(path, one, 'verbatim'))
+  if (!plain?.ok || !isMap(plain.document.value)) {
+    from.faults.push(faultOf(path, 'the decrypted file is not a YAML mapping', 'Write one NAME: value per line'))
+    return null
+  }
+  const before = stored?.ok && isMap(stored.document.value) ? stored.document.value : {}
+  const entries = Object.entries(plain.document.value).filter(([name]) => name !== 'sops')
+  return { ...plain.document, value: Object.fromEntries(entries.map(([name, value]) => [name, conceal(from, name, value, before[name])])) }
+}
+
+export const readDocuments = async (from: Reading, role: 'compose' | 'values'): Promise<Document[]> => {
+  const documents: Document[] = []
+  for (const [index, path] of from.release[role].entries()) {
+    const spot = from.releaseFile.spotOf(['releases', from.release.index, role, index])
+    const file = await readFile(from, role, path, { as: path, spot, base: "this file's directory" })
+    const text = file && decode(from, file)
+    if (file === null || text === null) continue
+    if (file.encrypted !== null) {
+      const document = encryptedValues(from, file, text)
+      if (document) documents.push(document)
+      continue
+    }
+    const parsed = parseYaml(path, text, role === 'values' ? 'verbatim' : 'compose')
+    if (parsed.ok) {
+      documents.push(parsed.document)
+      from.warnings.push(...parsed.warnings)
+    } else from.faults.push(...parsed.faults)
+  }
+  return documents
+}
+
+export const readEnvFile = async (from: Reading, name: string, spot: Spot): Promise<readonly EnvLine[]> => {
+  const file = await readReferenced(from, 'env', name, spot)
+  const text = file && decode(from, file)
+  if (file === null || text === null) return []
+  const { path, encrypted } = file
+  if (text === encrypted && sopsFormat(path, text) === 'binary') return []
+  const parsed = parseEnvFile(text)
+  if (!parsed.ok) {
+    from.faults.push(faultAt({ file: path, line: parsed.line, column: 1 }, parsed.message, 'Write one NAME=value per line'))
+    return []
+  }
+  if (encrypted === null) return parsed.lines
+  const stored = parseEnvFile(encrypted)
+  const before = new Map(stored.ok ? stored.lines.map((one) => [one.name, one.value]) : [])
+  // A line without "=" could be a piece of a value, and names appear in plans.
+  const bare = parsed.lines.some((one) => one.value === null)
+  if (bare) from.faults.push(faultOf(path, 'the decrypted file has a line without "="', 'Write one NAME=value per line'))
+  return bare ? [] : parsed.lines.map((one) => ({ ...one, value: conceal(from, one.name, one.value, before.get(one.name)) }))
+}

@@ -1,0 +1,99 @@
+/** Adopting a stack that was deployed by hand, on a fake Swarm. */
+import { describe, expect, it } from 'vitest'
+import { root } from '../../support/engine.ts'
+import { pruneWorld, shop, wholeShop } from '../../support/prune-sweeps.ts'
+
+const Labels = { 'com.docker.stack.namespace': 'shop' }
+const base64 = (text) => Buffer.from(text).toString('base64')
+const releases = (adopt) => ({ 'shop.releases.yaml': JSON.stringify({ releases: [{ name: 'shop', compose: ['shop.yml'], adopt }] }) })
+
+const world = async ({ adopt = true, serviceLabels = Labels, conf = 'a' } = {}) => {
+  const w = await pruneWorld({ apps: [], files: releases(adopt) })
+  await w.byHand('network', { Name: 'shop_default', Driver: 'overlay', Labels })
+  await w.byHand('config', { Name: 'shop_conf', Data: base64(conf), Labels })
+  await w.byHand('secret', { Name: 'shop_key', Data: base64('by hand'), Labels })
+  const service = (Name, labels) =>
+    w.byHand('service', { Name, Labels: labels, TaskTemplate: { ContainerSpec: { Image: 'app:0' } }, Mode: { Replicated: {} } })
+  await service('shop_app', serviceLabels)
+  const state = () =>
+    ['service', 'network', 'config', 'secret'].flatMap((kind) => w.fake.objects(kind)).filter(({ name }) => name.startsWith('shop_'))
+  const before = structuredClone(state())
+  w.declare({ name: 'shop' })
+  await w.pass()
+  const plan = async () => (await w.prune().service.plan('shop'))[0].plan
+  const apply = async (approve) => {
+    await w.prune().service.apply('shop', { actor: root, approve })
+    await w.settle()
+    return (await w.prune().service.application('shop')).ended
+  }
+  return { ...w, extra: () => service('shop_extra', Labels), state, before, plan, apply }
+}
+const ids = (objects) => objects.map(({ id }) => id)
+
+describe('a stack that was deployed by hand', { timeout: 120_000 }, () => {
+  it('is adopted by an approved plan and keeps its ids; prune later deletes all but its secret and what was not declared', async () => {
+    const w = await world()
+    await w.extra()
+    const { text, hash } = await w.plan()
+    expect(text).toMatch(/adopt +service shop_app\n(?: .*\n)*? +Image: app:0 -> app:1/)
+    expect(text).toMatch(/adopt +secret shop_key: its content was not compared/)
+    expect(text).toMatch(/unmanaged service shop_extra/)
+    expect(await w.apply(hash)).toMatchObject({ outcome: 'applied' })
+    expect(ids(w.state().filter(({ name }) => name !== 'shop_extra'))).toEqual(ids(w.before))
+    expect(w.service('shop_extra').labels).toEqual(Labels)
+    w.repo.commit(releases(false))
+    await w.pass()
+    expect(await w.plan()).toMatchObject({ changes: false, refused: [] })
+    w.declare()
+    await w.pass(5)
+    expect(w.names()).toEqual(['shop_extra', 'shop_key'])
+    expect(w.wire.deleted).toEqual(expect.arrayContaining(wholeShop.filter((name) => name !== 'shop_key')))
+  })
+
+  it('is not touched by automated sync, by an apply without a hash, or after it changed', async () => {
+    const w = await world()
+    expect(await w.prune().service.application('shop')).toMatchObject({ waitsForPerson: true, error: null })
+    expect(await w.apply(undefined)).toMatchObject({ outcome: 'refused', text: expect.stringContaining('--approve') })
+    expect(w.state()).toEqual(w.before)
+    for (const change of [
+      () => w.fake.change('service', 'shop_app', (spec) => void (spec.TaskTemplate.ContainerSpec.Image = 'app:7')),
+      () => (w.fake.take('secret', 'shop_key'), w.byHand('secret', { Name: 'shop_key', Data: base64('another'), Labels })),
+    ]) {
+      const { hash } = await w.plan()
+      await change()
+      expect(await w.apply(hash)).toMatchObject({ outcome: 'changed' })
+    }
+    expect(w.state().map(({ labels }) => labels)).toEqual(w.before.map(() => Labels))
+  })
+
+  it.each([
+    ['without "adopt: true"', { adopt: false }, /adopt: true/],
+    ['with the label of another controller', { serviceLabels: { ...Labels, 'leasehold.uid': 'abcdefghijkl' } }, /service shop_app/],
+    ['with a service of another stack', { serviceLabels: { 'com.docker.stack.namespace': 'other' } }, /belongs to stack other/],
+  ])('is refused %s, even if approved', async (_, options, why) => {
+    const w = await world(options)
+    expect(await w.apply((await w.plan()).hash)).toMatchObject({ outcome: 'refused', text: expect.stringMatching(why) })
+    expect(w.state()).toEqual(w.before)
+  })
+
+  it('leaves a config with other content alone, and deploys the declared one under a versioned name', async () => {
+    const w = await world({ conf: 'edited by hand' })
+    expect(await w.apply((await w.plan()).hash)).toMatchObject({ outcome: 'applied' })
+    expect(w.names('shop_conf')).toHaveLength(2)
+    w.declare()
+    await w.pass(5)
+    expect(w.names()).toEqual(['shop_conf', 'shop_key'])
+  })
+
+  it('continues with a new approval after it failed half-way, and detects a later change of the secret', async () => {
+    const w = await world()
+    w.wire.before = (call) => (/^POST \/services\/.*update/.test(call) ? Promise.reject(new Error('connection lost')) : null)
+    expect(await w.apply((await w.plan()).hash)).toMatchObject({ outcome: 'failed' })
+    w.wire.before = () => null
+    expect(await w.apply((await w.plan()).hash)).toMatchObject({ outcome: 'applied' })
+    expect(await w.prune().service.application('shop')).toMatchObject({ sync: 'synced', drift: 'none' })
+    w.repo.commit({ 'key.txt': `${shop['key.txt']}!` })
+    await w.pass()
+    expect(w.names('shop_key')).toHaveLength(2)
+  })
+})
