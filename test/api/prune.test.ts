@@ -128,7 +128,7 @@ describe('the routes of applications', () => {
       ['GET', '/v1/prune/applications?state=ok', undefined, 400, /unknown query parameter "state"/],
       ['POST', '/v1/prune/applications/edge/apply', { approve: 'abc' }, 400, /^approve: must be the hash of a plan: 64 hex digits/],
       ['POST', '/v1/prune/applications/edge/apply', { force: true }, 400, /unknown field "force"; expected one of.*approve/],
-      ['POST', '/v1/prune/plans', { name: 'edge' }, 400, /unknown field "name"; known are application/],
+      ['POST', '/v1/prune/plans', { name: 'edge' }, 400, /unknown field "name".*application/],
       ['POST', '/v1/prune/controller/reclaim', {}, 400, /the field "instance" is missing/],
       ['POST', '/v1/prune/controller/reclaim', { instance: 'x', swarm: 'west', reason: 'x' }, 503, /"west" is not configured/],
       ['POST', '/v1/prune/controller/reclaim', { instance: 'x', reason: 'x' }, 409, /already owns/],

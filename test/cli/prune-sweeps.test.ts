@@ -52,7 +52,7 @@ it(
     await w.pass(3)
     expect([w.names(), w.replicas('keep_app')]).toEqual([[], 1])
     expect(await out('prune status')).toMatch(/blocked by hold[^]*pruned: shop/)
-    expect(await out('receipt shop --verbose')).toMatch(/approved by [^]*secret shop_key/)
+    expect(await out('receipt shop --verbose')).toMatch(/approved by [^]*Verified .* secret shop_key/)
 
     for (const line of ['prune apply', 'prune let-pass keep', 'prune apply keep --reason x']) expect((await run(line)).status, line).toBe(2)
     // prune R44

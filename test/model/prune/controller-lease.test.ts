@@ -73,7 +73,7 @@ describe('the lease of a controller id', () => {
         fc.property(steps, (run) => {
           expect(twoAtOnce(run, 0.2)).toBe(false)
         }),
-        { numRuns: 2000 },
+        { numRuns: 20_000, seed: 1 },
       )
     }).toThrow('Property failed')
   })
