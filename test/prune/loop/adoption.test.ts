@@ -56,7 +56,7 @@ describe('a stack that was deployed by hand', { timeout: 120_000 }, () => {
     expect(await w.apply(undefined)).toMatchObject({ outcome: 'refused', text: expect.stringContaining('--approve') })
     expect(w.state()).toEqual(w.before)
     for (const change of [
-      () => w.fake.change('service', 'shop_app', (spec) => void (spec.TaskTemplate.ContainerSpec.Image = 'app:7')),
+      async () => w.fake.change('service', 'shop_app', (spec) => void (spec.TaskTemplate.ContainerSpec.Image = 'app:7')),
       () => (w.fake.take('secret', 'shop_key'), w.byHand('secret', { Name: 'shop_key', Data: base64('another'), Labels })),
     ]) {
       const { hash } = await w.plan()

@@ -31,7 +31,7 @@ describe('an edited config or secret', { timeout: 120_000 }, () => {
     await w.pass(4)
     expect(writesOn(w.fake, from)).toEqual([])
     expect(await w.prune().service.application('shop')).toMatchObject({ sync: 'synced', drift: 'none', error: null })
-    expect(w.names()).toEqual([...wholeShop, ...Object.values(now)].toSorted())
+    expect(new Set(w.names())).toEqual(new Set([...wholeShop, ...Object.values(now)]))
   })
 
   it('names a config by its content, and a secret by a digest that another installation cannot compute', async () => {

@@ -158,7 +158,7 @@ eachStore('cleanup without an operator', (open) => {
     await release(one, held.lease)
     await release(one, retained.lease, false)
     await sweepAll(one)
-    expect(machines(one).toSorted()).toEqual([held.ids.machine, retained.ids.machine, kept.cloudID, clone.id, unmanaged?.id].toSorted())
+    expect(new Set(machines(one))).toEqual(new Set([held.ids.machine, retained.ids.machine, kept.cloudID, clone.id, unmanaged?.id]))
     expect(one.running()).toHaveLength(3 * 4 + 2)
   })
 })

@@ -199,7 +199,7 @@ export const openWatch = (database: WorldDatabase, cloud: LyingCloud, now: () =>
         life.calls--
       }
     }
-    const { inspect } = provider
+    const inspect = provider.inspect?.bind(provider)
     const inspects: Partial<Provider> = inspect ? { inspect: (...given) => call(nothing, () => inspect(...given)) } : {}
     return { ...provider, ...methods, ...inspects, list }
   }
