@@ -1,4 +1,4 @@
-/** `leasehold admin claims`: the local claim files. `list` and `show` take no locks and ask nobody (leases R115). */
+/** `leasehold admin claims`: the local claim files. `list` and `show` take no locks and make no calls. */
 import type { Command } from 'commander'
 import { sharedSlug, type Claim } from '../model/direct/claim-file.ts'
 import { isLeaseId } from '../model/ids.ts'

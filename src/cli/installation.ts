@@ -1,4 +1,4 @@
-/** `leasehold admin installation`: which database this is, and a person's word on which one is the true one. */
+/** `leasehold admin installation`: shows the database's identity, and adopts or forks a copy. */
 import type { Command } from 'commander'
 import type { InstallationView } from '../model/wire/installation.ts'
 import { act, type Cli } from './support/cli.ts'
