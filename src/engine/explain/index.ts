@@ -15,7 +15,7 @@ import { concludeAttempt, concludeLeft, concludeOwner, concludeRemoval, obstacle
 import { explainFleet, explainReturned } from './fleet.ts'
 import { explainFinding } from './finding.ts'
 import { lookFor } from './look.ts'
-import { leftNode, showsRecorded, withLeft } from './left.ts'
+import { leftNode, showsRecorded, withLeft, withUnswept } from './left.ts'
 import { loadOwner, type Owner } from './owner.ts'
 import { ownerNodes } from './owner-tree.ts'
 import { resolveEndedSlug, resolveKey, type Named } from './resolve.ts'
@@ -71,7 +71,9 @@ const conclude = (named: OfOwner, owner: Owner, context: EngineContext, now: num
   if (removal) return concludeRemoval(removal, stops, mode)
   const attempt = owner.attempts.find((row) => row.id === named.attemptId)
   const ofAttempt = attempt && attempt.id !== owner.instance?.attempt_id ? concludeAttempt(owner, attempt, stops, mode, now) : null
-  return ofAttempt ?? concludeOwner(owner, stops, mode, now)
+  if (ofAttempt) return ofAttempt
+  const concluded = concludeOwner(owner, stops, mode, now)
+  return concluded.verdict === 'gone' ? withUnswept(concluded, owner, mode, stops) : concluded
 }
 
 const explainOwner = async (session: Session, context: EngineContext, named: OfOwner, now: number): Promise<Told | undefined> => {
