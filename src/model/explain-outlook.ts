@@ -94,7 +94,10 @@ export const outlooks = {
   },
   contradiction: {
     result: 'Will not be deleted automatically. Needs manual review.',
-    next: ['Check who owns the resource. If it is unwanted, delete it at the provider.', step('sweep', 'then close the finding')],
+    next: [
+      'Check who owns the resource. If it is unwanted, delete it at the provider.',
+      step('sweep', 'resolves the finding once the resource is gone'),
+    ],
   },
 } satisfies Record<string, Outlook>
 

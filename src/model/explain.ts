@@ -53,7 +53,7 @@ const rules: Record<Exclude<VerdictKind, 'orphan'>, string> = {
   settling: 'a recent change that the listing may not reflect',
   missing: 'a related resource that is missing from the listing',
   foreign: 'ownership: unmanaged resources are never deleted',
-  contradiction: 'ownership: conflicting evidence needs manual review',
+  contradiction: 'ownership: the evidence conflicts',
   protected: 'a protection that applies, or may apply, to the resource',
   unseen: 'an incomplete or inconsistent listing',
 }

@@ -17,6 +17,10 @@ export const findingsForPerson = async (client: Client, sweeps: readonly SweepVi
   return findings.filter(concerns)
 }
 
+/** The API lists dismissed findings as resolved. Last seen first. */
+export const resolvedFindings = async (client: Client): Promise<FindingView[]> =>
+  (await client.get<{ findings: FindingView[] }>('/v1/findings', { query: { state: 'resolved', limit: most } })).findings
+
 export const personText = (cli: Cli, findings: readonly FindingView[]): string => {
   if (findings.length === 0) return ''
   const now = cli.io.now()

@@ -7,13 +7,25 @@ import { printable } from './text.ts'
 export const reviewSummary = ({ resources, oldestAgeSeconds }: ReviewQueueView): string =>
   resources === 0 ? 'nothing' : `${counted(resources, 'resource')}, the oldest for ${briefDuration(oldestAgeSeconds * 1000)}`
 
+const copyAdvice: readonly string[] = [
+  'Adopt only if the coordinator of the original database is stopped for good. For a test copy, run instead:',
+  '$ leasehold admin installation fork --reason TEXT',
+]
+
+/** The lines that resolve a finding: its command, with any precondition. */
+const steps = (code: string, command: string): string[] => [
+  ...(code === 'contradiction' ? ['Check who owns the resource first. If it is unwanted, delete it at the provider; otherwise:'] : []),
+  `$ ${command}`,
+  ...(code === 'elsewhere' || code === 'rewound' ? copyAdvice : []),
+]
+
 /** One entry for each finding: what waits and for how long, why, and the command that resolves it. */
 export const reviewList = ({ items, findings }: ReviewQueueView): string => {
   if (items.length === 0) return ''
   const lines = items.flatMap(({ code, target, resources, ageSeconds, message, command }) => [
-    `${code}: ${target}${resources > 1 ? ` (${resources} resources)` : ''}, waiting for ${briefDuration(ageSeconds * 1000)}`,
+    `${code}: ${code === 'elsewhere' ? `the database of installation ${target} may be a copy` : target}${resources > 1 ? ` (${resources} resources)` : ''}, ${ageSeconds === 0 ? 'just found' : `open for ${briefDuration(ageSeconds * 1000)}`}`,
     `  ${message}`,
-    `  $ ${command}`,
+    ...steps(code, command).map((line) => `  ${line}`),
   ])
   const more = findings > items.length ? [`and ${findings - items.length} more: leasehold findings`] : []
   return `\nNeeds review:\n${[...lines, ...more].map((line) => `  ${printable(line)}\n`).join('')}`

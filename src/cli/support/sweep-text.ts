@@ -3,7 +3,7 @@ import { counted } from '../../lib/counted.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
 import { verdictReasons, type VerdictReason } from '../../model/sweep/verdict-reasons.ts'
-import type { SweepCellView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
+import type { FindingView, SweepCellView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from './cli.ts'
 import { paint, printable, relative, type Style } from './text.ts'
 
@@ -14,16 +14,32 @@ const countOf = ({ verdicts }: SweepView, matches: (reason: string) => boolean):
 
 const orphanCount = (sweep: SweepView): number => countOf(sweep, (reason) => reason.startsWith('orphan.'))
 
-/** Groups whose verdict is a warning or an error, and that no later sweep will delete. */
-export const reviewCount = (sweep: SweepView): number =>
-  countOf(sweep, (reason) => !reason.startsWith('orphan.') && verdictReasons[reason as VerdictReason]?.level !== 'info')
+/** A warning or an error about a group that no later sweep will delete. */
+const isForReview = (reason: string): boolean => !reason.startsWith('orphan.') && verdictReasons[reason as VerdictReason]?.level !== 'info'
+
+export const reviewCount = (sweep: SweepView): number => countOf(sweep, isForReview)
+
+/** Of the groups that `reviewCount` counts, those that this sweep saw and whose finding is dismissed. */
+export const dismissedCount = ({ project, backend, startedAt }: SweepView, findings: readonly FindingView[]): number =>
+  findings.filter(
+    (one) =>
+      one.review?.action === 'dismiss' &&
+      one.project === project &&
+      one.backend === backend &&
+      startedAt !== null &&
+      one.lastSeenAt >= startedAt &&
+      one.reason !== null &&
+      isForReview(one.reason),
+  ).length
 
 /** The stored outcome `clean` only means that the sweep need not be repeated soon, so it is shown only if nothing was found either. */
-export const outcomeText = (sweep: SweepView, needsReview = false): string => {
-  const [orphans, review] = [orphanCount(sweep), reviewCount(sweep)]
-  const found = [orphans > 0 && counted(orphans, 'orphan'), review > 0 && `${counted(review, 'group needs', 'groups need')} review`].filter(
-    Boolean,
-  )
+export const outcomeText = (sweep: SweepView, needsReview = false, dismissed = 0): string => {
+  const [orphans, review] = [orphanCount(sweep), reviewCount(sweep) - dismissed]
+  const found = [
+    orphans > 0 && counted(orphans, 'orphan'),
+    review > 0 && `${counted(review, 'group needs', 'groups need')} review`,
+    dismissed > 0 && counted(dismissed, 'dismissed finding'),
+  ].filter(Boolean)
   return [sweep.outcome === 'clean' && (needsReview || found.length > 0) ? 'completed' : (sweep.outcome ?? 'unknown'), ...found].join(', ')
 }
 
@@ -111,10 +127,10 @@ const orphans = (cli: Cli, rows: readonly SweepOrphanView[], planId: string | nu
       )
 
 /** @param needsReview whether the same output lists anything that needs review */
-export const describeSweep = (cli: Cli, sweep: SweepView, needsReview = false): string => {
+export const describeSweep = (cli: Cli, sweep: SweepView, needsReview = false, dismissed = 0): string => {
   const place = `backend ${sweep.project}/${sweep.backend}${sweep.provider === null ? '' : ` (${sweep.provider})`}`
   if (sweep.state === 'pending') return `${printable(place)}: still running; check later with "leasehold sweep list"\n`
-  const shown = outcomeText(sweep, needsReview)
+  const shown = outcomeText(sweep, needsReview, dismissed)
   const outcome = paint(cli.io.colours, outcomeStyle(shown), shown)
   const took =
     sweep.startedAt !== null && sweep.endedAt !== null ? formatDuration(Date.parse(sweep.endedAt) - Date.parse(sweep.startedAt)) : null

@@ -1,6 +1,6 @@
 /** A finding explained: by the verdict of the sweep that judged it, else by what it says itself; beside it what our rows say of its owner. */
 import type { ExplanationNode, HeldBack } from '../../model/explain.ts'
-import { approvalOutlook, step, type Outlook } from '../../model/explain-outlook.ts'
+import { approvalOutlook, outlooks, stamp, step, type Outlook } from '../../model/explain-outlook.ts'
 import { isOpenRemoval } from '../../model/removal/index.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { counted } from '../../lib/counted.ts'
@@ -133,8 +133,25 @@ const concludeResolved = (row: FindingRow, owner: Owner | undefined, stops: read
       }
 }
 
+/** Reports a dismissal, or offers one for a contradiction. A dismissal does not change whether the resource is deleted. */
+const withReview = (row: FindingRow, outlook: Outlook | undefined): Outlook | undefined => {
+  if (row.state !== 'open') return outlook
+  if (row.dismissed_at === null)
+    return outlook === outlooks.contradiction
+      ? {
+          ...outlook,
+          next: [...outlook.next, step(`findings dismiss ${row.id} --reason TEXT`, 'or keep the resource and hide the finding')],
+        }
+      : outlook
+  const dismissal = `${row.reviewed_by} dismissed finding ${row.id} at ${stamp(row.dismissed_at)}: ${row.review_reason}`
+  return row.code === 'contradiction'
+    ? { result: `Will not be deleted automatically. ${dismissal}`, next: outlooks.foreign.next }
+    : { result: outlook ? `${outlook.result} ${dismissal}` : dismissal, next: outlook?.next ?? [] }
+}
+
 const told = (row: FindingRow, rest: Pick<Told, 'tree' | 'heldBack' | 'change' | 'outlook' | 'verdict' | 'reason'>): Told => ({
   ...rest,
+  outlook: withReview(row, rest.outlook),
   type: row.target_type === 'resource' ? 'resource' : 'finding',
   project: row.project,
   subject: subjectText(row),
@@ -144,6 +161,7 @@ const told = (row: FindingRow, rest: Pick<Told, 'tree' | 'heldBack' | 'change' |
 const outlookOf = (row: FindingRow): Outlook | undefined => {
   const { plan } = JSON.parse(row.evidence) as { plan?: unknown }
   if (row.code === 'plan-waiting' && typeof plan === 'string') return approvalOutlook(plan)
+  if (row.code === 'contradiction') return outlooks.contradiction
   if (row.code === 'not-seen')
     return { result: 'No deletion is scheduled. The resource may already be gone.', next: [step('sweep', 'check again now')] }
   return needsPerson.has(row.code as FindingCode)
