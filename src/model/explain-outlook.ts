@@ -111,9 +111,14 @@ export const verdictOutlook = (input: ExplainInput, blocks: readonly HeldBack[])
     return whileBlocked(blocks, { ...undecided, result: 'A sweep will evaluate the resource again.' })
   if (reason === 'contradiction.unknown-ref-of-ours' || reason === 'contradiction.newer-epoch')
     return { ...outlooks.contradiction, next: [step('admin installation', 'check whether this database is a copy, then adopt or fork it')] }
+  if (reason === 'protected.keep')
+    return {
+      result: 'Will not be deleted while it has a keep label.',
+      next: ['To allow deletion, remove the label at the provider or set it to false.', step('sweep', 'then evaluate the resource again')],
+    }
   if (kind === 'protected' || kind === 'held' || kind === 'tracked')
     return {
-      result: `Will not be deleted while the reason below applies. This changes with: ${reasonOf(reason).change}.`,
+      result: `Will not be deleted automatically for now. What would change this: ${reasonOf(reason).change}.`,
       next: [step('sweep', 'evaluate it again after a change')],
     }
   return byKind[kind] ?? undecided

@@ -54,7 +54,7 @@ const rules: Record<Exclude<VerdictKind, 'orphan'>, string> = {
   missing: 'a related resource that is missing from the listing',
   foreign: 'ownership: unmanaged resources are never deleted',
   contradiction: 'ownership: the evidence conflicts',
-  protected: 'a protection that applies, or may apply, to the resource',
+  protected: 'a protection rule of sweeps',
   unseen: 'an incomplete or inconsistent listing',
 }
 
@@ -62,15 +62,18 @@ const rules: Record<Exclude<VerdictKind, 'orphan'>, string> = {
 const holdsBack = (input: ExplainInput, blocks: readonly HeldBack[]): readonly HeldBack[] => {
   const { verdict, quarantine, plan } = input
   if (verdict.reason === 'protected.hold' && input.stops?.length) return blocks
+  // The last fact names the label and the member that has it.
+  if (verdict.reason === 'protected.keep') return [{ what: `keep label (${verdict.facts.at(-1)?.fact})`, until: verdict.until }]
   if (verdict.kind !== 'orphan') return [{ what: rules[verdict.kind], until: verdict.until }]
   const held = [...blocks]
   if (input.mode !== 'delete') held.push({ what: `sweep mode "${input.mode}", which deletes nothing`, until: null })
   if (quarantine === null) held.push({ what: 'quarantine: not started, because no complete sweep has seen the resource', until: null })
   else if (!isEligible(quarantine, input.graceMs, input.now)) {
     const missing = inventoriesMissing(quarantine, input.graceMs)
+    const end = eligibleAt(quarantine, input.graceMs)
     held.push({
-      what: `quarantine: ${counted(missing, 'more complete sweep', 'more complete sweeps')} must find the resource unchanged; the grace period runs`,
-      until: eligibleAt(quarantine, input.graceMs),
+      what: `quarantine: ${counted(missing, 'more complete sweep', 'more complete sweeps')} must find the resource unchanged; the grace period ${end > input.now ? 'runs' : 'has ended'}`,
+      until: end > input.now ? end : null,
     })
   }
   if (plan?.kind === 'wait')

@@ -53,11 +53,14 @@ const inspect = (removal: RemovalRow): string => step(`admin removals show ${rem
 
 const underWay = (removal: RemovalRow, result: string): Outlook => ({ result, next: [inspect(removal)] })
 
+const fixCause = 'First fix the cause of the deletion error above.'
+
 const givenUpOutlook = (removal: RemovalRow, mode: SweepMode): Outlook => {
   const retry = removal.lease_id === null ? inspect(removal) : step(`stop ${removal.lease_id}`, 'retry the deletion now')
+  const next = isFound(removal.cause) ? [retry] : [fixCause, retry]
   return mode === 'delete'
-    ? { result: 'Will be deleted once sweeps have found it as an orphan and its quarantine has ended.', next: [retry] }
-    : { ...reportOnly(mode), next: [retry, enableDeleteMode] }
+    ? { result: 'Will be deleted once sweeps have found it as an orphan and its quarantine has ended.', next }
+    : { ...reportOnly(mode), next: [...next, enableDeleteMode] }
 }
 
 const final = 'nothing: this state is final. If a resource with this ref appears later, a sweep will evaluate it'
@@ -99,11 +102,11 @@ export const concludeLeft = (leftTo: string): Conclusion => ({
   outlook: { ...outlooks.foreign, next: [`Manage the resource through the coordinator of installation ${leftTo}.`] },
 })
 
-/** Of a group of which a part is gone: what is left. */
+/** The progress of a partly deleted group. The count includes members that Leasehold did not delete. */
 const standsText = (removal: RemovalRow): string => {
   const gone = progressOf(removal).length
   if (gone === 0) return ''
-  return ` partway: ${gone} of ${identitiesOf(removal).length} deletions verified; remaining: ${leftTexts(removal, undefined).join(', ')}`
+  return ` partway: ${gone} of ${identitiesOf(removal).length} resources are gone; remaining: ${leftTexts(removal, undefined).join(', ')}`
 }
 
 /** @param byMode the outlook if the sweep mode forbids the deletion */
@@ -176,7 +179,7 @@ export const concludeRemoval = (removal: RemovalRow, stops: readonly HeldBack[],
       text: 'Deletion failed and will be retried.',
       heldBack,
       change: `the retry at ${stamp(removal.retry_at)}`,
-      outlook: underWay(removal, `Will be deleted if the retry at ${stamp(removal.retry_at)} succeeds.`),
+      outlook: { result: `Will be deleted if the retry at ${stamp(removal.retry_at)} succeeds.`, next: [fixCause, inspect(removal)] },
     }
   if (removal.retry_at !== null && removal.retry_at === baselineOf(removal)?.vanished?.disksUntil)
     return {
@@ -232,7 +235,7 @@ const concludeLive = (lease: LeaseRow): Pick<Conclusion, 'heldBack' | 'change' |
 const retained = (lease: LeaseRow): Conclusion => ({
   verdict: 'held',
   reason: 'held.retained',
-  text: 'The lease was released, and its box was retained.',
+  text: `The lease was ${lease.keep === 1 ? 'created with --keep and later ' : ''}released, and its box was retained.`,
   heldBack: [
     {
       what: `retention by lease ${lease.id}, which has no time limit; no reminder is sent`,
@@ -279,7 +282,8 @@ const concludeActive = (owner: Owner): Conclusion => {
       change: 'the end of its instance',
       outlook: { result: 'Will not be deleted while its instance is active.', next: [] },
     }
-  if (isLive(lease.state)) return { ...tracked, ...concludeLive(lease) }
+  const kept = lease.keep === 1 ? ' Its lease was created with --keep.' : ''
+  if (isLive(lease.state)) return { ...tracked, text: `${tracked.text}${kept}`, ...concludeLive(lease) }
   return {
     ...tracked,
     heldBack: [],

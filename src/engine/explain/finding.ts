@@ -205,6 +205,7 @@ export const explainFinding = async (session: Session, context: EngineContext, r
     const tree = conclusionNode(under, now, [judged, ...around])
     return told(row, { ...under, tree })
   }
-  const tree = { ...judged, children: [...judged.children, ...around] }
+  const kept = verdict.reason === 'protected.keep' && mine?.lease?.keep === 1 ? ` Lease ${mine.lease.id} was created with --keep.` : ''
+  const tree = { ...judged, fact: `${judged.fact}${kept}`, children: [...judged.children, ...around] }
   return told(row, { ...explained, tree, verdict: verdict.kind, reason: verdict.reason })
 }

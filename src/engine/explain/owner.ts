@@ -1,6 +1,6 @@
 /** Everything that our own rows say of one ref: its ledger row, instance, attempts, lease, removals, open findings, and who holds it. */
 import type { LeaseId } from '../../model/ids.ts'
-import { resourceKey } from '../../model/removal/index.ts'
+import { isOpenRemoval, resourceKey } from '../../model/removal/index.ts'
 import { isIssuedAfter } from '../../model/stop.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { recordsOfRemovals, type AuditRecord } from '../../store/audit.ts'
@@ -16,6 +16,7 @@ import { ledgerByRef, type LedgerRow } from '../../store/ledger.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { listStops, type StopRow } from '../../store/stops.ts'
 import type { Session } from '../../store/store.ts'
+import { resourcesOf } from '../remove/row.ts'
 
 export interface Owner {
   ref: string
@@ -89,7 +90,7 @@ const attemptEvents = (session: Session, ownerId: string) =>
     .limit(20)
     .execute()
 
-/** Undefined: nobody here issued the ref. */
+/** Returns undefined if this installation did not issue the ref. */
 export const loadOwner = async (session: Session, ref: string, now: number): Promise<Owner | undefined> => {
   const ledger = await ledgerByRef(session, ref)
   if (!ledger) return undefined
@@ -111,6 +112,10 @@ export const loadOwner = async (session: Session, ref: string, now: number): Pro
   const compacted = instance === null ? ((await compactedByRef(session, ref)) ?? null) : null
   const provider = instance?.provider ?? lease?.provider ?? compacted?.provider ?? ''
   const keys = attempts.flatMap((row) => keyOfAttempt(provider, row) ?? [])
+  // A hold on any member, such as a disk, blocks its removal.
+  const members = removals
+    .filter((row) => isOpenRemoval(row.state))
+    .flatMap((row) => resourcesOf(row).map((one) => resourceKey(row.provider, one.location, one.nativeId)))
   const scopes = [...new Set(attempts.map((row): string => row.scope))]
   const owner = { ref, readAt: now, project: ledger.project, ledger, instance, lease }
   return {
@@ -121,7 +126,7 @@ export const loadOwner = async (session: Session, ref: string, now: number): Pro
     audit,
     events: await attemptEvents(session, ledger.owner_id),
     findings: await openFindings(session, ref, [ledger.owner_id, ...(lease ? [lease.id] : []), ...keys]),
-    holds: matching(await standingHolds(session, now), owner, keys, scopes),
+    holds: matching(await standingHolds(session, now), owner, [...keys, ...members], scopes),
     freezes: (await listFreezes(session)).filter((row) => row.scope === everyScope || scopes.includes(row.scope)),
     stops: (await listStops(session)).filter(
       ({ scope, since_at: since }) => (scope === everyScope || scopes.includes(scope)) && !isIssuedAfter({ since }, ledger.issued_at),

@@ -60,7 +60,7 @@ eachStore('a found removal that is stopped half way', (open) => {
         const said = await explain(one, key(id))
         expect(said.verdict).toBe('held')
         expect(said.tree.fact).toContain(
-          `${4 - left.length} of 4 deletions verified; remaining: ${left.map((kind) => `${kind} ${ids[kind]} in sim-a`).join(', ')}`,
+          `${4 - left.length} of 4 resources are gone; remaining: ${left.map((kind) => `${kind} ${ids[kind]} in sim-a`).join(', ')}`,
         )
         expect(said.change).toContain(`leasehold admin removals close ${(await removalOf(one)).id}`)
       }
