@@ -30,7 +30,7 @@ const quarantineColumns = (nowMs: number): Column<FindingView>[] => [
 export const defineFindings = (command: Command, cli: Cli, only?: readonly string[]): void => {
   const codes = only ?? Object.keys(findingCodes)
   command
-    .option('--state <state>', 'open (default), resolved or all')
+    .option('--state <state>', 'open (default), resolved (includes dismissed) or all')
     .option('--code <code>', `filter by code: ${codes.join(', ')}`)
     .option('--backend <backend>', 'filter by backend')
   withReportFilters(command, 'first seen')

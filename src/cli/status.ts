@@ -121,6 +121,7 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
   const now = Date.parse(status.now)
   // An older coordinator sends no review queue.
   const { review } = status as Partial<StatusView>
+  const unfinished = ['preparing', 'removing', 'verifying'].some((state) => (status.counts.removals[state] ?? 0) > 0)
   const fields = cli.fields([
     ['coordinator', `${url === directAddress ? 'none (direct)' : url}, version ${status.version}, installation ${status.installation}`],
     ['database', status.database],
@@ -132,6 +133,7 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
     ['leases', counts(status.counts.leases)],
     ['instances', counts(status.counts.instances)],
     ['removals', counts(status.counts.removals)],
+    ['next', url === directAddress && unfinished ? 'run "leasehold cleanup" to resume unfinished deletions' : null],
     ['open findings', status.counts.findings],
     ['needs review', review ? reviewSummary(review) : status.forPerson.join(', ')],
     ...status.troubles.map((one): [string, string] => [

@@ -39,7 +39,7 @@ export const checkUserLabels = (labels: Record<string, string>): Record<string, 
       throw new LeaseholdError(
         'bad_request',
         key.trim().toLowerCase() === 'keep'
-          ? `labels: "${key}" is set by Leasehold; use "keep": true to keep the box`
+          ? `labels: "${key}" is set by Leasehold; to keep the box, use --keep ("keep": true in the API)`
           : `labels: "${key}" is set by Leasehold; use another key`,
       )
     if (!/^[A-Za-z0-9][A-Za-z0-9_./-]{0,62}$/.test(key))

@@ -90,7 +90,7 @@ export const createCli = (io: Io): Cli => {
       const { connect, findCoordinator } = await import('./session.ts')
       const settings = await cli.settings(flags)
       if (cli.worksDirect && (flags['direct'] || findCoordinator(settings) === null)) return cli.direct(settings)
-      if (flags['direct']) throw usageError('this command needs a coordinator: omit --direct')
+      if (flags['direct']) throw usageError('direct mode does not support this command, which needs a coordinator: omit --direct')
       return connect(settings)
     },
     direct: async (settings) => (await import('../serve/direct.ts')).openDirect(cli, settings),

@@ -117,7 +117,11 @@ export const connect = (settings: Settings): Session => {
       settings.url.value === 'none'
         ? `url is "none" (from ${settings.url.origin})`
         : `--url, LEASEHOLD_URL and url: in leasehold.yml are unset, and ${settings.data.value} contains no admin.token`
-    throw new CliError(`no coordinator: ${why}`, exitCodes.failure, 'Start one with "leasehold serve", or set --url')
+    throw new CliError(
+      `no coordinator: ${why}`,
+      exitCodes.failure,
+      'Start one with "leasehold serve", or set --url. Direct mode does not support this command',
+    )
   }
   const { token, hint } = findToken(settings, coordinator)
   return { settings, client: createClient({ ...coordinator, token, tokenHint: hint }) }

@@ -70,8 +70,8 @@ const notStopped = (what: string): LeaseholdError =>
 const unconfirmed = (): LeaseholdError =>
   new LeaseholdError(
     'bad_request',
-    'original: two coordinators with the same identity can delete each other’s resources. Make sure that no coordinator uses the other database, ' +
-      'then confirm with --original-is-stopped, or "original": "stopped". To keep using the other database, fork this one instead',
+    'confirmation is required: two coordinators with the same identity can delete each other’s resources. Make sure that no coordinator uses the other database, ' +
+      'then confirm with --original-is-stopped ("original": "stopped" in the API). To keep using the other database, fork this one instead',
   )
 
 /**

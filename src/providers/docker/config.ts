@@ -90,7 +90,8 @@ export const parseDockerConfig = (config: unknown): DockerConfig => {
     throw new ConfigError('the configuration of a docker backend must be a mapping')
   const given = (config ?? {}) as Given
   const surplus = Object.keys(given).find((key) => ![...keys, ...engineConfigKeys].includes(key))
-  if (surplus !== undefined) throw new ConfigError(`unknown key '${surplus}'; valid keys for a docker backend: ${keys.join(', ')}`)
+  if (surplus !== undefined)
+    throw new ConfigError(`unknown key '${surplus}'; valid keys for a docker backend: ${[...keys, ...engineConfigKeys].join(', ')}`)
   const parsed: DockerConfig = {
     host: textOr(given, 'host', defaultHost(process.env)),
     tlsCa: textOr(given, 'tlsCa', null),

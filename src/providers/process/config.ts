@@ -19,7 +19,8 @@ export const parseProcessConfig = (config: unknown): ProcessConfig => {
   }
   const { mode: givenMode, graceSeconds: givenGrace, ...unknown } = (config ?? {}) as Record<string, unknown>
   const surplus = Object.keys(unknown).find((key) => !engineConfigKeys.includes(key))
-  if (surplus !== undefined) throw new ConfigError(`unknown key '${surplus}'; valid keys for a process backend: mode, graceSeconds`)
+  if (surplus !== undefined)
+    throw new ConfigError(`unknown key '${surplus}'; valid keys for a process backend: mode, graceSeconds, ${engineConfigKeys.join(', ')}`)
   const mode = modes.find((known) => known === (givenMode ?? process.env['LEASEHOLD_PROCESS_MODE'] ?? 'auto'))
   if (mode === undefined) throw new ConfigError(`mode must be one of ${modes.join(', ')}`)
   const graceSeconds = givenGrace ?? 5

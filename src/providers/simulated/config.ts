@@ -90,6 +90,8 @@ export const parseSimulatedConfig = (config: unknown, dataFolder: string): Simul
   }
   const surplus = Object.keys(given).find((key) => !(key in parsed) && !engineConfigKeys.includes(key))
   if (surplus !== undefined)
-    throw new ConfigError(`unknown key '${surplus}'; valid keys for a simulated backend: ${Object.keys(parsed).join(', ')}`)
+    throw new ConfigError(
+      `unknown key '${surplus}'; valid keys for a simulated backend: ${[...Object.keys(parsed), ...engineConfigKeys].join(', ')}`,
+    )
   return parsed
 }
