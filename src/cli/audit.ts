@@ -76,15 +76,19 @@ const describe = (cli: Cli, one: AuditVerificationView): string => {
     ? paint(cli.io.colours, 'green', 'intact')
     : paint(cli.io.colours, 'red', one.problem?.seq == null ? 'verification failed' : `broken at ${one.problem.seq}`)
   const now = cli.io.now()
-  const waiting = one.unsealed.count === 0 ? 'none' : `${one.unsealed.count}, the oldest ${relative(one.unsealed.oldestAt, now)}`
+  const waiting =
+    one.unsealed.count === 0 ? 'none' : `${counted(one.unsealed.count, 'record')} (oldest written: ${relative(one.unsealed.oldestAt, now)})`
   const fields = cli.fields([
     ['chain', verdict],
     ['problem', one.problem?.what],
     ['details', one.problem?.message],
-    ['verified', `${counted(one.checked, 'record')}, ${one.from.seq === 0 ? 'from the first' : `after ${one.from.seq}`} to ${one.to.seq}`],
+    [
+      'verified',
+      `${counted(one.checked, 'record')}, ${one.checked === 0 ? 'nothing to check' : `positions ${one.from.seq + 1} to ${one.to.seq}`}`,
+    ],
     ['head', pointText(one.head)],
     ['sealed', one.sealedAt],
-    ['not sealed yet', waiting],
+    ['not yet in chain', waiting],
   ])
   const keep =
     one.ok && one.head.seq > 0

@@ -42,7 +42,7 @@ describe('audit and receipt', () => {
     const { status, out, err } = await box.run(['audit', 'verify'])
     expect([status, err]).toEqual([0, ''])
     expect(out).toMatch(/^chain +intact$/m)
-    expect(out).toMatch(/^verified +3 records, from the first to 3$/m)
+    expect(out).toMatch(/^verified +3 records, positions 1 to 3$/m)
     expect(out).toContain(`leasehold admin audit verify --expect 3:${head.hash}\n`)
     expect((await box.run(['audit', 'verify', '--expect', `3:${head.hash}`])).status).toBe(0)
     expect((await box.run(['audit', 'verify', '--from', `3:${head.hash}`])).out).toMatch(/^verified +0 records, after 3 to 3$/m)
@@ -76,7 +76,7 @@ describe('audit and receipt', () => {
     const { status, out, err } = await box.run(['receipt', 'calm-otter', '--verbose'])
     expect([status, err]).toEqual([0, ''])
     expect(out).toMatch(
-      /^everything named calm-otter\n\nremoval rm_\w+: box process\/here\/.* was deleted \(1 call, the first at 2029-12-31T23:00:00.000Z\); absence verified/,
+      /^deletion history of calm-otter\n\nremoval rm_\w+: box process\/here\/.* was deleted \(1 call, the first at 2029-12-31T23:00:00.000Z\); absence verified/,
     )
     expect(out).toMatch(/^ {2}requested 2029-12-31T23:00:00.000Z by root: released/m)
     expect(out).toMatch(/^ {4}2029-12-31T23:00:00.000Z {2}.*gone .*record 2, hash [0-9a-f]{16}… verified/m)
@@ -148,7 +148,7 @@ describe('audit verify of a long chain', () => {
     try {
       const shown = await box.run(['audit', 'verify'], { terminal: true })
       expect(shown.err.match(/\d+ of \d+/g)).toEqual(['20000 of 45000', '40000 of 45000'])
-      expect(shown.out).toMatch(/^verified +45000 records, from the first to 45000$/m)
+      expect(shown.out).toMatch(/^verified +45000 records, positions 1 to 45000$/m)
       expect(shown.out).toContain('3 calls without a recorded response')
       expect(coordinator.seen.map(({ query }) => query['from'] ?? null)).toEqual([null, `20000:${hash(20_000)}`, `40000:${hash(40_000)}`])
       const piped = await box.run(['audit', 'verify'])

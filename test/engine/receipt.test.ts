@@ -209,7 +209,7 @@ eachStore('the receipt of a deletion', (open) => {
       proofs: [],
       goneAt: null,
     })
-    expect(called.open).toEqual(['the removal is removing: permission denied: boxes.delete', expect.stringContaining(iso(t0 + 300_000))])
+    expect(called.open).toEqual(['the removal is in progress: permission denied: boxes.delete', expect.stringContaining(iso(t0 + 300_000))])
     const stopped = await only(w, held.id)
     expect(stopped).toMatchObject({ verdict: 'not-called', calls: [] })
     expect(stopped.summary).toMatch(/^nothing was deleted: .*not asked to delete box/)

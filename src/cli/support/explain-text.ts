@@ -19,6 +19,7 @@ export const explanationText = (cli: Pick<Cli, 'fields' | 'table'>, view: Explan
   const [result, next] = [factsFrom('result'), factsFrom('next')]
   const blockers = heldBack.map(({ what, until }) => (until === null ? what : `${what} until ${until}`))
   const more = verbose ? 0 : blockers.splice(mostBlockers).length
+  const note = change.replace(/^nothing(?: here)?[:;] /, '')
   const fields = [
     ...labelled('Result:', result),
     ...labelled(result.length > 0 ? 'Reason:' : 'Status:', [
@@ -26,7 +27,7 @@ export const explanationText = (cli: Pick<Cli, 'fields' | 'table'>, view: Explan
     ]),
     ...labelled('Blocked by:', more > 0 ? [...blockers, `and ${more} more`] : blockers),
     ...labelled('Next:', next),
-    ...labelled('Changes with:', verbose || next.length === 0 ? [change] : []),
+    ...labelled(note === change ? 'Changes with:' : 'Note:', verbose || next.length === 0 ? [note] : []),
     ...labelled('Evidence:', verbose ? [] : [`leasehold explain ${key} --verbose`]),
   ]
   const answer = `${printable(subject)}\n${cli.fields(fields.map(([label, text]) => [label, readableTimes(text, Date.parse(at))]))}`

@@ -1,5 +1,6 @@
 /** A receipt as text: a short answer, or the full audit trail. Times are the coordinator's, as recorded. */
 import { counted } from '../../lib/counted.ts'
+import { responseText } from '../../model/removal/state.ts'
 import type { ReceiptCallView, ReceiptFoundView, ReceiptRecordView, ReceiptRemovalView, ReceiptView } from '../../model/wire/audit.ts'
 import type { Cli } from './cli.ts'
 import { labelled, printable, readableTimes } from './text.ts'
@@ -9,7 +10,7 @@ const indented = (lines: readonly string[], by = '  '): string[] => lines.map((l
 const sealText = (record: ReceiptRecordView): string => {
   switch (record.chain) {
     case 'unsealed':
-      return `(audit record ${record.id}, not sealed yet)`
+      return `(audit record ${record.id}, not yet in the hash chain)`
     case 'verified':
       return `(audit record ${record.seq}, hash ${record.hash?.slice(0, 16)}… verified)`
     case 'cut':
@@ -73,10 +74,12 @@ const callLines = (call: ReceiptCallView, number: number): string[] => {
       readText(call),
       answer === null
         ? 'no provider response was recorded'
-        : `${answer.at}  Provider responded ${answer.kind}${answer.detail === null ? '' : `: ${answer.detail}`}${id} ${sealText(answer.record)}`,
+        : `${answer.at}  ${responseText(answer.kind)}${answer.detail === null ? '' : `: ${answer.detail}`}${id} ${sealText(answer.record)}`,
     ]),
   ]
 }
+
+const reasonText = ({ cause, causeText }: ReceiptRemovalView): string => `${causeText} [${cause}]`.trim()
 
 const removalLines = (one: ReceiptRemovalView): string[] => [
   `removal ${one.removalID}: ${one.summary}`,
@@ -87,7 +90,7 @@ const removalLines = (one: ReceiptRemovalView): string[] => [
           `of ${one.name} (${one.instanceID}, ref ${one.ref})${one.leaseID === null ? '' : `, lease ${one.leaseID}`}, attempt ${one.attemptNumber ?? 'unknown'} (${one.attemptID})`,
           `at ${one.project}/${one.backend} (${one.provider}), account ${one.scope}, ${one.location}`,
         ]),
-    `requested ${one.orderedAt} by ${one.orderedBy ?? 'an unrecorded actor'}: ${one.cause}${one.causeText === '' ? '' : `, ${one.causeText}`}`,
+    `requested ${one.orderedAt} by ${one.orderedBy ?? 'an unrecorded actor'}: ${reasonText(one)}`,
     ...(one.resources.length === 0 ? ['no resource was ever recorded'] : []),
     ...one.resources.map(
       (resource) => `resource: ${resource.kind} ${resource.nativeID} in ${resource.location}, identity ${resource.immutableID}`,
@@ -122,9 +125,9 @@ const results: Record<ReceiptRemovalView['verdict'], string> = {
   unknown: 'Unknown: audit records are missing.',
 }
 
-const partly = 'Gone. Leasehold deleted the resources that are not listed as unconfirmed.'
+const partly = 'All resources are gone. Leasehold deleted some; for those under "Unconfirmed", no delete call is confirmed.'
 
-const mostShown = 3
+const mostShown = 4
 
 const firstFew = (lines: readonly string[]): readonly string[] =>
   lines.length > mostShown ? [...lines.slice(0, mostShown - 1), `and ${lines.length - mostShown + 1} more`] : lines
@@ -135,7 +138,7 @@ const removalFields = (one: ReceiptRemovalView): [string, string][] => {
     one.calls.some((call) => call.resource.immutableID === resource.immutableID)
   const resources = one.resources.map(
     (resource) =>
-      `${resource.kind} ${resource.nativeID} in ${resource.location}${one.calls.length === 0 || wasCalled(resource) ? '' : ' (no delete call of its own)'}`,
+      `${resource.kind} ${resource.nativeID} in ${resource.location}${one.calls.length === 0 || wasCalled(resource) ? '' : ' (no separate delete request)'}`,
   )
   return [
     [
@@ -144,7 +147,7 @@ const removalFields = (one: ReceiptRemovalView): [string, string][] => {
     ],
     ...labelled('Resources:', firstFew(resources)),
     ...labelled('Unconfirmed:', one.absences),
-    ['Reason:', `${one.causeText} [${one.cause}]`.trim()],
+    ['Reason:', reasonText(one)],
     ['Requested:', `${one.orderedAt} by ${one.orderedBy ?? 'an unrecorded actor'} (removal ${one.removalID})`],
     ...labelled('Approved:', approval ? [`${approval.approvedAt} by ${approval.approvedBy}: ${approval.reason ?? 'no reason given'}`] : []),
     ...labelled('Notes:', firstFew([...one.missing, ...one.open])),

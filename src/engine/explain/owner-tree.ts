@@ -3,6 +3,7 @@ import { briefDuration } from '../../lib/duration.ts'
 import type { ExplanationNode } from '../../model/explain.ts'
 import { hardEnd } from '../../model/clocks.ts'
 import { isLive } from '../../model/lease.ts'
+import { removalStateTexts, responseText } from '../../model/removal/state.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import type { AuditRecord } from '../../store/audit.ts'
 import type { FindingRow } from '../../store/findings.ts'
@@ -84,7 +85,7 @@ const auditNode = (record: AuditRecord): ExplanationNode => {
   const fact =
     record.kind === 'intent'
       ? `Recorded intent to delete ${body.identity?.nativeId ?? 'the resource'}`
-      : `Provider responded ${body.kind ?? '(unreadable)'}${detail === undefined ? '' : `: ${detail}`}`
+      : `${responseText(body.kind ?? 'unreadable')}${detail === undefined ? '' : `: ${detail}`}`
   return node('audit', record.at, fact)
 }
 
@@ -92,7 +93,7 @@ const lastChange = (removal: RemovalRow): number =>
   removal.gone_at ?? Math.max(removal.opened_at, removal.started_at ?? 0, removal.accepted_at ?? 0, removal.failed_at ?? 0)
 
 export const removalNode = (removal: RemovalRow, audit: readonly AuditRecord[]): ExplanationNode =>
-  node('removal', lastChange(removal), `removal ${removal.id} (${removal.cause}) is ${removal.state}`, [
+  node('removal', lastChange(removal), `removal ${removal.id} ${removalStateTexts[removal.state]} (cause: ${removal.cause})`, [
     node('removal', removal.opened_at, 'Requested'),
     ...audit.filter((record) => record.removal_id === removal.id).map(auditNode),
     removal.accepted_at === null ? null : node('removal', removal.accepted_at, 'Accepted by the provider'),
@@ -135,7 +136,7 @@ export const ownerNodes = (owner: Owner): ExplanationNode[] => {
       'ledger',
       ledger.issued_at,
       `ref ${owner.ref} was issued to ${ledger.owner_name} (${ledger.owner_id}) of project ${ledger.project}`,
-      [ledger.owner_closed_at === null ? null : node('ledger', ledger.owner_closed_at, 'Owner closed')],
+      [ledger.owner_closed_at === null ? null : node('ledger', ledger.owner_closed_at, 'The instance that owned this ref ended')],
     ),
     instance === null
       ? node('instance', owner.readAt, `The record of instance ${ledger.owner_id} is missing`)

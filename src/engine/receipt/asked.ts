@@ -106,7 +106,7 @@ const ofNamed = (session: Session, named: Named): Promise<Asked | undefined> | u
   return undefined
 }
 
-/** A slug or an instance's name, also of what has ended long since: all that ever had it. */
+/** The removals of every lease or instance that ever had this slug or name. */
 const ofName = async (session: Session, actor: Actor, name: string): Promise<Asked | undefined> => {
   const rows = await session.db
     .selectFrom('ledger')
@@ -119,7 +119,7 @@ const ofName = async (session: Session, actor: Actor, name: string): Promise<Ask
   const [first] = mine
   if (!first) return undefined
   const all = await removalsOfOwners(session, mine)
-  return { subject: `everything named ${name}`, project: first.project, refs: mine.map((row) => row.ref), all, asked: newestFirst(all) }
+  return { subject: `deletion history of ${name}`, project: first.project, refs: mine.map((row) => row.ref), all, asked: newestFirst(all) }
 }
 
 /**

@@ -96,7 +96,10 @@ export const prunedReceipt = async (session: Session, removal: PruneRemoval): Pr
     removalID: id,
     state: states[state],
     verdict: missing.length > 0 ? 'unknown' : verdictOf(state, calls),
-    summary: `${state}, deletion of ${counted(proofs.length, 'object')} verified: ${body.why}`,
+    summary:
+      state === 'gone'
+        ? `${body.why} (${counted(proofs.length, 'object')})`
+        : `${state}, deletion of ${counted(proofs.length, 'object')} verified: ${body.why}`,
     name: `${release} of ${application}`,
     ref: body.uid,
     project: noProject,

@@ -2,6 +2,7 @@
 import { counted } from '../../lib/counted.ts'
 import { redact } from '../../lib/redact.ts'
 import { unknownCause } from '../../model/removal/missing-member.ts'
+import { removalStateTexts } from '../../model/removal/state.ts'
 import { proofTexts } from '../../model/sweep/ownership.ts'
 import type { FoundEvidence, PlanApproval, RemovalEvidence } from '../../model/removal/evidence.ts'
 import { verdictReasons, type ReasonOf } from '../../model/sweep/verdict-reasons.ts'
@@ -250,11 +251,11 @@ const summaryOf = (
     case 'already-absent':
       return `nothing was deleted: ${what} was already gone, and no provider call was made; ${proved}`
     case 'called':
-      return `deletion of ${what} was requested (${asked}) but is not verified; the removal is ${removal.state}`
+      return `deletion of ${what} was requested (${asked}) but is not verified; the removal ${removalStateTexts[removal.state]}`
     case 'not-called':
-      return `nothing was deleted: the provider was not asked to delete ${what}; the removal is ${removal.state}`
+      return `nothing was deleted: the provider was not asked to delete ${what}; the removal ${removalStateTexts[removal.state]}`
     case 'unknown':
-      return `the outcome for ${what} is unknown because audit records are missing; the removal is ${removal.state}`
+      return `the outcome for ${what} is unknown because audit records are missing; the removal ${removalStateTexts[removal.state]}`
   }
 }
 
@@ -264,7 +265,9 @@ const openPoints = (told: Told, calls: readonly ReceiptCallView[], proofs: reado
   const own = records.map((record) => recordOf(chained, record))
   const unsealed = own.filter((record) => record.chain === 'unsealed').length
   return [
-    removal.state === 'gone' ? null : `the removal is ${removal.state}${removal.error === null ? '' : `: ${redact(removal.error)}`}`,
+    removal.state === 'gone'
+      ? null
+      : `the removal ${removalStateTexts[removal.state]}${removal.error === null ? '' : `: ${redact(removal.error)}`}`,
     removal.state === 'closed'
       ? `${removal.closed_by ?? 'an unknown user'} closed the removal without verifying deletion: ${redact(removal.closed_reason ?? '')}`
       : null,
@@ -280,7 +283,7 @@ const openPoints = (told: Told, calls: readonly ReceiptCallView[], proofs: reado
     row !== null && row !== JSON.stringify(evidence)
       ? 'the removal record and its audit records give different reasons; this receipt follows the audit records'
       : null,
-    unsealed > 0 ? `${counted(unsealed, 'audit record')} ${unsealed === 1 ? 'is' : 'are'} not sealed yet` : null,
+    unsealed > 0 ? `${counted(unsealed, 'audit record')} ${unsealed === 1 ? 'is' : 'are'} saved but not yet in the hash chain` : null,
     ...own
       .filter((record) => record.chain === 'broken')
       .map((record) => `audit record ${record.seq} (${record.id}) failed verification: its content, hash or position was changed`),

@@ -69,7 +69,7 @@ eachStore('a removal of a group', (open) => {
     expect(one.running()).toEqual([])
     const receipt = await readReceipt(one.engine.context, root, lease.id)
     expect(receipt.removals).toMatchObject([{ verdict: 'deleted', state: 'gone' }])
-    expect(receipt.removals[0]?.open.filter((point) => !point.endsWith('not sealed yet'))).toEqual([])
+    expect(receipt.removals[0]?.open.filter((point) => !point.endsWith('hash chain'))).toEqual([])
     expect(receipt.removals[0]?.resources.map((resource) => resource.nativeID)).toEqual(all)
   })
 
