@@ -1,5 +1,6 @@
 /** `leasehold findings`: orphans, and problems that need review. */
 import type { Command } from 'commander'
+import { counted } from '../lib/counted.ts'
 import { findingCodes } from '../model/codes.ts'
 import type { FindingView } from '../model/wire/index.ts'
 import { approvalReason } from './approve.ts'
@@ -22,7 +23,10 @@ const eligible = ({ quarantine: one }: FindingView, nowMs: number): string | nul
   one && (Date.parse(one.eligibleAt) > nowMs ? relative(one.eligibleAt, nowMs) : 'next complete sweep')
 
 const quarantineColumns = (nowMs: number): Column<FindingView>[] => [
-  { title: 'QUARANTINE', cell: ({ quarantine: one }) => one && `${one.timesSeen}x since ${relative(one.since, nowMs)}` },
+  {
+    title: 'QUARANTINE',
+    cell: ({ quarantine: one }) => one && `${counted(one.timesSeen, 'sweep')}, started ${relative(one.since, nowMs)}`,
+  },
   { title: 'ELIGIBLE', cell: (one) => eligible(one, nowMs) },
 ]
 

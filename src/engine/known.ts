@@ -23,8 +23,10 @@ export interface Asked extends ReportFilter {
 
 const most = 20
 const namesOf = (names: Iterable<string>): string[] => [...new Set(names)].toSorted()
-const listed = (names: readonly string[], none = 'there is none'): string =>
-  names.length === 0 ? none : `there is ${names.slice(0, most).join(', ')}${names.length > most ? ` and ${names.length - most} more` : ''}`
+const listed = (names: readonly string[], none = 'available: none'): string =>
+  names.length === 0
+    ? none
+    : `available: ${names.slice(0, most).join(', ')}${names.length > most ? ` and ${names.length - most} more` : ''}`
 
 const refuse = (field: string, name: string, what: string, there: readonly string[], none?: string): never => {
   throw new LeaseholdError('bad_request', `${field}: ${what} ${JSON.stringify(name)} is known here; ${listed(there, none)}`)

@@ -22,8 +22,8 @@ const hint = 'see "leasehold admin installation"'
 
 export const stopText = (code: StopCode, scope: string): string =>
   code === 'elsewhere'
-    ? `a stop of removals, because this database may be a copy (${hint})`
-    : `a stop of removals in ${scope}, because this database lacks records of managed resources (${hint})`
+    ? `a pause on deletions, because this database may be a copy (${hint})`
+    : `a pause on deletions in ${scope}, because this database lacks records of managed resources (${hint})`
 
 const leftTo = 'the fork of this database: it belongs to installation'
 

@@ -85,8 +85,8 @@ eachStore('leases over HTTP', (open) => {
   test('a backend or project that is not there is bad input, with those that there are', async () => {
     bench = await makeBench(await open(), { start: false })
     for (const [input, message] of [
-      [{ backend: 'moon' }, 'backend: project "default" has no backend "moon"; there is local'],
-      [{ project: 'moon' }, 'project: no project "moon" is known here; there is default, other'],
+      [{ backend: 'moon' }, 'backend: project "default" has no backend "moon"; available: local'],
+      [{ project: 'moon' }, 'project: no project "moon" is known here; available: default, other'],
     ] as const) {
       const { status, body } = await bench.call('POST', '/v1/leases', input)
       expect({ status, error: body['error'], message: body['message'] }).toEqual({ status: 400, error: 'bad_request', message })
@@ -218,7 +218,7 @@ eachStore('leases over HTTP', (open) => {
     expect(await ids('?project=other&provider=process')).toEqual([third.lease.id])
     expect(await bench.call('GET', '/v1/leases?provider=aws')).toMatchObject({
       status: 400,
-      body: { error: 'bad_request', message: 'provider: no provider "aws" is known here; there is process' },
+      body: { error: 'bad_request', message: 'provider: no provider "aws" is known here; available: process' },
     })
     expect((await bench.call('GET', `/v1/leases/${first.lease.slug}`)).body['lease'].id).toBe(first.lease.id)
   })

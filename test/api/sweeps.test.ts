@@ -111,7 +111,7 @@ eachStore('sweeps over HTTP', (open) => {
     for (const path of ['findings', 'sweeps', 'plans'])
       expect(await bench.call('GET', `/v1/${path}?backend=nowhere`), path).toMatchObject({
         status: 400,
-        body: { error: 'bad_request', message: 'backend: no backend "nowhere" is known here; there is local' },
+        body: { error: 'bad_request', message: 'backend: no backend "nowhere" is known here; available: local' },
       })
     expect(await bench.call('GET', '/v1/findings?code=moon')).toMatchObject({ status: 400, body: { error: 'bad_request' } })
   })

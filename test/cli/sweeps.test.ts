@@ -148,7 +148,9 @@ describe('sweep, orphans, sweeps and explain', () => {
     const { status, out } = await box.run(['orphans'])
     expect(status).toBe(0)
     expect(out).toMatch(/^ID +CODE +STATE +TARGET +REASON +FIRST SEEN +LAST SEEN +TIMES +QUARANTINE +ELIGIBLE +MESSAGE$/m)
-    expect(out).toMatch(new RegExp(`^fd_\\w+ +orphan +open +${key} +orphan\\.owner-ended .* 1x since .* ago +next complete sweep `, 'm'))
+    expect(out).toMatch(
+      new RegExp(`^fd_\\w+ +orphan +open +${key} +orphan\\.owner-ended .* 1 sweep, started .* ago +next complete sweep `, 'm'),
+    )
     expect(await json<FindingView[]>('orphans', '--code', 'contradiction')).toEqual([])
     expect(await json<FindingView[]>('orphans', '--code', 'orphan', '--all')).toHaveLength(1)
     expect((await box.run(['orphans', '--code', 'missing'])).err).toContain('1 open finding in total')
@@ -184,12 +186,12 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect(await ids('list', '--kind', 'box', '--older-than', '1m')).toBe(2)
     expect(await ids('instances', '--owner', 'admin', '--older-than', '1m')).toBe(2)
     for (const [argv, said] of [
-      [['orphans', '--backend', 'nope'], 'no backend "nope" is known here; there is local'],
-      [['sweeps', '--backend', 'nope'], 'no backend "nope" is known here; there is local'],
-      [['orphans', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],
-      [['list', '--owner', 'nope'], 'no owner named "nope" is known here; there is admin'],
-      [['list', '--provider', 'nope'], 'no provider "nope" is known here; there is process'],
-      [['instances', '--kind', 'nope'], 'no kind "nope" is known here; there is box'],
+      [['orphans', '--backend', 'nope'], 'no backend "nope" is known here; available: local'],
+      [['sweeps', '--backend', 'nope'], 'no backend "nope" is known here; available: local'],
+      [['orphans', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [['list', '--owner', 'nope'], 'no owner named "nope" is known here; available: admin'],
+      [['list', '--provider', 'nope'], 'no provider "nope" is known here; available: process'],
+      [['instances', '--kind', 'nope'], 'no kind "nope" is known here; available: box'],
       [['instances', '--state', 'nope'], 'state'],
       [['findings', '--state', 'nope'], 'state'],
       [['orphans', '--code', 'nope'], 'code'],
@@ -197,22 +199,25 @@ describe('sweep, orphans, sweeps and explain', () => {
       [['orphans', '--label', 'team'], '--label must be key=value'],
       [['orphans', '--label', 'team=nobody'], 'no resource with the label "team=nobody" is known here'],
       [['admin', 'leases', '--label', 'team=nobody'], 'no resource with the label "team=nobody" is known here'],
-      [['sweep', '--backend', 'nope'], 'project "default" has no backend "nope"; there is local'],
-      [['sweep', '--plan', '--backend', 'nope'], 'project "default" has no backend "nope"; there is local'],
-      [['sweep', '--dry-run', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],
-      [['sweep', '--let-pass', 'nope', '--reason', 'r'], 'project "default" has no backend "nope"; there is local'],
-      [['plans', '--backend', 'nope'], 'no backend "nope" is known here; there is local'],
-      [['plans', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],
-      [['removals', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],
-      [['audit', 'list', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],
-      [['admin', 'lease-audit', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],
-      [['backend', 'list', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],
-      [['backend', 'add', 'lab', '--provider', 'process', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],
-      [['backend', 'remove', 'local', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],
-      [['token', 'create', 'x', '--role', 'user', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],
-      [['warmup', '--backend', 'nope'], 'project "default" has no backend "nope"; there is local'],
-      [['warmup', '--project', 'nope'], 'no project "nope" is known here; there is default, other'],
-      [['run', '--backend', 'nope', '--', 'true'], 'project "default" has no backend "nope"; there is local'],
+      [['sweep', '--backend', 'nope'], 'project "default" has no backend "nope"; available: local'],
+      [['sweep', '--plan', '--backend', 'nope'], 'project "default" has no backend "nope"; available: local'],
+      [['sweep', '--dry-run', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [['sweep', '--let-pass', 'nope', '--reason', 'r'], 'project "default" has no backend "nope"; available: local'],
+      [['plans', '--backend', 'nope'], 'no backend "nope" is known here; available: local'],
+      [['plans', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [['removals', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [['audit', 'list', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [['admin', 'lease-audit', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [['backend', 'list', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [
+        ['backend', 'add', 'lab', '--provider', 'process', '--project', 'nope'],
+        'no project "nope" is known here; available: default, other',
+      ],
+      [['backend', 'remove', 'local', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [['token', 'create', 'x', '--role', 'user', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [['warmup', '--backend', 'nope'], 'project "default" has no backend "nope"; available: local'],
+      [['warmup', '--project', 'nope'], 'no project "nope" is known here; available: default, other'],
+      [['run', '--backend', 'nope', '--', 'true'], 'project "default" has no backend "nope"; available: local'],
       [['orphans', '--older-than', '2'], 'unit'],
       [['sweep', '--owner', 'admin'], 'unknown option'],
     ] as const) {

@@ -88,7 +88,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
         setAsideWhy: expect.stringContaining('may be a copy') as string,
       })
       const told = await explainKey(copy.engine.context, root, 'default/ci', new AbortController().signal)
-      expect(JSON.stringify(told)).toContain('Set aside, so neither leased nor counted: a stop of removals')
+      expect(JSON.stringify(told)).toContain('Set aside, so neither leased nor counted: a pause on deletions')
       for (let i = 0; i < 2; i++) {
         const other = await createLease(copy.engine.context, ann, { fleet: 'ci', ttlSeconds: 60, idleTimeoutSeconds: 60 })
         expect(other.lease.instanceID).not.toBe(box)

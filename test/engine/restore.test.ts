@@ -95,7 +95,7 @@ eachStore('a copied or restored database', (_open, database) => {
     const { provider, lease, leaving, store, engine } = await drill()
     await advance(store, 700_000)
     for (const one of [lease, leaving]) await leaseWhen(engine, one.id, (view) => view.cleanup.state === 'held')
-    expect((await cleanup(engine, leaving)).heldBy).toMatch(/stop of removals.*may be a copy/)
+    expect((await cleanup(engine, leaving)).heldBy).toMatch(/pause on deletions.*may be a copy/)
     expect(provider.count('remove')).toBe(0)
     // No other copy of the database knows a ref that was issued after the stop.
     const { lease: fresh } = await createLease(engine.context, ann, long)

@@ -25,7 +25,7 @@ const ownCleanupText = (lease: LeaseView): string => {
   if (state === 'none') return ''
   if (state === 'wiping') return 'being wiped for its fleet'
   if (state === 'returned') return 'returned to its fleet'
-  return `${state}${stuck ? ' (stuck)' : ''}${heldBy === null ? '' : ` (by ${heldBy})`}`
+  return `${state}${stuck ? ' (stuck)' : ''}${heldBy === null ? '' : `, blocked by ${heldBy}`}`
 }
 
 /** A fork gave it to another installation: it is none of this one's, and it is not gone. */

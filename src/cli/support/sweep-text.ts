@@ -1,6 +1,7 @@
 /** Sweep reports: the outcome, the coverage matrix, the verdicts and the state of each orphan. */
 import { counted } from '../../lib/counted.ts'
 import { formatDuration } from '../../lib/duration.ts'
+import { triggersText } from '../../model/sweep/index.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
 import { verdictReasons, type VerdictReason } from '../../model/sweep/verdict-reasons.ts'
 import type { FindingView, SweepCellView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
@@ -140,7 +141,7 @@ export const describeSweep = (cli: Cli, sweep: SweepView, needsReview = false, d
     ['mode', sweep.mode],
     ['started', sweep.startedAt],
     ['took', took],
-    ['triggered by', sweep.reasons.join(', ')],
+    ['triggered by', triggersText(sweep.reasons)],
     ['issues', sweep.why.join('; ')],
     ['error', sweep.error],
     ['inventory check', sweep.guard === 'none' ? null : sweep.guard],

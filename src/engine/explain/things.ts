@@ -5,7 +5,7 @@ import type { ExplanationNode } from '../../model/explain.ts'
 import { stamp, step } from '../../model/explain-outlook.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
-import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
+import { circuitOpenUntil, circuitText, triggersText } from '../../model/sweep/index.ts'
 import { cellsOf } from '../../store/cells.ts'
 import { circuitOf } from '../../store/circuits.ts'
 import type { HoldRow } from '../../store/holds.ts'
@@ -40,7 +40,7 @@ const certificateNodes = (certificate: Certificate): ExplanationNode[] => {
   const at = certificate.endedAt
   const { counts } = certificate
   const nodes = [
-    node('gate', certificate.startedAt, `Triggered by: ${certificate.reasons.join(', ') || 'nothing'}`),
+    node('gate', certificate.startedAt, `Triggered by: ${triggersText(certificate.reasons) || 'nothing'}`),
     node('mode', certificate.startedAt, `Sweep mode was ${certificate.mode}`),
     certificate.error === null ? null : node('listing', at, `error: ${certificate.error}`),
     certificate.cells.length === 0

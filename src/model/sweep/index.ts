@@ -48,6 +48,23 @@ export type GateReason =
   | 'late-surfacing'
   | 'full-sweep'
 
+const triggerTexts: Record<string, string> = {
+  requested: 'manual request',
+  'never-cleaned': 'no clean sweep yet',
+  'mode-changed': 'sweep mode changed',
+  'instance-activity': 'recent instance activity',
+  'job-activity': 'recent job activity',
+  'last-not-clean': 'follow-up to the last sweep',
+  'orphan-open': 'orphans await deletion',
+  'report-due': 'a finding reminder is due',
+  'hold-ended': 'a hold ended',
+  'permission-appeared': 'a missing permission was granted',
+  'late-surfacing': 'check for resources that appear late',
+  'full-sweep': 'periodic full sweep',
+} satisfies Record<GateReason | 'requested', string>
+
+export const triggersText = (reasons: readonly string[]): string => reasons.map((reason) => triggerTexts[reason] ?? reason).join(', ')
+
 /** orphans R40-R44: the reasons to list, all of them; none: the row is only marked as processed. `off` never lists. */
 export const gateOpen = (facts: GateFacts): GateReason[] => {
   if (facts.mode === 'off') return []
@@ -103,7 +120,7 @@ export interface Ended {
   why: readonly string[]
 }
 
-/** orphans R76-R79: failed before unsettled before clean. */
+/** `failed` takes precedence over `unsettled`, and that over `clean`. */
 export const sweepOutcome = (facts: SweepFacts): Ended => {
   const failed: string[] = []
   if (facts.listing === 'raised' || (facts.inventory !== null && nothingListed(facts.inventory) !== null)) failed.push('the listing failed')
@@ -122,14 +139,15 @@ export const sweepOutcome = (facts: SweepFacts): Ended => {
   }
   count(facts.newlyDenied, 'kind was denied for listing', 'kinds were denied for listing')
   const skipped = Object.entries(facts.verdicts).filter(([reason]) => !reasonOf(reason as VerdictReason).settled)
+  const reasons = skipped.map(([reason]) => reason).join(', ')
   count(
     skipped.reduce((sum, [, number]) => sum + number, 0),
-    'group was skipped',
-    'groups were skipped',
+    `group was skipped (${reasons})`,
+    `groups were skipped (${reasons})`,
   )
   count(facts.deletionsInProgress, 'deletion is in progress', 'deletions are in progress')
   count(facts.deletionsToBegin ?? 0, 'deletion would begin', 'deletions would begin')
-  // Also in report mode: as clean, the gate would close before the second inventory (orphans R77).
+  // Also in report mode: as clean, the gate would close before the second inventory.
   count(facts.inQuarantine, 'orphan is in quarantine', 'orphans are in quarantine')
   count(facts.awaitingApproval, 'orphan needs approval', 'orphans need approval')
   count(facts.awaitingLimit, 'orphan waits for earlier deletions', 'orphans wait for earlier deletions')

@@ -28,11 +28,11 @@ eachStore('the filters of reports', (open) => {
 
   describe('what is asked for must be known', () => {
     it.each([
-      ['project', 'nope', 'project: no project "nope" is known here; there is default'],
-      ['backend', 'nope', 'backend: no backend "nope" is known here; there is local'],
-      ['provider', 'aws', 'provider: no provider "aws" is known here; there is process'],
-      ['owner', 'anm', 'owner: no owner named "anm" is known here; there is ann'],
-      ['kind', 'boxes', 'kind: no kind "boxes" is known here; there is box, disk'],
+      ['project', 'nope', 'project: no project "nope" is known here; available: default'],
+      ['backend', 'nope', 'backend: no backend "nope" is known here; available: local'],
+      ['provider', 'aws', 'provider: no provider "aws" is known here; available: process'],
+      ['owner', 'anm', 'owner: no owner named "anm" is known here; available: ann'],
+      ['kind', 'boxes', 'kind: no kind "boxes" is known here; available: box, disk'],
       ['label', 'team', 'label: must be key=value, not "team"'],
     ])('a misspelt %s is refused, and the answer says what there is', async (field, value, message) => {
       const w = await world()
@@ -77,7 +77,7 @@ eachStore('the filters of reports', (open) => {
       const other = actor('operator', 'other')
       await expect(listLeases(context, other, { owner: 'ann', limit })).rejects.toMatchObject({
         code: 'bad_request',
-        message: 'owner: no owner named "ann" is known here; there is none',
+        message: 'owner: no owner named "ann" is known here; available: none',
       })
       await expect(listFindings(context, other, { backend: 'local', limit })).rejects.toMatchObject({ code: 'bad_request' })
       await expect(listLeases(context, other, { project: 'default', limit })).rejects.toMatchObject({ code: 'not_found' })
@@ -102,7 +102,10 @@ eachStore('the filters of reports', (open) => {
       expect(await of({ owner: 'ann' })).toEqual([first.id])
       expect(await of({ label: 'team=db' })).toEqual([second.id])
       expect(await of({ label: 'a.b/c=x' })).toEqual([first.id])
-      const refused = { code: 'bad_request', message: expect.stringMatching(/^label: no resource with the label .*; there is /) as string }
+      const refused = {
+        code: 'bad_request',
+        message: expect.stringMatching(/^label: no resource with the label .*; available: /) as string,
+      }
       for (const label of ['team=d', `team=d' or '1'='1`, 'teem=db', 'team=d_'])
         await expect(of({ label }), label).rejects.toMatchObject(refused)
       expect(await of({ kind: 'box' })).toEqual([second.id, first.id])
@@ -159,8 +162,8 @@ eachStore('the filters of reports', (open) => {
       w.provider.boxes.set(box.resource.nativeId, { ...box, labels: { ...box.labels, team: 'ops' } })
       const unlisted = await of('team=ops').catch((error: unknown) => String(error))
       await w.sweep()
-      await expect(of('team=opps')).rejects.toThrow(/; there is team=ops$/)
-      await expect(of('teem=ops')).rejects.toThrow(/; there is team$/)
+      await expect(of('team=opps')).rejects.toThrow(/; available: team=ops$/)
+      await expect(of('teem=ops')).rejects.toThrow(/; available: team$/)
       expect(unlisted).toMatch(/; no lease or finding has a user-defined label$/)
     })
 
@@ -188,7 +191,7 @@ eachStore('the filters of reports', (open) => {
       // Nobody has ever had it: nothing shown would look like "all is well". Later it is known, by what was listed alone.
       await expect(of({ label: 'team=ops' })).rejects.toMatchObject({
         code: 'bad_request',
-        message: 'label: no resource with the label "team=ops" is known here; there is team=db, team=web',
+        message: 'label: no resource with the label "team=ops" is known here; available: team=db, team=web',
       })
       await expect(of({ label: 'teem=ops' })).rejects.toMatchObject({ message: expect.stringMatching(/there is team$/) as string })
       expect(await of({ kind: 'disk' })).toEqual([])

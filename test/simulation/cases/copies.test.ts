@@ -72,7 +72,7 @@ eachStore('a ledger that is older than the world', (open, database) => {
     expect(await stopsOf(one)).toMatchObject([{ code: 'rewound', scope: expect.stringContaining('simulated:') as string }])
     expect(await reasons(one)).toEqual(['contradiction.unknown-ref-of-ours', 'orphan.owner-ended', 'rewound'])
     await releaseLease(one.engine.context, ann, ended.id, {})
-    expect(await heldBy(one, ended)).toMatch(/stop of removals in simulated:/)
+    expect(await heldBy(one, ended)).toMatch(/pause on deletions in simulated:/)
     expect((await one.events('installation.stopped')).map(({ event }) => event.level)).toEqual(['error'])
     expect(one.count('remove')).toBe(0)
     // Everything else goes on.
@@ -158,7 +158,7 @@ eachStore('a ledger that is older than the world', (open, database) => {
     await one.sweep()
     expect(await reasons(one)).toEqual(['contradiction.newer-epoch', 'rewound'])
     await releaseLease(one.engine.context, ann, lease.id, {})
-    expect(await heldBy(one, lease)).toMatch(/stop of removals/)
+    expect(await heldBy(one, lease)).toMatch(/pause on deletions/)
     expect(await adopt(one)).toMatchObject({ epoch: epoch + 1 })
     await one.gone(lease.cloudID)
     await one.sweep()
@@ -183,7 +183,7 @@ eachStore('a ledger that is older than the world', (open, database) => {
     await old.advance(3_600)
     await sweepOut(old)
     await releaseLease(old.engine.context, ann, shared.id, {})
-    expect(await heldBy(old, shared)).toMatch(/stop of removals/)
+    expect(await heldBy(old, shared)).toMatch(/pause on deletions/)
     expect(old.count('remove')).toBe(0)
     expect(old.running().toSorted()).toEqual([shared.cloudID, theirs.cloudID].toSorted())
     // And the new one, should the old one make something.
