@@ -84,7 +84,7 @@ const describe = (cli: Cli, one: AuditVerificationView): string => {
     ['details', one.problem?.message],
     [
       'verified',
-      `${counted(one.checked, 'record')}, ${one.checked === 0 ? 'nothing to check' : `positions ${one.from.seq + 1} to ${one.to.seq}`}`,
+      `${counted(one.checked, 'record')}, ${one.checked === 0 ? `none after position ${one.from.seq}` : `positions ${one.from.seq + 1} to ${one.to.seq}`}`,
     ],
     ['head', pointText(one.head)],
     ['sealed', one.sealedAt],

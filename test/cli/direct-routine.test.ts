@@ -15,7 +15,9 @@ const afterLostAnswer = async () => {
 
 it('resumes a removal whose delete call had no answer', async () => {
   const { world, lease, left } = await afterLostAnswer()
+  expect((await world.run('status')).out).toContain('leasehold cleanup')
   expect((await world.cleanup()).decisions).toMatchObject([{ outcome: 'gone' }])
+  expect((await world.run('status')).out).not.toContain('leasehold cleanup')
   expect([left(), world.claims.list().claims]).toEqual([[], []])
   expect((await world.run(`receipt ${lease.id}`)).out).toContain('had no answer')
 })
@@ -45,10 +47,20 @@ it('keeps the disk of a machine that was deleted by hand for one grace period', 
   expect(world.cloud.all()).toEqual([])
 })
 
+it.each([
+  ['explain demo', /direct mode does not support/i],
+  ['explain demo --direct', /direct mode does not support/i],
+  ['warmup --label keep=true', /--keep/],
+  ['findings --state dismissed', /open, resolved or all/],
+])('says what to use instead of "%s"', async (line, hint) => {
+  expect((await directWorld().run(line)).err).toMatch(hint)
+})
+
 it.each(['process', 'simulated'])('stores and shows onMissingMember for provider %s, and refuses a bad value', async (provider) => {
   const world = directWorld()
   const add = `backend add strict --provider ${provider} --set onMissingMember=`
   expect(await world.run(`${add}halt`)).toMatchObject({ status: 2, err: expect.stringMatching(/continue or stop.*"halt"/) })
+  expect((await world.run(`${add.replace('Missing', 'Mising')}stop`)).err).toMatch(/valid keys.*onMissingMember/)
   await world.json(`${add}stop`)
   await world.json(`backend add usual --provider ${provider}`)
   const backends = await world.json<BackendView[]>('backend list')

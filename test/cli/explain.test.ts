@@ -116,7 +116,7 @@ const situations: [name: string, arrange: (w: SweepWorld) => Promise<string>, re
       return released(w, await leaseOn(w.engine, long), 'failed')
     },
     /^Will be deleted .*retry at .*12:05:00/,
-    /admin removals show rm_/,
+    /fix the cause.*admin removals show rm_/s,
   ],
 ]
 
@@ -140,6 +140,17 @@ eachStore('the short answer', (open) => {
     // The empty coordinator knows none of the IDs, but each command must parse.
     for (const [, line = ''] of steps.matchAll(/^ +leasehold (.*?) +#/gm)) expect((await box.run(line.split(' '))).status, line).not.toBe(2)
     expect(explanationText(cli, view, true)).toMatch(/^TIME +SOURCE +EVIDENCE\n\d{4}-/m)
+  })
+
+  it('names the keep label, and --keep', async () => {
+    const w = await world()
+    const { lease, key } = await w.orphan()
+    const box = w.provider.boxes.get(lease.cloudID ?? '') as ListedResource
+    w.provider.boxes.set(box.resource.nativeId, { ...box, labels: { ...box.labels, keep: 'yes' } })
+    await w.sweep()
+    expect(explanationText(cli, await ask(w, key), false)).toMatch(/^Blocked by:.*keep=yes/m)
+    const kept = await released(w, await leaseOn(w.engine, { ...long, keep: true }), 'none')
+    expect(explanationText(cli, await ask(w, kept), false)).toMatch(/^Reason:.*--keep/m)
   })
 
   it('escapes control characters in names and reasons', async () => {

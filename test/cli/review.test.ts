@@ -1,5 +1,6 @@
 /** The review queue in `status`, and `findings resolve|dismiss`, against the real engine through its API. */
 import { expect, it, onTestFinished } from 'vitest'
+import { reviewList } from '../../src/cli/support/review-text.ts'
 import type { FindingView } from '../../src/model/wire/index.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
 import { makeBench } from '../api/support.ts'
@@ -41,14 +42,26 @@ it('shows what needs review in status, with a command that dismisses it for late
   const { out } = await run('status')
   expect(out).toMatch(/^needs review +1 resource, .* 5m$/m)
   expect(out).toMatch(/^ +contradiction: process\/here\/clone, .* 5m$/m)
+  expect(out).toContain('Check who owns')
+  expect((await run(`explain ${id}`)).out).toContain(`findings dismiss ${id} --reason`)
   const command = /^ +\$ leasehold (.*)$/m.exec(out)?.[1] ?? ''
   expect(await run(command)).toMatchObject({ status: 0, out: expect.stringContaining(`Dismissed finding ${id}`) })
   await sweep()
   expect((await run('status')).out).toMatch(/^needs review +nothing$/m)
+  await advance(store, 60_000)
+  expect((await run('sweep')).out).toMatch(/^backend .*: \w+, 1 dismissed finding$/m)
+  const explained = (await run('explain process/here/clone')).out
+  expect(explained).toContain(`dismissed finding ${id}`)
+  expect(explained).not.toMatch(/manual review/)
   expect(await findings()).toEqual([])
   expect(await findings('all')).toMatchObject([{ id, review: { action: 'dismiss', reason: 'TEXT' } }])
   expect((await run('findings --state all')).out).toContain('dismissed')
   expect(boxes.has('clone')).toBe(true)
+})
+
+it.each(['elsewhere', 'rewound'])('offers a fork beside the adoption of a database that is %s', (code) => {
+  const item = { findingID: 'fd_1', code, target: 'abc', message: 'm', resources: 1, since: '', ageSeconds: 0, command: 'adopt' }
+  expect(reviewList({ findings: 1, resources: 1, oldestAgeSeconds: 0, items: [item] })).toMatch(/adopt\n.*stopped.*installation fork/s)
 })
 
 it('opens a resolved finding again when a sweep still sees its condition', async () => {

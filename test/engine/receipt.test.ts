@@ -96,7 +96,7 @@ eachStore('the receipt of a deletion', (open) => {
     for (const key of [lease.slug, lease.instanceID, lease.ref, one.removalID, one.attemptID, `process/here/${lease.cloudID}`])
       expect(await only(w, key), key).toEqual(one)
     const text = receiptText(await receipt(w, lease.slug)).join('\n')
-    for (const said of ['was deleted', 'by ann: released', 'request req-7', 'Verified absence', 'audit record 1, ', 'audit record 3, '])
+    for (const said of ['was deleted', 'by ann', '[released]', 'request req-7', 'Verified absence', 'audit record 1, ', 'audit record 3, '])
       expect(text).toContain(said)
     expect(text).not.toContain('note:')
   })

@@ -139,7 +139,7 @@ eachStore('a copied or restored database', (_open, database) => {
     // Whether a coordinator runs on the other one nobody here can see: without a person's word for it nothing goes on.
     await expect(adoptInstallation(engine.context, root, { reason: 'the other machine is dead' })).rejects.toMatchObject({
       code: 'bad_request',
-      message: expect.stringContaining('--original-is-stopped') as string,
+      message: expect.stringMatching(/^(?!original:).*--original-is-stopped/) as string,
     })
     expect(await readInstallationView(engine.context, root)).toEqual(before)
     const after = await adoptInstallation(engine.context, root, { reason: 'the other machine is dead', original: 'stopped' })

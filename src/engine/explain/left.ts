@@ -7,7 +7,7 @@ import { membersOf, type ShownMember } from '../sweep/shown.ts'
 import { keyOfAttempt, type Owner } from './owner.ts'
 import { node, type Conclusion, type Told } from './told.ts'
 
-const nameOf = ({ kind, nativeId }: Pick<ShownMember, 'kind' | 'nativeId'>): string => `${kind} ${nativeId}`
+const nameOf = ({ kind, nativeId }: Partial<Pick<ShownMember, 'kind' | 'nativeId'>>): string => `${kind} ${nativeId}`
 
 const remain = (names: readonly string[]): string => `The machine is gone, but resources remain: ${names.join(', ')}.`
 

@@ -140,7 +140,7 @@ const beyond = (
     return {
       limit: 'share',
       allowed,
-      why: `the plan deletes ${count} of ${context.oursInScope} groups, and the limit per sweep is ${allowed} (${policy.sharePercent}% of all groups)`,
+      why: `the plan deletes ${count} of ${context.oursInScope} groups, and the limit per sweep is ${allowed} (based on ${policy.sharePercent}% of all groups)`,
     }
   }
   const left = Math.max(0, policy.perDay - context.begunInLastDay)

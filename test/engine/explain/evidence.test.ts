@@ -33,7 +33,7 @@ eachStore('the evidence of an explanation', (open) => {
     w.provider.boxes.set('copy', copy)
     const { id } = await w.sweep()
     const view = await ask(w, 'process/here/copy')
-    expect(view).toMatchObject({ verdict: 'contradiction', heldBack: [{ what: expect.stringContaining('manual review') }] })
+    expect(view).toMatchObject({ verdict: 'contradiction', heldBack: [{ what: expect.stringContaining('ownership') }] })
     expect(facts(view)).toContain('No immutable attribute')
     expect(facts(view)).toMatch(/Tags .*installation \w{8} and the token of attempt 1 \(at_/)
     expect(facts(view)).toContain('Attached to rack-7')

@@ -93,7 +93,7 @@ eachStore('explain', (open) => {
     await leaseWhen(w.engine, lease.id, (view) => view.cleanup.state === 'gone')
     const view = await ask(w, lease.id)
     expect(view).toMatchObject({ verdict: 'gone', heldBack: [] })
-    expect(facts(view)).toMatch(/intent to delete .*\n.* gone/)
+    expect(facts(view)).toMatch(/intent to delete .*\n.*confirmed deletion/)
     expect(await ask(w, (await removalOf(w, lease.ref)).id)).toMatchObject({ type: 'removal', verdict: 'gone' })
     expect(await ask(w, lease.cloudID ?? '')).toMatchObject({ type: 'resource', verdict: 'gone' })
     expect(await ask(w, 'calm-otter')).toMatchObject({ type: 'lease', subject: expect.stringContaining(lease.id), verdict: 'gone' })
