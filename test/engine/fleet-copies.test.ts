@@ -93,7 +93,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
         const other = await createLease(copy.engine.context, ann, { fleet: 'ci', ttlSeconds: 60, idleTimeoutSeconds: 60 })
         expect(other.lease.instanceID).not.toBe(box)
         // The first one had the fresh box; what is behind it may be there already, or is made.
-        if (other.lease.state === 'provisioning') expect(other.warnings.join()).toMatch(/1 box that is excluded from leasing \(.*removals/)
+        if (other.lease.state === 'provisioning') expect(other.warnings.join()).toMatch(/1 box that is excluded from leasing \(.*deletions/)
       }
       expect(deadlineOf(original, lease)).toBe(then)
       for (const each of [copy, original]) await each.advance(120)

@@ -193,7 +193,7 @@ eachStore('the filters of reports', (open) => {
         code: 'bad_request',
         message: 'label: no resource with the label "team=ops" is known here; available: team=db, team=web',
       })
-      await expect(of({ label: 'teem=ops' })).rejects.toMatchObject({ message: expect.stringMatching(/there is team$/) as string })
+      await expect(of({ label: 'teem=ops' })).rejects.toMatchObject({ message: expect.stringMatching(/available: team$/) as string })
       expect(await of({ kind: 'disk' })).toEqual([])
       expect(await of({ kind: 'box', owner: 'bob' })).toEqual([ofBob])
       expect(await of({ olderThanSeconds: 7200 })).toEqual([ofAnn])
