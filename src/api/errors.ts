@@ -3,7 +3,7 @@ import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify'
 import type { Log } from '../engine/context.ts'
 import { errorText, redact } from '../lib/redact.ts'
 import { LeaseholdError } from '../model/errors.ts'
-import { isDatabaseUnavailable } from './database-errors.ts'
+import { isDatabaseUnavailable } from '../store/unavailable.ts'
 
 export const largestBody = 256 * 1024
 

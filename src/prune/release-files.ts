@@ -45,6 +45,8 @@ const readFile = async (
   const file = await from.tree.read(path)
   if (!file.ok) return fail(file.message)
   const text = textOf(file.bytes) ?? ''
+  if (text.startsWith('version https://git-lfs.github.com/spec/'))
+    return fail('the file is a Git LFS pointer, and LFS content is not fetched', 'Store the file in git itself')
   if (!isSopsFile(text)) return { path, bytes: file.bytes, encrypted: null }
   if (role === 'compose' || role === 'configs')
     return fail(

@@ -53,6 +53,8 @@ export interface Store {
   readonly flushesItself?: boolean
   /** Tells the other processes on this database; absent where there are none to tell. Only a shortcut: what is lost is found by polling. */
   readonly news?: News
+  /** How many operations have failed because the database was unavailable. */
+  readonly outages?: (() => number) | undefined
   /** What lies behind the file or URL, without secrets; for messages. */
   readonly description: string
   close(): Promise<void>

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest'
-import { isDatabaseUnavailable } from '../../src/api/database-errors.ts'
+import { isDatabaseUnavailable } from '../../src/store/unavailable.ts'
 import { eachStore } from '../support/stores.ts'
 import { makeBench, type Bench } from './support.ts'
 

@@ -1,7 +1,7 @@
 /** A database server that ends its clients' connections: a restart, a failover, an administrator. What was answered stands, and the work goes on. */
 import { sql } from 'kysely'
 import { expect, inject, it, onTestFinished } from 'vitest'
-import { isDatabaseUnavailable } from '../../src/api/database-errors.ts'
+import { isDatabaseUnavailable } from '../../src/store/unavailable.ts'
 import { openPostgresStore } from '../../src/store/postgres/index.ts'
 import { postgresDatabase } from '../support/databases.ts'
 import { startProxy } from '../support/proxy.ts'

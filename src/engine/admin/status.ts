@@ -97,10 +97,12 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
   })
 }
 
-/** Null when the database answers, else why it does not. */
-export const databaseTrouble = async (context: EngineContext): Promise<string | null> => {
+/** Returns why the database cannot be used, or null. A PostgreSQL standby answers reads, so the probe there is an update of no rows. */
+export const databaseTrouble = async ({ store }: EngineContext): Promise<string | null> => {
+  const probe =
+    store.dialect === 'postgresql' ? sql`update installation set installation_id = installation_id where false` : sql`select 1 as one`
   try {
-    await context.store.read((session) => sql`select 1 as one`.execute(session.db))
+    await store.read((session) => probe.execute(session.db))
     return null
   } catch (error) {
     return errorText(error)

@@ -50,6 +50,8 @@ export const createAwake = (store: Store, self: Self, log: Log, watch: boolean):
   let marking: Promise<void> | undefined
   let pausedBecause: string | null = null
   let skew = 0
+  const outages = (): number => store.outages?.() ?? 0
+  let forgivenOutages = outages()
   // On SQLite we work by the monotonic clock and watch the wall clock; on PostgreSQL we work by its clock and watch that.
   const reference = async (): Promise<number> => (store.dialect === 'sqlite' ? Date.now() : store.now())
   let start = { reference: 0, monotonic: 0 }
@@ -79,13 +81,17 @@ export const createAwake = (store: Store, self: Self, log: Log, watch: boolean):
       .write(async (tx) => {
         const others = await lastAliveMark(tx, self.id)
         const last = others === null ? ownMark : Math.max(others, ownMark ?? 0)
-        if (last !== null && tx.now - last > gapMs) await forgive(tx, last, self)
+        // Heartbeats fail during a database outage, however short it is.
+        const seen = outages()
+        if (seen !== forgivenOutages) await forgive(tx, ownMark, self)
+        else if (last !== null && tx.now - last > gapMs) await forgive(tx, last, self)
         const why = await watchClocks(tx)
         await markAlive(tx, self.id, skew)
         await buryDead(tx, self)
-        return { now: tx.now, why }
+        return { now: tx.now, why, seen }
       })
-      .then(({ now, why }) => {
+      .then(({ now, why, seen }) => {
+        forgivenOutages = seen
         pausedBecause = why
         ownMark = now
         markedAt = performance.now()
@@ -95,7 +101,7 @@ export const createAwake = (store: Store, self: Self, log: Log, watch: boolean):
       })
     return marking
   }
-  const stalled = (): boolean => watch && performance.now() - markedAt > gapMs
+  const stalled = (): boolean => watch && (outages() !== forgivenOutages || performance.now() - markedAt > gapMs)
 
   return {
     async start() {
@@ -124,7 +130,7 @@ export const createAwake = (store: Store, self: Self, log: Log, watch: boolean):
     },
     awake: () => (stalled() ? mark() : undefined),
     paused: (now) => {
-      if (stalled()) return 'no replica heartbeat for over 60 s; extending idle deadlines first'
+      if (stalled()) return 'the coordinator or its database was unavailable; extending idle deadlines first'
       if (pausedBecause !== null || !watch || now === undefined) return pausedBecause
       const ahead = aheadMs(now)
       return ahead > jumpMs ? jumpText(ahead) : null

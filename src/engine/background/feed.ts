@@ -21,6 +21,7 @@ class FedStore implements Store {
   readonly description: string
   readonly news?: News
   readonly flushesItself: boolean
+  readonly outages: Store['outages']
   readonly #store: Store
   readonly #stores: (code: string) => boolean
   readonly #log: Log
@@ -30,6 +31,7 @@ class FedStore implements Store {
     this.description = store.description
     if (store.news) this.news = store.news
     this.flushesItself = store.flushesItself === true
+    this.outages = store.outages
     this.#store = store
     this.#stores = stores
     this.#log = log

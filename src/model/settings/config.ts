@@ -3,6 +3,7 @@
  * Precedence is flag, environment, file, default. An empty environment variable counts as unset, but for a token's.
  */
 import { parseDuration } from '../../lib/duration.ts'
+import { parsePostgresUrl } from '../../lib/postgres-url.ts'
 import { defaultLeaseCheckSeconds } from '../lease-check.ts'
 import { defaultLimits } from '../sweep/limits.ts'
 import { controllerIdProblem, controllerNameProblem, defaultControllerId } from '../prune/owner.ts'
@@ -71,9 +72,7 @@ const readUrl = (value: string): Read<string> => {
 }
 
 const readDatabaseUrl = (value: string): Read<string> =>
-  URL.canParse(value) && ['postgres:', 'postgresql:'].includes(new URL(value).protocol)
-    ? good(value)
-    : bad('must be a postgres:// or postgresql:// address')
+  parsePostgresUrl(value) !== null ? good(value) : bad('must be a postgres:// or postgresql:// address')
 
 const readLogLevel = (value: string): Read<LogLevel> => {
   const level = logLevels.find((one) => one === value)
@@ -358,8 +357,8 @@ export const shownValue = (name: SettingName, value: string | number | boolean |
 }
 
 const withoutPassword = (address: string): string => {
-  if (!URL.canParse(address)) return '***'
-  const url = new URL(address)
+  const url = parsePostgresUrl(address) ?? (URL.canParse(address) ? new URL(address) : null)
+  if (url === null) return '***'
   if (url.password !== '') url.password = '***'
   for (const key of Array.from(url.searchParams.keys())) if (/pass/i.test(key)) url.searchParams.set(key, '***')
   return url.toString()

@@ -40,10 +40,12 @@ export const openRepository = (options: RepositoryOptions): Repository => {
   const protocol = url.startsWith('/') ? 'file' : asSshUrl(url) === null ? 'https' : 'ssh'
   const keyFile = credential !== null && 'keyFile' in credential ? credential.keyFile : undefined
   const local = (args: readonly string[]): Promise<GitOutcome> => runGit({ folder, args, protocol: null, limits, environment })
-  const remote = (args: readonly string[], signal: AbortSignal | undefined): Promise<GitOutcome> =>
+  // A local repository may belong to another user. Serving it runs no hook or command from its configuration.
+  const serving = protocol === 'file' ? ['--upload-pack=git -c "safe.directory=*" upload-pack'] : []
+  const remote = ([command = '', ...rest]: readonly string[], signal: AbortSignal | undefined): Promise<GitOutcome> =>
     runGit({
       folder,
-      args,
+      args: [command, ...serving, ...rest],
       protocol,
       limits,
       environment,
@@ -52,15 +54,25 @@ export const openRepository = (options: RepositoryOptions): Repository => {
       ...(signal && { signal }),
     })
 
-  /** What a killed git left locked, and what has grown too old, is thrown away: it is only a cache. */
+  const create = async (format: string): Promise<GitOutcome> => {
+    await rm(folder, { recursive: true, force: true })
+    await mkdir(folder, { recursive: true, mode: 0o700 })
+    return await local(['init', '--quiet', '--bare', '--template=', '--initial-branch=none', `--object-format=${format}`, folder])
+  }
+
+  /** Recreates a cache that a killed git left locked, or that has too many packs. */
   const prepare = async (): Promise<GitOutcome> => {
     const names = await readdir(folder, { recursive: true }).catch((): string[] => [])
     const locked = names.some((one) => one.endsWith('.lock') || /(?:^|\/)tmp_/.test(one))
     const packs = names.filter((one) => one.endsWith('.pack')).length
-    if (names.includes('HEAD') && !locked && packs <= mostPacks) return { ok: true, stdout: Buffer.alloc(0) }
-    await rm(folder, { recursive: true, force: true })
-    await mkdir(folder, { recursive: true, mode: 0o700 })
-    return await local(['init', '--quiet', '--bare', '--template=', '--initial-branch=none', folder])
+    return names.includes('HEAD') && !locked && packs <= mostPacks ? { ok: true, stdout: Buffer.alloc(0) } : await create('sha1')
+  }
+
+  /** The cache must use the remote's hash function, which the length of a commit id shows. */
+  const matchFormat = async (commit: string): Promise<GitOutcome> => {
+    const format = commit.length === 64 ? 'sha256' : 'sha1'
+    const current = await local(['rev-parse', '--show-object-format'])
+    return current.ok && current.stdout.toString().trim() === format ? current : await create(format)
   }
 
   const commitOf = async (name: string): Promise<string | null> => {
@@ -73,7 +85,7 @@ export const openRepository = (options: RepositoryOptions): Repository => {
     revision: string,
     signal: AbortSignal | undefined,
   ): Promise<{ ok: true; commit: string; fetched: boolean } | { ok: false; message: string }> => {
-    let wanted = revision
+    let wanted = { name: revision, commit: revision }
     if (wholeId.test(revision)) {
       if (await commitOf(revision)) return { ok: true, commit: revision, fetched: false }
     } else {
@@ -82,11 +94,13 @@ export const openRepository = (options: RepositoryOptions): Repository => {
       const found = chosen(listed.stdout.toString(), revision)
       if (!found.ok) return found
       if (await commitOf(found.commit)) return { ok: true, commit: found.commit, fetched: false }
-      wanted = found.name
+      wanted = found
     }
+    const matching = await matchFormat(wanted.commit)
+    if (!matching.ok) return matching
     const kept = `refs/leasehold/${sha256(revision).slice(0, 16)}`
     const flags = ['--quiet', '--depth=1', '--no-tags', '--no-recurse-submodules', '--no-write-fetch-head', '--no-auto-gc', '--force']
-    const fetched = await remote(['fetch', ...flags, '--', url, `${wanted}:${kept}`], signal)
+    const fetched = await remote(['fetch', ...flags, '--', url, `${wanted.name}:${kept}`], signal)
     if (!fetched.ok) return fetched
     const commit = await commitOf(kept)
     if (commit === null) return refuse(`${revision} is not a commit`)

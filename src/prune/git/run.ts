@@ -65,6 +65,9 @@ const settings = (protocol: GitCall['protocol']): string[] =>
 
 const environmentOf = ({ environment, folder, protocol, credential, ssh }: GitCall): Record<string, string> => ({
   ...Object.fromEntries(passedOn.flatMap((name) => (environment[name] === undefined ? [] : [[name, environment[name]]]))),
+  // Debian's git ignores OpenSSL's variables.
+  ...(environment['SSL_CERT_FILE'] && !environment['GIT_SSL_CAINFO'] && { GIT_SSL_CAINFO: environment['SSL_CERT_FILE'] }),
+  ...(environment['SSL_CERT_DIR'] && { GIT_SSL_CAPATH: environment['SSL_CERT_DIR'] }),
   HOME: folder,
   XDG_CONFIG_HOME: folder,
   LC_ALL: 'C',
@@ -74,6 +77,7 @@ const environmentOf = ({ environment, folder, protocol, credential, ssh }: GitCa
   GIT_CONFIG_GLOBAL: '/dev/null',
   GIT_ATTR_NOSYSTEM: '1',
   GIT_NO_REPLACE_OBJECTS: '1',
+  GIT_NO_LAZY_FETCH: '1',
   GIT_TERMINAL_PROMPT: '0',
   GIT_ASKPASS: '/bin/false',
   SSH_ASKPASS: '/bin/false',
@@ -142,9 +146,14 @@ export const runGit = (call: GitCall): Promise<GitOutcome> =>
 
 const explain = (errors: string, code: number | null, limits: GitLimits, credential: GitCall['credential']): string => {
   if (/File too large/.test(errors)) return `the repository is larger than ${Math.round(limits.mostBytes / 1024 / 1024)} MiB`
-  if (/could not read Username|Authentication failed|401/.test(errors)) {
+  if (/could not read Username|Authentication failed|returned error: 401/.test(errors)) {
     return credential ? 'the repository rejected the credential' : 'the repository requires a credential or does not exist'
   }
+  const redirect = /returned error: (30\d)/.exec(errors)?.[1]
+  if (redirect !== undefined)
+    return `the server redirected the request (HTTP ${redirect}), and redirects are not followed: use the final URL, which may end in .git`
+  if (/certificate verif|SSL certificate problem/.test(errors))
+    return "cannot verify the server's certificate: for a private CA, set SSL_CERT_FILE to its certificate"
   if (/transport '\w*' not allowed/.test(errors)) return 'the repository cannot be reached over an allowed protocol'
   const line = errors.split('\n').find((one) => /^(?:fatal|error):/.test(one)) ?? errors.split('\n').find((one) => one.trim() !== '')
   const plain = redact((line ?? `git exited with ${code ?? 'a signal'}`).replace(/[\p{Cc}\s]+/gu, ' ').trim())

@@ -1,7 +1,10 @@
 /** PostgreSQL 14 or newer, for several replicas. Its own clock is the clock of every statement (I4). */
 import pg from 'pg'
+import { parsePostgresUrl } from '../../lib/postgres-url.ts'
 import { kyselyOn } from '../connection.ts'
 import { migrateWithin } from '../migrate.ts'
+import { isDatabaseUnavailable } from '../unavailable.ts'
+import { applySettings, connectChecked, connectionString } from './connect.ts'
 import { postgresNews } from './news.ts'
 import { outdated, queryPrepared } from './prepared.ts'
 import { postgresClock } from '../time.ts'
@@ -21,7 +24,9 @@ const tries = 4
  * a connection of their own.
  */
 const statementMs = 60_000
-const unanswered = (error: unknown): boolean => error instanceof Error && error.message === 'Query read timeout'
+/** The connection got no answer, or leads to a server that became read-only. A new one may reach the new primary. */
+const isUseless = (error: unknown): boolean =>
+  error instanceof Error && (error.message === 'Query read timeout' || (error as { code?: string }).code === '25006')
 
 // int8 comes as text by default; every integer here is below 2^53.
 const types: pg.CustomTypesConfig = {
@@ -46,35 +51,31 @@ class PostgresStore implements Store {
   readonly #dbs = new WeakMap<pg.ClientBase, Db>()
   readonly #underWay = new Set<Promise<unknown>>()
   #closing: Promise<void> | undefined
+  #outages = 0
+  readonly outages = (): number => this.#outages
 
   constructor(url: string, connections: number, unansweredMs: number) {
-    const parsed = new URL(url)
-    this.description = `PostgreSQL database ${parsed.pathname.slice(1)} at ${parsed.host || 'a local socket'}`
-    this.#config = {
-      connectionString: url,
-      types,
-      connectionTimeoutMillis: 10_000,
-      keepAlive: true,
-      application_name: 'leasehold',
-      // A stalled holder of a row lock must not stop everybody: it is thrown out before those who wait for the row give up. By the default cost of a page, made
-      // for disks that turn, a batch of a hundred rows reads a whole table of ten thousand rather than a hundred entries of its index.
-      // It does so too by the statistics of a table that was empty a minute ago, which is how a queue fills: hence no scans where there is an index. Where there is
-      // none, the price that this puts on a scan would have the statement compiled.
-      options:
-        '-c idle_in_transaction_session_timeout=10000 -c lock_timeout=15000 -c random_page_cost=1.1 -c enable_seqscan=off -c jit=off',
-    }
-    this.#pool = new pg.Pool({ ...this.#config, max: connections, query_timeout: unansweredMs })
-    this.news = postgresNews(url, (text, values) => this.#track(() => this.#pool.query(text, values)))
-    // An idle connection that the server closed is replaced on next use; without a listener it would end the process.
+    const parsed = parsePostgresUrl(url)
+    if (parsed === null) throw new Error('the database URL is not valid')
+    this.description = `PostgreSQL database ${parsed.pathname.slice(1)} at ${parsed.searchParams.get('host') ?? (parsed.host || 'a local socket')}`
+    const address = connectionString(parsed)
+    this.#config = { connectionString: address, types, connectionTimeoutMillis: 10_000, keepAlive: true, application_name: 'leasehold' }
+    this.#pool = new pg.Pool({ ...this.#config, max: connections, query_timeout: unansweredMs, onConnect: applySettings })
+    this.news = postgresNews(address, (text, values) => this.#track(() => this.#pool.query(text, values)))
+    // Without listeners, a lost connection would end the process. The pool replaces it on the next use.
     this.#pool.on('error', () => {})
-    // The same of one that is in use: its statement fails by itself, and the connection is thrown away.
     this.#pool.on('connect', (client) => void client.on('error', () => {}))
   }
 
   async migrate(migrations?: readonly Migration[]): Promise<void> {
     const client = new pg.Client(this.#config)
     client.on('error', () => {})
-    await client.connect()
+    try {
+      await connectChecked(client, this.#config)
+    } catch (error) {
+      await client.end().catch(() => {})
+      throw error
+    }
     try {
       const { rows } = await client.query<{ server_version_num: string }>('show server_version_num')
       const version = Number(rows[0]?.server_version_num)
@@ -100,13 +101,13 @@ class PostgresStore implements Store {
     return known
   }
 
-  /** The pool serves nobody who still waits for a connection when it ends: so a close waits for everybody who came before it. */
+  /** Counts outages, and lets `close` wait for earlier work: an ended pool would never serve those who wait for a connection. */
   #track<T>(work: () => Promise<T>): Promise<T> {
     if (this.#closing) return Promise.reject(new Error('the store is closed'))
     const running = work()
     const settled = running.then(
       () => {},
-      () => {},
+      (error: unknown) => void (isDatabaseUnavailable(error) && this.#outages++),
     )
     this.#underWay.add(settled)
     void settled.then(() => this.#underWay.delete(settled))
@@ -130,7 +131,7 @@ class PostgresStore implements Store {
     try {
       return await body({ db: this.#db(client), dialect: 'postgresql' })
     } catch (error) {
-      if (unanswered(error)) broken = error as Error
+      if (isUseless(error)) broken = error as Error
       throw error
     } finally {
       client.release(broken)
@@ -163,8 +164,8 @@ class PostgresStore implements Store {
       await client.query('commit')
       return value
     } catch (error) {
-      // A rollback would wait behind what got no answer; without its connection the server rolls back by itself.
-      if (unanswered(error)) broken = error as Error
+      // A rollback would queue behind the unanswered statement. The server rolls back when the connection closes.
+      if (isUseless(error)) broken = error as Error
       else
         await client.query('rollback').catch((rollback: Error) => {
           broken = rollback

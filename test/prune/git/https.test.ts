@@ -72,7 +72,7 @@ serviceOr(
         return true
       },
     })
-    expect((await fetch({ credential: secret })).ok).toBe(false)
+    expect(await fetch({ credential: secret })).toEqual({ ok: false, message: expect.stringMatching(/redirected.*301.*\.git/) })
     expect(running.requests().filter((one) => one.includes('elsewhere'))).toEqual([])
   })
 
@@ -80,7 +80,18 @@ serviceOr(
     const { fetch } = await serve()
     expect((await fetch()).ok).toBe(true)
     const result = await fetch({ cache: join(scratch.folder, 'c2'), environment: { PATH: process.env['PATH'] } })
-    expect(result.ok).toBe(false)
+    expect(result).toEqual({ ok: false, message: expect.stringContaining('SSL_CERT_FILE') })
+  })
+
+  it('trusts a private CA in SSL_CERT_FILE', async () => {
+    const { fetch, running } = await serve()
+    const { PATH, GIT_SSL_CAINFO: SSL_CERT_FILE } = running.environment
+    expect(await fetch({ environment: { PATH, SSL_CERT_FILE } })).toMatchObject({ ok: true, commit })
+  })
+
+  it('does not take 401 in a URL for a credential error', async () => {
+    const { fetch, running } = await serve()
+    expect(await fetch({ url: `${running.url}/room401.git` })).toEqual({ ok: false, message: expect.stringContaining('not found') })
   })
 
   it('takes a page of a host in maintenance for a failure, and never for a repository without files (case C1)', async () => {

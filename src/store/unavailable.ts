@@ -1,7 +1,7 @@
 /** Is an error the database's: not there, not reachable, out of space, or busy beyond waiting? Then the request may be sent again later. */
 
-/** PostgreSQL: connection exceptions (08), insufficient resources (53), operator intervention (57P0x), lock not available. */
-const postgres = /^(08|53)|^57P0\d$|^55P03$|^25P03$/
+/** PostgreSQL: connection exceptions (08), insufficient resources (53), operator intervention (57P0x), lock not available, read-only. */
+const postgres = /^(08|53)|^57P0\d$|^55P03$|^25P03$|^25006$/
 const sockets = new Set(['ECONNREFUSED', 'ECONNRESET', 'EPIPE', 'ETIMEDOUT', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNREACH', 'ENETUNREACH'])
 /** SQLite: BUSY, LOCKED, READONLY, IOERR, CORRUPT, FULL, CANTOPEN, NOTADB. */
 const sqlite = new Set([5, 6, 8, 10, 11, 13, 14, 26])
