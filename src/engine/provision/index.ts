@@ -21,8 +21,9 @@ import { backstopSeconds } from '../rearm.ts'
 import { createReach, type Reach, type Unreached } from '../reach.ts'
 import { applyOutOfReach, closeUnmade, giveUp, openNextAttempt } from './end.ts'
 import { applyCreated, applyRejected, applyThrottled, applyUncertain, beginCall } from './call.ts'
-import { applyContradiction, applyFound, applyNotFound, applyUnclear, putOff, type Asked } from './lookup.ts'
+import { applyContradiction, applyFound, applyNotFound, applyUnclear, closesAttempt, putOff, type Asked } from './lookup.ts'
 import { lifetimeMs, loadProvision, type ProvisionWork } from './load.ts'
+import { remainsOf } from './remains.ts'
 import { pollReadiness, takeBackBound } from './bound.ts'
 
 const requestOf = (context: EngineContext, work: ProvisionWork, attempt: AttemptRow, mac: string | null, now: number): CreateRequest => {
@@ -155,12 +156,15 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     }
   }
 
-  /** Not found in another account is not found nowhere. */
+  /** A not-found counts only in the attempt's own account. */
   const notFound = async (held: Held, work: ProvisionWork, provider: Provider, asked: Asked): Promise<void> => {
+    const remains = work.attempt && closesAttempt(work.attempt, provider, asked) ? await remainsOf(provider, work, held.signal) : []
+    if ('unknown' in remains) return store.write((tx) => applyUnclear(tx, held, work, remains.unknown))
     const unreached = await reached(held, work, provider, 'now')
     await store.write((tx) =>
-      unreached === null ? applyNotFound(tx, held, work, provider, asked) : applyOutOfReach(tx, held, work, unreached.why),
+      unreached === null ? applyNotFound(tx, held, work, provider, asked, remains) : applyOutOfReach(tx, held, work, unreached.why),
     )
+    if (remains.length > 0) signals.wake('remove')
   }
 
   const find = async (held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {

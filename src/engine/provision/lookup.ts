@@ -1,7 +1,7 @@
 /** What a look for an attempt found: adopted, taken back, proved absent, or left alone (leases R8, R9; decisions 3). */
 import { mostAttempts, nextLookMs, provedAbsent } from '../../model/provision.ts'
 import { redact } from '../../lib/redact.ts'
-import type { FoundResource, Provider } from '../../providers/contract.ts'
+import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityColumns, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { stillHeld, unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -73,24 +73,39 @@ export interface Asked {
   callEnded: boolean
 }
 
-export const applyNotFound = async (tx: Tx, held: Held, work: ProvisionWork, provider: Provider, asked: Asked): Promise<void> => {
+/** Whether one more lookup that finds nothing proves the attempt absent. */
+export const closesAttempt = (attempt: AttemptRow, provider: Provider, { at, callEnded }: Asked): boolean => {
+  const facts = { absentSince: attempt.absent_since ?? at, absentCount: attempt.absent_count + 1, deadlineAt: attempt.deadline_at }
+  return provedAbsent(facts, provider.visibilitySeconds, callEnded, at)
+}
+
+/** @param remains what the attempt created besides its machine; it is removed when the attempt closes */
+export const applyNotFound = async (
+  tx: Tx,
+  held: Held,
+  work: ProvisionWork,
+  provider: Provider,
+  asked: Asked,
+  remains: ResourceIdentity[],
+): Promise<void> => {
   const fresh = await reload(tx, held, work)
-  // The late answer of an earlier holder has settled it meanwhile: the next step goes by that.
+  // A late response has settled the attempt meanwhile.
   if (fresh?.attempt?.outcome !== 'open') return putOff(tx, held, work, 0)
   await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
   const sighted = { ...fresh.attempt, absent_since: fresh.attempt.absent_since ?? tx.now, absent_count: fresh.attempt.absent_count + 1 }
-  const facts = { absentSince: sighted.absent_since, absentCount: sighted.absent_count, deadlineAt: sighted.deadline_at }
-  const provesAt = (at: number): boolean => provedAbsent(facts, provider.visibilitySeconds, asked.callEnded, at)
-  const absent = provesAt(asked.at)
+  const absent = closesAttempt(fresh.attempt, provider, asked)
+  const closesNext = absent || closesAttempt({ ...fresh.attempt, absent_since: sighted.absent_since }, provider, { ...asked, at: tx.now })
   await updateAttempt(tx, fresh.attempt.id, {
     absent_since: sighted.absent_since,
     absent_count: sighted.absent_count,
     ...(absent ? { outcome: 'absent' as const, ended_at: tx.now } : {}),
   })
-  await putOff(tx, held, fresh, provesAt(tx.now) ? 0 : nextLookMs(provider.visibilitySeconds))
+  await putOff(tx, held, fresh, closesNext ? 0 : nextLookMs(provider.visibilitySeconds))
   if (!absent) return
   const targets = [...(fresh.lease ? [leaseTarget(fresh.lease)] : []), instanceTarget(fresh.instance)]
   await appendEvents(tx, [event(tx, 'attempt.absent', { number: fresh.attempt.number }, { project: fresh.instance.project, targets })])
+  if (remains.length > 0)
+    await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt: fresh.attempt, cause: 'leftover', members: remains }])
 }
 
 /** It exists, and two facts say that this attempt made it. Adopted only for somebody who can still learn of it; else the lease fails and it goes. */

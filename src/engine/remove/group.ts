@@ -105,11 +105,20 @@ const factsOf = async (tools: RemovalTools, work: RemovalWork, reads: Reads): Pr
   }
 }
 
-/** leases R83: only when a fresh read of every member, also of those in the progress, shows nothing left. */
+/** The name of a member that was verified gone is free, so another resource may have it by now. */
+const allowingReuse = (reads: Reads): Reads => {
+  const reused: Judged = { kind: 'absent', proof: 'its name now belongs to a different resource', contradictions: [] }
+  return new Map(
+    [...reads].map(([key, one]) => [key, one.judged.kind === 'failed' && one.judged.replaced ? { ...one, judged: reused } : one]),
+  )
+}
+
+/** Finishes a removal whose members were all verified gone, if one more read of each confirms that. */
 const clear = async (tools: RemovalTools, held: Held, work: RemovalWork, provider: Provider): Promise<void> => {
   const { log, store } = tools.context
   const members = identitiesOf(work.removal)
-  const reads = await readAll(tools, work, provider, members, held.signal)
+  const fresh = await readAll(tools, work, provider, members, held.signal)
+  const reads = policyOf(work) === 'continue' ? allowingReuse(fresh) : fresh
   for (const { identity, judged } of reads.values()) {
     if (judged.kind === 'absent') continue
     if (judged.kind === 'unseen') return store.write((tx) => applyUnseen(tx, held, work, judged.until))

@@ -49,7 +49,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
   const { installation } = tools
   const load = coalesce((ids: string[]) => loadRemovals(store, ids), { largest: batch })
 
-  /** The identity that the attempt recorded, else what its own look-up finds, else null: then a person is asked. */
+  /** The recorded identity, or else the result of a lookup by ref. A final error needs manual review. */
   const identityFor = async (
     work: RemovalWork,
     provider: Provider,
@@ -57,7 +57,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
   ): Promise<ResourceIdentity | { error: string; final: boolean } | { unseen: number }> => {
     const member = currentMember(work.removal)
     if (member) return member
-    const recorded = identityOf(work.attempt)
+    const recorded = identityOf(work.attempt) ?? (work.removal.cause === 'leftover' ? plannedOf(work.removal)[0] : undefined)
     if (recorded) return recorded
     const unseen = await tooYoungUntil(store, work, provider)
     try {

@@ -28,7 +28,7 @@ export type Judged =
       /** What of it is not as the sweep saw it. */
       changed: string | null
     }
-  | { kind: 'failed'; error: string; contradiction: boolean }
+  | { kind: 'failed'; error: string; contradiction: boolean; replaced?: true }
 
 /** Only what a sweep found: what its holder gave up goes however it looks by now. */
 const changedOf = ({ removal }: RemovalWork, identity: ResourceIdentity, found: FoundResource): string | null => {
@@ -57,7 +57,7 @@ export const judge = (work: RemovalWork, identity: ResourceIdentity, read: ReadO
     case 'unknown':
       return { kind: 'failed', error: `the fresh read failed: ${read.error}`, contradiction: false }
     case 'replaced':
-      return { kind: 'failed', error: `a different resource now has this name: ${read.why}`, contradiction: true }
+      return { kind: 'failed', error: `a different resource now has this name: ${read.why}`, contradiction: true, replaced: true }
     case 'present': {
       const { found } = read
       if (isRecordedMachine(work.attempt, identity) && machineVanished(work.removal))

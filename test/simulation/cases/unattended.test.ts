@@ -56,6 +56,22 @@ eachStore('cleanup without an operator', (open) => {
       expect(one.running()).toEqual([clone.id])
     })
 
+    it('deletes what is left of a machine that vanished before it was recorded, and not a clone of its disk', async () => {
+      const one = await start('report')
+      let clone
+      one.hooks.create = async (_request, real) => {
+        await real()
+        clone = one.cloud.copy('d-00000002')
+        one.cloud.end('i-00000001')
+        return { kind: 'uncertain', message: 'the answer was lost', resource: null }
+      }
+      await createLease(one.engine.context, ann, long)
+      await one.advance(0)
+      one.hooks.create = undefined
+      await one.advanceInSteps(10, 60)
+      expect(one.running().filter((id) => /-0000000[1-5]$/.test(id))).toEqual([clone.id])
+    })
+
     it('makes 3 machines for a fleet of 3', async () => {
       const one = await start('report')
       await restartDuring(one, () => createFleet(one.engine.context, root, { name: 'pool', size: 3 }))

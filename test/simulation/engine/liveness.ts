@@ -21,7 +21,7 @@ export const hasLeaseWithoutMachine = ({ database, cloud }: Scene): boolean =>
   })
 
 /** The documented cases in which only a sweep deletes a resource, and the sweep mode or a keep label forbids that. */
-const isLeftToSweeps = ({ database, cloud, settings }: Scene, thing: Thing): boolean => {
+const isLeftToSweeps = ({ database, settings }: Scene, thing: Thing): boolean => {
   if (settings.mode === 'delete' && thing.labels['keep'] !== 'true') return false
   const ordered = database.rows<{ state: string }>(
     'select r.state from removals r join attempts a on a.id = r.attempt_id where a.token = ?',
@@ -29,10 +29,7 @@ const isLeftToSweeps = ({ database, cloud, settings }: Scene, thing: Thing): boo
   )
   // In delete mode the cloud also breaks its contract, which leaves orphans that no removal covers.
   if (settings.mode === 'delete') return ordered.every(({ state }) => state === 'gone' || state === 'gave-up')
-  // A create whose answer was lost and whose machine vanished before it was found has recorded nothing to remove.
-  const neverRecorded = database.rows('select 1 from attempts where token = ? and native_id is null', thing.token ?? '').length > 0
-  const machine = cloud.things.find(({ token }) => token === thing.token)
-  return ordered.some(({ state }) => state === 'gave-up') || (neverRecorded && machine?.endedBy === 'stranger')
+  return ordered.some(({ state }) => state === 'gave-up')
 }
 
 export const judgeLiveness = (scene: Scene): void => {

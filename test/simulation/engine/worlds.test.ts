@@ -28,6 +28,14 @@ if (replayed !== undefined) {
   })
 } else {
   describe('engines that die and stand still, a cloud that lies (I1, I2, I3, I4, I6, I7, I8, I9, I10; no leak; liveness)', () => {
+    it.each([
+      [1779, 'a machine vanishes before its create is recorded'],
+      [2696, 'the name of a deleted member is reused'],
+    ])('hold in world %i, where %s', { timeout: 60_000 }, async (seed) => {
+      const told = await playWorld(database, seed)
+      expect(told.violations, failureOf(told)).toEqual([])
+    })
+
     it(`hold in ${worlds} worlds`, { timeout: 60_000 + worlds * patienceMs }, async () => {
       const totals: Record<string, number> = {}
       for (let seed = 1; seed <= worlds; seed++) {
