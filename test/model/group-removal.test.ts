@@ -140,6 +140,14 @@ describe('one step of a removal of several members', () => {
     expect(stale(['m#1', 'n#1'], ['x'])).toMatch(/now attached to x/)
   })
 
+  it('waits for a member that is being deleted and has already released its attachments', () => {
+    const reads = new Map(facts().reads).set('d#1', { kind: 'present', attachedTo: [] })
+    const judged = (more) => judgeGroup(facts({ reads, onMissingMember: 'continue', ...more }))
+    expect(judged({ underWay: 'm#1' })).toMatchObject({ kind: 'next', member: { nativeId: 'm' } })
+    expect(judged({})).toMatchObject({ kind: 'changed' })
+    expect(judged({ underWay: 'm#1', onMissingMember: 'stop' })).toMatchObject({ kind: 'changed' })
+  })
+
   it('labels that changed on any survivor stop it, not only those of the next (leases R70, R78)', () => {
     const reads = new Map(facts().reads).set('d#1', { kind: 'present', labelsHash: 'other' })
     expect(judgeGroup(facts({ reads }))).toMatchObject({ kind: 'changed', member: { nativeId: 'd' } })

@@ -194,8 +194,11 @@ export const judgeGroup = (facts: GroupFacts): GroupJudgement => {
     const stops = facts.onMissingMember === 'stop' && facts.members.length > 1
     return stops ? { kind: 'unexplained', members: missing } : { kind: 'missing', member: missing[0] }
   }
+  // A member that is being deleted may release its attachments before it reads as gone.
+  const leaving = seen.filter(({ member, read }) => nameOf(member) === facts.underWay || (read.kind === 'present' && read.going))
+  const progress = [...facts.progress, ...(facts.onMissingMember === 'stop' ? [] : leaving.map(({ member }) => nameOf(member)))]
   for (const { member, read } of seen) {
-    const why = read.kind === 'present' ? memberChange(member, read, facts) : null
+    const why = read.kind === 'present' ? memberChange(member, read, { members: facts.members, progress }) : null
     if (why !== null) return { kind: 'changed', member, why }
   }
   return { kind: 'next', member: first }
