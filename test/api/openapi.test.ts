@@ -132,10 +132,7 @@ describe('/openapi.json', () => {
         `${method} ${path}`,
       ).toBe(true)
       for (const [status, answer] of answers)
-        expect(
-          answer.content?.[path === '/metrics' && status === '200' ? 'text/plain' : 'application/json']?.schema,
-          `${method} ${path} ${status}`,
-        ).toBeDefined()
+        expect(answer.content?.['application/json']?.schema, `${method} ${path} ${status}`).toBeDefined()
       expect(referencesIn(operation.responses['default'])).toEqual(['#/components/schemas/Error'])
     }
   })

@@ -94,9 +94,7 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
         description: 'Per-process and application metrics require a token for all projects.',
         tags,
         querystring: nothing,
-        response: answers({
-          200: { description: 'Prometheus text exposition format', content: { 'text/plain': { schema: Type.String() } } },
-        }),
+        response: answers({ 200: anything({ description: 'Prometheus text exposition format' }) }),
       },
     },
     async ({ actor }, reply) => {

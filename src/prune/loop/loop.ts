@@ -250,7 +250,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     }
   }
 
-  const takeRequests = async (now: number): Promise<void> => {
+  const takeRequests = async (): Promise<void> => {
     const asked = new Map(
       (await store.read((session) => requestedApplications(session, controllerId))).map((one) => [one.application, one.request]),
     )
@@ -259,7 +259,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       const before = entry.request
       entry.request = request
       if (request === null || request === before || request === entry.heldRequest) continue
-      entry.dueAt = Math.min(entry.dueAt, now)
+      dueAtOnce(entry)
       if (entry.running !== null) entry.hurry.abort(new Error('a sync was requested'))
     }
   }
@@ -308,7 +308,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     const now = await store.now()
     await takePushes(now)
     if (now >= loadAt && loading === null) void beginLoad(now)
-    await takeRequests(now)
+    await takeRequests()
     beginDue(now)
     // What is shown as left over keeps up with what the sweeps find, and take away.
     const targets = sweeper
