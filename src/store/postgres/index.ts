@@ -60,6 +60,7 @@ class PostgresStore implements Store {
     this.description = `PostgreSQL database ${parsed.pathname.slice(1)} at ${parsed.searchParams.get('host') ?? (parsed.host || 'a local socket')}`
     const address = connectionString(parsed)
     this.#config = { connectionString: address, types, connectionTimeoutMillis: 10_000, keepAlive: true, application_name: 'leasehold' }
+    // oxlint-disable-next-line typescript/no-misused-promises -- the pool awaits this hook, although its type says void
     this.#pool = new pg.Pool({ ...this.#config, max: connections, query_timeout: unansweredMs, onConnect: applySettings })
     this.news = postgresNews(address, (text, values) => this.#track(() => this.#pool.query(text, values)))
     // Without listeners, a lost connection would end the process. The pool replaces it on the next use.
