@@ -80,10 +80,9 @@ eachStore('what idle backends cost', (open) => {
         await settled(store, 2)
       }),
     )
-    for (const { gates, writes } of [first, second]) {
-      expect(gates).toHaveLength(batches)
-      expect(writes).toHaveLength(batches)
-    }
+    for (const { gates } of [first, second]) expect(gates).toHaveLength(batches)
+    // A start adds one statement, which applies the current sweep interval.
+    expect([first.writes.length, second.writes.length]).toEqual([batches + 1, batches])
     expect(calls).toEqual([])
     expect(await sweeps(store)).toEqual([])
     for (const row of await rows(store)) expect(row.due_at).toBeGreaterThanOrEqual(t0 + 3 * intervalMs)
