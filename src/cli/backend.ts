@@ -1,6 +1,7 @@
 /** `leasehold backend add|list|remove`: a project's configuration of a provider. */
 import type { Command } from 'commander'
 import type { BackendView } from '../model/wire/index.ts'
+import { providerNames } from '../providers/registry.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
@@ -92,7 +93,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
     .summary('Add a backend')
     .description('Add a backend to a project.')
     .argument('<name>')
-    .option('--provider <provider>', 'provider (required): process, docker or simulated')
+    .option('--provider <provider>', `provider (required): ${providerNames.join(', ')}`)
     .option('--project <project>', 'project name')
     .option('--set <key=value>', 'provider setting; repeatable. Do not pass secrets on the command line', keyValue)
     .option('--default', "make it the project's default")

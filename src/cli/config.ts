@@ -6,7 +6,7 @@ import { act, type Cli } from './support/cli.ts'
 import { messageOf } from './support/errors.ts'
 import { examples, withAppSet, withConnection, withJson } from './support/options.ts'
 import { readPruneSettings } from './prune/config.ts'
-import { providerNames } from './support/provider-names.ts'
+import { providerNames } from '../providers/registry.ts'
 import { findCoordinator, findToken } from './support/session.ts'
 import { whoseSweeps } from './support/sweep-whose.ts'
 import { rateRows, readRateSettings } from './support/rate-config.ts'
@@ -50,18 +50,18 @@ export const define = (command: Command, cli: Cli): void => {
       if (name === 'token' && value === null && token?.token) return { ...row, value: '***', origin: token.origin }
       return row
     })
-    const sweeps = readSweepSettings(cli.io.environment, providerNames, true)
+    const sweeps = readSweepSettings(cli.io.environment, true)
     for (const one of unknownVariables(cli.io.environment, providerNames)) cli.warn(unknownVariableText(one))
     if (flags['json'] !== true && coordinator !== null)
       cli.warn(await whoseSweeps({ url: coordinator.url, origin: coordinator.origin, token: token?.token ?? null }, sweeps))
     for (const refused of [
-      flags['allowZeroGrace'] === true ? null : problemOf(() => readSweepSettings(cli.io.environment, providerNames, false)),
+      flags['allowZeroGrace'] === true ? null : problemOf(() => readSweepSettings(cli.io.environment, false)),
       problemOf(() => readPruneSettings(settings, cli.io.environment).warnings.forEach((one) => cli.warn(one))),
     ])
       if (refused !== null) cli.warn(`serve would fail to start: ${refused}`)
     cli.list(
       flags,
-      [...rows, ...sweepRows(sweeps), ...rateRows(readRateSettings(cli.io.environment, providerNames))],
+      [...rows, ...sweepRows(sweeps), ...rateRows(readRateSettings(cli.io.environment))],
       [
         { title: 'SETTING', cell: (row) => row.name },
         { title: 'VALUE', cell: (row) => (typeof row.value === 'boolean' ? (row.value ? 'on' : 'off') : row.value) },

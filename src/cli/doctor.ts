@@ -10,7 +10,7 @@ import { act, type Cli } from './support/cli.ts'
 import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { ApiError } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { providerNames } from './support/provider-names.ts'
+import { providerNames } from '../providers/registry.ts'
 import { connect, findCoordinator, readAdminToken } from './support/session.ts'
 import { stateStyle } from './support/text.ts'
 

@@ -26,14 +26,13 @@ import { noCaps, type AdmissionCaps } from '../model/admission.ts'
 import { defaultLeaseCheckSeconds } from '../model/lease-check.ts'
 import { defaultEventsTtlSeconds } from '../model/settings/config.ts'
 import { defaultLimits, defaultShareExempt, type LimitPolicy } from '../model/sweep/limits.ts'
-import { defaultCallsPerSecond } from '../model/settings/rate.ts'
 import { sweepSettings, type SweepSettings } from '../model/settings/sweep.ts'
 import { createEnrolment } from './sweep/enrol.ts'
 import { sweepPipeline } from './sweep/index.ts'
 import { createWhereabouts } from './installation/whereabouts.ts'
 
 const defaultSweepSettings = (provider: string): SweepSettings => {
-  const result = sweepSettings({}, provider, false)
+  const result = sweepSettings({}, { name: provider }, false)
   if (!result.ok) throw new Error(result.problem)
   return result.settings
 }
@@ -52,7 +51,7 @@ export interface EngineOptions {
   /** Default: none. */
   caps?: AdmissionCaps
   fourEyes?: boolean
-  /** Calls a second in one account of this provider; null: any number, until it throttles. Default: that of `defaultCallsPerSecond`. */
+  /** Calls a second in one account of this provider; null: any number, until it throttles. Default: null. */
   callsPerSecond?: (provider: string) => number | null
   /** How long events are kept, in ms; 0 or less: they are logged and not stored (orphans R86). Default: 30 days. */
   eventsTtlMs?: number
@@ -98,7 +97,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
   const store = withFeed(options.store, eventsTtlMs, log)
   const installation = await installationOf(store)
   const replicaId = `re_${uuidv7Hex(Date.now())}${hex(2)}`
-  const callsPerSecond = options.callsPerSecond ?? defaultCallsPerSecond
+  const callsPerSecond = options.callsPerSecond ?? ((): null => null)
   const budgets = createBudgets(store, callsPerSecond)
   const meter = options.meter ?? noMeter
   const context: EngineContext = {

@@ -3,7 +3,7 @@ import { withDeadline } from '../lib/deadline.ts'
 import { errorText } from '../lib/redact.ts'
 import { retainSeconds } from '../model/clocks.ts'
 import { anotherMayHave, type Stop } from '../model/stop.ts'
-import type { Provider, ResourceIdentity } from '../providers/contract.ts'
+import type { Provider, ResourceIdentity, UpdateOutcome } from '../providers/contract.ts'
 import { heldNow, type QueueTable } from '../store/due.ts'
 import { lookAgain } from '../store/fleets.ts'
 import { readInstallation } from '../store/installation.ts'
@@ -69,13 +69,14 @@ export const rearm = async (context: EngineContext, clock: BoxClock, lifetimeSec
   if (anotherMayHave({ scope: identity.scope, at: clock.madeAt }, stops) !== null) return 'stopped'
   const stands = (): boolean => stillStands(held)
   if (order === null || !stands()) return 'failed'
-  let moving: Promise<void> | undefined
+  let moving: Promise<UpdateOutcome> | undefined
   let answered = false
   try {
-    await withDeadline(`re-arming ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, held.signal, (signal) => {
+    const outcome = await withDeadline(`re-arming ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, held.signal, (signal) => {
       const context = { signal, stands: () => !signal.aborted && stands(), order }
       return (moving = move(identity, lifetimeSeconds, config, context).finally(() => (answered = true)))
     })
+    if (outcome?.rate?.throttled === true) return 'failed'
     return 'moved'
   } catch (error) {
     if (!answered) void moving?.catch(() => {}).then(() => afterLate(context, clock))

@@ -1,8 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { createProviders } from '../../src/cli/serve/providers.ts'
-import { providerNames } from '../../src/cli/support/provider-names.ts'
+import { loadProviders, providerNames } from '../../src/providers/registry.ts'
 import type { InstallationId } from '../../src/model/ids.ts'
 import { leaseView, startCoordinator, type FakeCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
@@ -221,8 +220,9 @@ describe('leasehold config', () => {
     expect(existsSync(box.data)).toBe(false)
   })
 
-  it('knows the providers that serve has', () => {
-    expect(createProviders(box.data, 'abcdefgh' as InstallationId).map((provider) => provider.name)).toEqual([...providerNames])
+  it('knows the providers that serve has', async () => {
+    const providers = await loadProviders({ dataFolder: box.data, boxesFolder: box.data, installation: 'abcdefgh' as InstallationId })
+    expect(providers.map((provider) => provider.name)).toEqual([...providerNames])
   })
 
   it('reads ./leasehold.yml before the one in the home folder, and --config before both', async () => {

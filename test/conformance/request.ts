@@ -22,6 +22,8 @@ export const createRequest = (
   name: 'calm-otter',
   project: 'default',
   location: provider.locations[0] as string,
+  machine: {},
+  choice: {},
   labels: { leasehold: 'true' },
   secretEnvironment: {},
   maximumLifetimeSeconds: 600,

@@ -22,6 +22,8 @@ const mayImport: Record<Room, readonly Room[]> = {
 
 const contract = 'src/providers/contract.ts'
 
+const registry = 'src/providers/registry.ts'
+
 const isRoom = (name: string | undefined): name is Room => rooms.some((room) => room === name)
 
 const roomOf = (file: string): Room | null => {
@@ -39,7 +41,8 @@ const whyNotFile = (from: string, to: string): string | null => {
   const [room, target] = [roomOf(from), roomOf(to)]
   if (room === null || target === null || room === target) {
     const [own, other] = [providerOf(from), providerOf(to)]
-    return room === 'providers' && other !== null && own !== other ? 'a provider knows no other provider' : null
+    const isShared = other === 'cloud' || (from === contract && other === 'contract') || from === registry
+    return room === 'providers' && other !== null && own !== other && !isShared ? 'a provider knows no other provider' : null
   }
   if (isServe(from) || mayImport[room].includes(target)) return null
   if (target === 'providers') {
@@ -47,7 +50,7 @@ const whyNotFile = (from: string, to: string): string | null => {
     if (room === 'prune' && providerOf(to) === 'swarm') return null
     if (
       room === 'cli' &&
-      [contract, 'src/providers/process/enter.ts', 'src/providers/docker/enter.ts', 'src/providers/simulated/cloud.ts'].includes(to)
+      ([contract, registry, 'src/providers/simulated/cloud.ts'].includes(to) || to === `src/providers/${providerOf(to)}/enter.ts`)
     )
       return null
   }

@@ -62,7 +62,7 @@ describe('a variable that nobody reads', () => {
 
   it('every variable that sweeps read is in the registry: a bad value of it is refused, and nothing else is (orphans R74)', () => {
     for (const { name } of sweepVariables(['my-cloud'])) {
-      const result = sweepSettings({ [name]: 'nonsense' }, 'my-cloud', false)
+      const result = sweepSettings({ [name]: 'nonsense' }, { name: 'my-cloud' }, false)
       expect(result.ok ? name : result.problem, name).toContain(`environment ${name}: must be`)
     }
   })

@@ -64,6 +64,8 @@ export const scriptedProvider = (
     visibilitySeconds: 0,
     createDeadlineSeconds: 60,
     callDeadlineSeconds: 30,
+    ...(name === 'process' ? { marginSeconds: 5 } : {}),
+    backstop: 'stops',
     ...tuning,
     locations: ['here'],
     kinds: ['box'],

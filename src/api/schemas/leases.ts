@@ -110,9 +110,9 @@ export const Access = Type.Unsafe<AccessView>({
   properties: {
     kind: {
       type: 'string',
-      enum: ['namespace', 'session', 'docker', 'none'],
+      enum: ['namespace', 'session', 'docker', 'ssh', 'none'],
       description:
-        '`none`: the box cannot run commands, and only `why` is set. `docker`: host, container and folder are set. Otherwise folder, machineID and bootID are set.',
+        '`none`: the box cannot run commands, and only `why` is set. `docker`: host, container and folder are set. `ssh`: host, port, user, hostKey and folder are set. Otherwise folder, machineID and bootID are set.',
     },
     why: { type: 'string' },
     folder: { type: 'string' },
@@ -121,7 +121,9 @@ export const Access = Type.Unsafe<AccessView>({
     pid: { type: 'integer', description: 'For `namespace`. Use with pidNamespaceInode, because a pid alone does not identify a process.' },
     pidNamespaceInode: { type: 'string' },
     userNamespace: { type: 'boolean' },
-    host: { type: 'string', description: 'The Docker Engine address, for `docker`.' },
+    host: { type: 'string', description: 'The Docker Engine address, or the SSH host.' },
+    port: { type: 'integer' },
+    hostKey: { type: 'string', description: 'The only SSH host key to accept, in OpenSSH format.' },
     tls: {
       type: 'object',
       description: 'Paths of the PEM files for a `tcp://` address.',

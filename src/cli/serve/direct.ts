@@ -19,12 +19,11 @@ import { sweepsOff } from '../../model/settings/sweep.ts'
 import { openClaims } from '../../store/claims.ts'
 import { openSqliteStore } from '../../store/sqlite/index.ts'
 import { directClient } from './direct-client.ts'
-import { createProviders } from './providers.ts'
+import { loadProviders } from '../../providers/registry.ts'
 import type { Cli } from '../support/cli.ts'
 import type { DirectSession } from '../support/direct.ts'
 import { CliError, messageOf } from '../support/errors.ts'
 import { ApiError } from '../support/http.ts'
-import { providerNames } from '../support/provider-names.ts'
 import { readRateSettings } from '../support/rate-config.ts'
 import { packageVersion } from '../support/version.ts'
 
@@ -50,12 +49,12 @@ const openDatabase = async (folder: string, origin: string) => {
 export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSession> => {
   const data = settings.data.value
   const folder = join(data, 'direct')
-  const rates = readRateSettings(cli.io.environment, providerNames)
+  const rates = readRateSettings(cli.io.environment)
   const store = await openDatabase(folder, settings.data.origin)
   cli.atEnd.push(() => store.close())
   const engine = await createEngine({
     store,
-    providers: createProviders(data, (await installationOf(store)).installation_id, folder),
+    providers: await loadProviders({ dataFolder: data, boxesFolder: folder, installation: (await installationOf(store)).installation_id }),
     log: { ...silentLog, error: (_fields, message) => cli.warn(message) },
     version: packageVersion(),
     eventsTtlMs: settings.eventsTtlSeconds.value * 1000,

@@ -16,7 +16,7 @@ import { openStore } from '../../store/open.ts'
 import type { Store } from '../../store/store.ts'
 import { createLog, type Logger } from '../../telemetry/log.ts'
 import { createMetrics } from '../../telemetry/metrics.ts'
-import { createProviders } from './providers.ts'
+import { loadProviders } from '../../providers/registry.ts'
 import { openPrune, startPrune } from './prune.ts'
 import { packageVersion } from '../support/version.ts'
 import { CliError, exitCodes, messageOf } from '../support/errors.ts'
@@ -139,7 +139,11 @@ const serveOnce = async (
   atEnd(() => url !== '' && withdrawUrl(join(data, 'serve.url'), url))
   const store = await openDatabase(settings, data)
   atEnd(() => store.close())
-  const providers = createProviders(data, (await installationOf(store)).installation_id)
+  const providers = await loadProviders({
+    dataFolder: data,
+    boxesFolder: data,
+    installation: (await installationOf(store)).installation_id,
+  })
   const metrics = createMetrics({ ofProcess: true })
   const engine = await createEngine({
     store,

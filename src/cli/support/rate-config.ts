@@ -2,16 +2,17 @@
 import type { Setting } from '../../model/settings/config.ts'
 import { rateSetting } from '../../model/settings/rate.ts'
 import type { Environment } from '../../model/settings/sweep.ts'
+import { providerRegistry } from '../../providers/registry.ts'
 import { usageError } from './errors.ts'
 import type { SweepRow } from './sweep-config.ts'
 
 /** @throws CliError exit 2 with the variable, its value and what would be right */
-export const readRateSettings = (environment: Environment, providers: readonly string[]): Map<string, Setting<number | null>> =>
+export const readRateSettings = (environment: Environment): Map<string, Setting<number | null>> =>
   new Map(
-    providers.map((provider) => {
+    providerRegistry.map((provider) => {
       const result = rateSetting(environment, provider)
       if (!result.ok) throw usageError(result.problem)
-      return [provider, result.rate]
+      return [provider.name, result.rate]
     }),
   )
 

@@ -4,7 +4,7 @@ import { refusedVariables, unknownVariables, unknownVariableText } from '../../m
 import type { Cli, Flags } from './cli.ts'
 import { usageError } from './errors.ts'
 import { withAppSet, withConnection } from './options.ts'
-import { providerNames } from './provider-names.ts'
+import { providerNames } from '../../providers/registry.ts'
 import { readPruneSettings } from '../prune/config.ts'
 import { readRateSettings } from './rate-config.ts'
 import type { ServeOptions } from './serve-options.ts'
@@ -33,8 +33,8 @@ export const serveOptions = async (cli: Cli, flags: Flags, work: ServeOptions['w
   for (const one of warnings) cli.warn(one)
   return {
     settings,
-    sweeps: readSweepSettings(cli.io.environment, providerNames, flags['allowZeroGrace'] === true),
-    rates: readRateSettings(cli.io.environment, providerNames),
+    sweeps: readSweepSettings(cli.io.environment, flags['allowZeroGrace'] === true),
+    rates: readRateSettings(cli.io.environment),
     prune,
     work,
   }

@@ -1,18 +1,15 @@
 /** The settings of sweeps as `serve` takes them and `config` shows them. */
 import { sweepSettings, type Environment, type SweepSettings } from '../../model/settings/sweep.ts'
+import { providerRegistry } from '../../providers/registry.ts'
 import { usageError } from './errors.ts'
 
 /** @throws CliError exit 2 with the variable, its value and what would be right (orphans R74); a grace of 0 in delete mode without `allowZeroGrace` */
-export const readSweepSettings = (
-  environment: Environment,
-  providers: readonly string[],
-  allowZeroGrace: boolean,
-): Map<string, SweepSettings> =>
+export const readSweepSettings = (environment: Environment, allowZeroGrace: boolean): Map<string, SweepSettings> =>
   new Map(
-    providers.map((provider) => {
+    providerRegistry.map((provider) => {
       const result = sweepSettings(environment, provider, allowZeroGrace)
       if (!result.ok) throw usageError(result.problem)
-      return [provider, result.settings]
+      return [provider.name, result.settings]
     }),
   )
 

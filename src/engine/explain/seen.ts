@@ -91,7 +91,7 @@ export const ownerSeenNode = async (session: Session, context: EngineContext, ow
   const about = (fact: string): ExplanationNode => node('sweep', sealed.startedAt, `Sweep ${newest.id} ${fact}`)
   if (raisedError(sealed) !== null) return about(`failed: ${sealed.error}`)
   const provider = context.providers.get(instance.provider)
-  const visibleAt = instance.changed_at + marginMs(instance.provider, provider?.visibilitySeconds ?? 0)
+  const visibleAt = instance.changed_at + marginMs(provider ?? {})
   if (visibleAt > sealed.startedAt) return about('started before the resource was guaranteed to be visible')
   const cell = sealed.cells.find((one) => one.location === instance.location && one.kind === provider?.ownerKind)
   if (cell === undefined) return about(`did not list ${instance.location}`)

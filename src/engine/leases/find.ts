@@ -155,7 +155,7 @@ export const accessTo = async (context: EngineContext, actor: Actor, key: string
       'lease_not_ready',
       `${lease.id} is ${lease.state} and has no box to connect to: ${lease.state === 'provisioning' ? 'wait until it is active' : 'create a new lease'}`,
     )
-  const access = providerOf(context, lease.provider).access(identity, config)
+  const access = providerOf(context, lease.provider).access?.(identity, config) ?? { kind: 'none', why: 'the box has no address yet' }
   if (!ofFleet) return { access }
   return { access, holder: { leaseID: lease.id, leaseToken: leaseToken(context.installation.secret, lease.id) } }
 }

@@ -39,6 +39,8 @@ const requestOf = (context: EngineContext, work: ProvisionWork, attempt: Attempt
     name: instance.name,
     project: instance.project,
     location: attempt.location,
+    machine: {},
+    choice: {},
     labels: fleet
       ? fleetLabels(
           { fleet: fleet.name, provider: instance.provider, createdAtMs: instance.created_at },

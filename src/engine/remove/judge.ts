@@ -122,6 +122,7 @@ export const failureOf = (outcome: RemoveOutcome): string | null => {
     case 'blocked':
       return `blocked by ${outcome.by}`
     case 'retryLater':
+    case 'notBefore':
       return `the provider asked to retry later: ${outcome.why}`
     case 'denied':
       return `permission denied: ${outcome.permission}`

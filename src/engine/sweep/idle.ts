@@ -16,7 +16,7 @@ const isIdle = (context: EngineContext, row: DueGate, now: number): boolean => {
   if (provider?.list === undefined) return false
   const settings = context.sweepSettings(row.provider)
   if (settings.mode.value === 'off') return true
-  const gate = gateOf({ cleanup: row, settings, marginMs: marginMs(row.provider, provider.visibilitySeconds) }, row, now)
+  const gate = gateOf({ cleanup: row, settings, marginMs: marginMs(provider) }, row, now)
   return gate.reasons.length === 0 && (!gate.denied || gate.circuitOpenUntil !== null)
 }
 

@@ -33,7 +33,7 @@ export const sweepWork = (context: EngineContext, cleanup: CleanupRow, backend: 
     config: JSON.parse(backend.config) as Record<string, unknown>,
     settings: context.sweepSettings(backend.provider),
     limits: { ...context.limits, shareExempt: context.orphanShareExempt },
-    marginMs: marginMs(backend.provider, provider.visibilitySeconds),
+    marginMs: marginMs(provider),
   }
 }
 

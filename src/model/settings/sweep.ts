@@ -3,6 +3,7 @@
  * where 0 means something (case H3); whatever is neither is refused with the variable's name.
  */
 import type { Setting } from './index.ts'
+import type { ProviderDefaults } from './provider.ts'
 
 export const sweepModes = ['report', 'delete', 'off'] as const
 export type SweepMode = (typeof sweepModes)[number]
@@ -34,7 +35,11 @@ const ofAll: readonly SweepVariable[] = [
     text: 'The sweep mode: `report` only reports orphans, `delete` deletes them after the grace period, `off` disables sweeps and overrides all other sweep settings.',
     fallback: '`report`',
   },
-  { name: `${prefix}INTERVAL_SECONDS`, text: 'How often each backend is swept.', fallback: '900; 3600 on aws and azure' },
+  {
+    name: `${prefix}INTERVAL_SECONDS`,
+    text: 'How often each backend is swept.',
+    fallback: "900, unless the provider's guide says otherwise",
+  },
   {
     name: `${prefix}GRACE_SECONDS`,
     text: 'The grace period before `delete` mode deletes an orphan. 0 in `delete` mode requires `serve --allow-zero-grace`.',
@@ -105,15 +110,12 @@ const readSeconds = (environment: Environment, variable: string, zero: 'allowed'
   return { ok: true, value: { value: ms, origin: `environment ${variable}` } }
 }
 
-/** decisions, Defaults. */
-const defaultIntervalMs = (provider: string): number => (provider === 'aws' || provider === 'azure' ? 3_600_000 : 900_000)
 export const defaultGraceMs = 900_000
 const defaultReportEveryMs = 86_400_000
-const localProviders: ReadonlySet<string> = new Set(['process', 'docker', 'swarm', 'simulated'])
 
-/** decisions, Defaults: max(5 s, 2 × visibility) where we share a machine or its clock, 600 s on clouds. */
-export const marginMs = (provider: string, visibilitySeconds: number): number =>
-  localProviders.has(provider) ? Math.max(5000, 2000 * visibilitySeconds) : Math.max(600_000, 2000 * visibilitySeconds)
+/** How far apart two times must be to be ordered despite clock skew and listing lag. */
+export const marginMs = ({ marginSeconds = 600, visibilitySeconds = 0 }: { marginSeconds?: number; visibilitySeconds?: number }): number =>
+  Math.max(marginSeconds, 2 * visibilitySeconds) * 1000
 
 /**
  * orphans R75a: `off`, global or of the provider, beats everything; then the provider's own DELETE; then the global mode.
@@ -139,7 +141,8 @@ export const effectiveMode = (
  * All settings of one provider's sweeps.
  * @param allowZeroGrace `--allow-zero-grace`: without it a grace of 0 in `delete` mode is refused
  */
-export const sweepSettings = (environment: Environment, provider: string, allowZeroGrace: boolean): SettingsResult => {
+export const sweepSettings = (environment: Environment, defaults: ProviderDefaults, allowZeroGrace: boolean): SettingsResult => {
+  const { name: provider, sweepIntervalSeconds = 900 } = defaults
   const mode = effectiveMode(environment, provider)
   if (!mode.ok) return mode
   const read = (name: string, own: string | null, zero: 'allowed' | 'refused', fallback: number): Read<number> => {
@@ -149,7 +152,7 @@ export const sweepSettings = (environment: Environment, provider: string, allowZ
     if (special?.ok === false) return special
     return { ok: true, value: special?.value ?? global.value ?? { value: fallback, origin: 'default' } }
   }
-  const interval = read('INTERVAL_SECONDS', 'INTERVAL_SECONDS', 'refused', defaultIntervalMs(provider))
+  const interval = read('INTERVAL_SECONDS', 'INTERVAL_SECONDS', 'refused', sweepIntervalSeconds * 1000)
   if (!interval.ok) return interval
   const grace = read('GRACE_SECONDS', 'GRACE_SECONDS', 'allowed', defaultGraceMs)
   if (!grace.ok) return grace

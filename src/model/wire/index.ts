@@ -287,6 +287,16 @@ export type Access =
       /** Whom they run as; missing: root. */
       user?: string
     }
+  | {
+      kind: 'ssh'
+      host: string
+      port: number
+      user: string
+      /** The only host key to accept, in OpenSSH format. */
+      hostKey: string
+      /** The working directory of commands. */
+      folder: string
+    }
   /** No command can run in it, and why. */
   | { kind: 'none'; why: string }
 export interface DoctorCheck {

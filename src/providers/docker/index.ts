@@ -70,6 +70,8 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
     name: providerName,
     ownerKind,
     visibilitySeconds: 10,
+    marginSeconds: 5,
+    backstop: 'stops',
     createDeadlineSeconds: 60,
     // The container only exits by itself, which cannot disturb a removal.
     backstopSeconds: 1,

@@ -100,7 +100,7 @@ export const spawnInNamespace = (access: Access & { kind: 'namespace' }, command
 export const spawnInBox = (access: Access, command: string[], options: EnterOptions = {}): ChildProcess => {
   if (command.length === 0) throw new TypeError('no command')
   if (access.kind === 'none') throw new BoxUnreachableError(access.why)
-  if (access.kind === 'docker') throw new BoxUnreachableError('the box is a container')
+  if (access.kind === 'docker' || access.kind === 'ssh') throw new BoxUnreachableError('the box is not a local process')
   check(access)
   const enter = ['sh', join(access.folder, 'enter.sh'), ...command]
   if (access.kind === 'namespace') return spawnInNamespace(access, enter, options)

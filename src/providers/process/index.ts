@@ -67,6 +67,8 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
     name: providerName,
     ownerKind,
     visibilitySeconds: 0,
+    marginSeconds: 5,
+    backstop: 'stops',
     createDeadlineSeconds: 60,
     // The caller writes the box's folder before it starts anything.
     createEndsWithCaller: true,

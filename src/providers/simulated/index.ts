@@ -61,6 +61,8 @@ export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: 
     locations: defaultLocations,
     locationsOf: (given) => configOf(given).locations,
     callDeadlineSeconds,
+    marginSeconds: 5,
+    backstop: 'destroys',
     writesMac: true,
     writesLabels: true,
     get visibilitySeconds() {

@@ -47,7 +47,11 @@ describe('the effective mode of a provider (orphans R67, R73, R75a)', () => {
 })
 
 const settings = (environment: Environment, provider = 'aws', allowZeroGrace = false) => {
-  const result = sweepSettings(environment, provider, allowZeroGrace)
+  const result = sweepSettings(
+    environment,
+    { name: provider, ...(provider === 'aws' ? { sweepIntervalSeconds: 3600 } : {}) },
+    allowZeroGrace,
+  )
   if (!result.ok) return result.problem
   const { intervalMs, graceMs, reportEveryMs } = result.settings
   return [intervalMs.value, graceMs.value, reportEveryMs.value]
@@ -56,7 +60,6 @@ const settings = (environment: Environment, provider = 'aws', allowZeroGrace = f
 describe('interval, grace and reports (U1, case H3)', () => {
   it('defaults', () => {
     expect(settings({})).toEqual([3_600_000, 900_000, 86_400_000])
-    expect(settings({}, 'azure')).toEqual([3_600_000, 900_000, 86_400_000])
     expect(settings({}, 'process')).toEqual([900_000, 900_000, 86_400_000])
   })
 
@@ -105,14 +108,12 @@ describe('interval, grace and reports (U1, case H3)', () => {
 
 describe('the margin (R63, decisions)', () => {
   it.each([
-    ['process', 0, 5000],
-    ['simulated', 2, 5000],
-    ['simulated', 10, 20_000],
-    ['docker', 10, 20_000],
-    ['aws', 300, 600_000],
-    ['aws', 0, 600_000],
-    ['something-new', 0, 600_000],
-  ])('%s with a visibility of %d s: %d ms', (provider, visibility, expected) => {
-    expect(marginMs(provider, visibility)).toBe(expected)
+    [5, 0, 5000],
+    [5, 2, 5000],
+    [5, 10, 20_000],
+    [undefined, 300, 600_000],
+    [undefined, 400, 800_000],
+  ])('a margin of %s s with a visibility of %d s: %d ms', (marginSeconds, visibilitySeconds, expected) => {
+    expect(marginMs({ marginSeconds, visibilitySeconds })).toBe(expected)
   })
 })

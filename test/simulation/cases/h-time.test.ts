@@ -5,7 +5,7 @@ import { kinds } from '../../../src/providers/simulated/words.ts'
 import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases } from './support.ts'
 
-const settingsOf = (environment: Environment, allowZeroGrace = false) => sweepSettings(environment, 'simulated', allowZeroGrace)
+const settingsOf = (environment: Environment, allowZeroGrace = false) => sweepSettings(environment, { name: 'simulated' }, allowZeroGrace)
 const graceOf = (environment: Environment, allowZeroGrace = false): number | string => {
   const answer = settingsOf(environment, allowZeroGrace)
   return answer.ok ? answer.settings.graceMs.value : answer.problem

@@ -1,0 +1,81 @@
+/** Deleting or changing a box that exists. */
+import type { MovingLabels } from '../../model/direct/labels.ts'
+import type { DirectRequest } from './create.ts'
+import type { CallContext, Config, Rated, ResourceIdentity, SshAddress } from './resource.ts'
+
+/** Versions from the read just before a delete. Ignore them if the service has no conditional delete. */
+export interface Precondition {
+  version?: string
+  /** The versions of the resources that the delete cascades to. */
+  along?: readonly { nativeId: string; version: string }[]
+}
+
+export type RemoveOutcome = Rated &
+  (
+    | /** In progress. The engine reads the resource until it is absent, and polls `operation` if there is one. */
+      { kind: 'accepted'; requestId: string | null; operation?: string }
+    /** Deleted, or already absent. */
+    | { kind: 'gone'; requestId: string | null }
+    | { kind: 'blocked'; by: string }
+    /** Nothing was done. Counts as a failure unless `rate.throttled` is set. */
+    | { kind: 'retryLater'; why: string; afterSeconds: number | null }
+    /** The service allows no deletion for `afterSeconds`, as with a minimum allocation period. The engine waits and counts no failure. */
+    | { kind: 'notBefore'; why: string; afterSeconds: number }
+    | { kind: 'denied'; permission: string }
+    /** The precondition failed and nothing was done. The engine reads the resource again. */
+    | { kind: 'changed'; why: string }
+    | { kind: 'unknown'; error: string }
+  )
+
+export interface RelabelRequest extends Pick<DirectRequest, 'nowMs'> {
+  labels: MovingLabels
+}
+
+export type RelabelOutcome = Rated &
+  (
+    | /** Reads show the new labels, and the guard will not act on the old ones. */
+      { kind: 'moved' }
+    /** The box is gone, has stopped, or is being ended by its guard. This is not proof of absence. */
+    | { kind: 'ended'; why: string }
+    /** The resource is not the direct box that the identity names. Nothing was written. */
+    | { kind: 'replaced'; why: string }
+    /** The labels are either all old or all new. */
+    | { kind: 'unknown'; error: string }
+  )
+
+/** The result of `rearm` and `grant`, which throw if they fail for any reason but the rate limit. */
+export type UpdateOutcome = Rated | void
+
+export interface RefreshOutcome extends Rated {
+  /** Why the box cannot be entered; null if it can. */
+  warning: string | null
+  /** The current address, which replaces the stored one. */
+  address?: SshAddress
+}
+
+export interface WipeContext extends CallContext {
+  /** False once the box may have another holder. Check it immediately before each change. */
+  stands: () => boolean
+}
+
+export interface RearmContext extends WipeContext {
+  /**
+   * Grows with each holder of the box. A late call with a lower order must not undo a call with a higher one: use a conditional write,
+   * or store the order beside the deadline and let the box obey the highest.
+   */
+  order: number
+}
+
+/** After `failed` the box is deleted instead of reused. */
+export type WipeOutcome = { kind: 'wiped' } | { kind: 'failed'; why: string }
+
+/** Only a `complete` result with nothing `left` allows reuse. `looked` says what was checked. */
+export type LeftoverOutcome = { kind: 'complete'; left: string[]; looked: string } | { kind: 'incomplete'; why: string }
+
+/** Resets a fleet's box for its next holder. */
+export interface Wipe {
+  /** Ends every process and deletes every file that the create did not add. Compare the immutable id first. Must be idempotent. */
+  clear(resource: ResourceIdentity, config: Config, context: WipeContext): Promise<WipeOutcome>
+  /** Lists everything that the create did not add. Called after `clear`, as an independent check. */
+  leftovers(resource: ResourceIdentity, config: Config, context: CallContext): Promise<LeftoverOutcome>
+}

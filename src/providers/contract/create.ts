@@ -1,0 +1,69 @@
+/** Creating a box. */
+import type { InstallationId, LeaseId, Ref } from '../../model/ids.ts'
+import type { MachineSpec } from '../../model/machine.ts'
+import type { CallContext, Config, Rated, ResourceIdentity } from './resource.ts'
+
+export interface CreateRequest {
+  /** Write `ref`, `installation`, `attemptToken` and `mac` as tags on every resource, in the request that creates it. */
+  ref: Ref
+  installation: InstallationId
+  attemptNumber: number
+  /** The idempotency key: the same token must never create a second resource. */
+  attemptToken: string
+  /** The signed tag; null: write none. It is not a secret. */
+  mac: string | null
+  leaseId: LeaseId | null
+  /** The lease's slug or the instance's name. */
+  name: string
+  project: string
+  location: string
+  /** What the lease or fleet asked for, already checked against `machineChoices`. */
+  machine: MachineSpec
+  /** The `choice` of this attempt's placement; empty without `placements`. */
+  choice: Record<string, string>
+  labels: Record<string, string>
+  /** Variables to set inside the box. Keep them out of listings, process tables and logs. Always empty for an `ssh` provider. */
+  secretEnvironment: Record<string, string>
+  /** For an `ssh` provider. The keys are in OpenSSH format, and the same on every call of an attempt. */
+  ssh?: {
+    hostKey: { publicKey: string; privateKey: string }
+    /** The holder's public key. Null for a fleet's box, which gets one through `grant`. */
+    authorizedKey: string | null
+  }
+  /** The backstop: the box ends itself this long after its creation, even if no coordinator is left. */
+  maximumLifetimeSeconds: number
+  /** Makes it a direct box, whose guard replaces the backstop. Never set for a brokered box. */
+  direct?: DirectRequest
+  config: Config
+}
+
+export interface DirectRequest {
+  /** The guard script to run in the box. */
+  guard: string
+  /** The time on the clock that the labels were made with. The guard counts from it. */
+  nowMs: number
+}
+
+export interface CreateContext extends CallContext {
+  /**
+   * Await this for each companion (a key pair, an address) as soon as its id is known. The engine stores the id as proof of ownership,
+   * and deletes the companion if the attempt never completes. Do not delete it yourself.
+   */
+  record?: (member: ResourceIdentity) => Promise<void>
+}
+
+export type CreateOutcome = Rated &
+  (
+    | /** `resource` is the owner. Unless it is `ready`, the engine reads it until it is, and polls `operation` if there is one. */
+      { kind: 'created'; resource: ResourceIdentity; ready: boolean; operation?: string }
+    /**
+     * The response proves that this call created nothing but the companions it recorded. Set `tryElsewhere` if another placement may
+     * succeed, as after a capacity or regional quota error.
+     */
+    | { kind: 'rejected'; code: string; message: string; tryElsewhere?: true }
+    /** The owner may or may not exist. */
+    | { kind: 'uncertain'; message: string; resource: ResourceIdentity | null }
+  )
+
+/** The state of a long-running create or delete. */
+export type OperationOutcome = Rated & ({ kind: 'running' | 'done' } | { kind: 'failed'; why: string } | { kind: 'unknown'; error: string })

@@ -1,0 +1,67 @@
+/** Reading and listing. A failed or partial read is always reported as such, never as an empty result. */
+import type { Ref, ScopeId } from '../../model/ids.ts'
+import type { Contradiction, FoundResource, Rated, ResourceIdentity } from './resource.ts'
+
+export type ScopeOutcome = Rated & ({ kind: 'known'; scope: ScopeId; description: string } | { kind: 'unknown'; error: string })
+
+export type FindOutcome = Rated &
+  (
+    | { kind: 'complete'; found: FoundResource[]; contradictions: Contradiction[] }
+    /** Proves no absence. If only the tags of some resources could not be read, name those in `unreadable` and give the rest in `found`. */
+    | { kind: 'incomplete'; why: string; unreadable?: readonly string[]; found?: FoundResource[] }
+  )
+
+export type ReadOutcome = Rated &
+  (
+    | { kind: 'present'; found: FoundResource; contradictions: Contradiction[] }
+    /** An exact not-found for the immutable id; `proof` says how it is known. A missing account or location is `unknown` instead. */
+    | {
+        kind: 'absent'
+        proof: string
+        contradictions: Contradiction[]
+        /** The service still lists the resource as terminated. `reason` is set only if the service itself ended it, as with spot. */
+        terminated?: { reason: string | null }
+      }
+    /** The name now belongs to a different resource. */
+    | { kind: 'replaced'; why: string }
+    | { kind: 'unknown'; error: string }
+  )
+
+/** Identifies a group: the resources that one attempt created. */
+export interface InspectRequest {
+  ref: Ref
+  location: string
+  attemptToken: string
+  /** The members that the attempt recorded or a sweep saw. */
+  known: readonly ResourceIdentity[]
+}
+
+export type InspectOutcome = Rated &
+  (
+    | /** Every member that exists, with its labels and attachments. */
+      { kind: 'complete'; members: FoundResource[] }
+    | { kind: 'incomplete'; why: string }
+  )
+
+/** A resource in a listing. List everything with a ref tag, even a malformed one. */
+export interface ListedResource extends FoundResource {
+  name: string
+  /** In ms; null if the service does not report it. */
+  createdAt: number | null
+  labels: Record<string, string> | null
+  attachedTo: string[]
+  reportOnly: string | null
+}
+
+/** How completely one kind was listed in one location. Only `complete` is evidence of absence. */
+export interface Coverage extends Rated {
+  location: string
+  kind: string
+  state: { kind: 'complete' } | { kind: 'partial'; why: string } | { kind: 'denied'; permission: string }
+  pages: number
+}
+
+export type ListingItem =
+  | { type: 'page'; location: string; kind: string; resources: ListedResource[] }
+  | { type: 'coverage'; coverage: Coverage }
+  | { type: 'contradiction'; contradiction: Contradiction }

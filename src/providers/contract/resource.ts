@@ -1,0 +1,98 @@
+/** How a provider describes a resource, and what every call has in common. */
+import type { OperationClass, RateReport } from '../../model/budget.ts'
+import type { GuardState } from '../../model/direct/guard-files.ts'
+import type { ScopeId } from '../../model/ids.ts'
+
+/** A backend's configuration, as `parseConfig` returned it. */
+export type Config = Record<string, unknown>
+
+export interface CallContext {
+  /** Aborts at the call's deadline, or when the worker loses its lock. Pass it to every request. */
+  signal: AbortSignal
+  /**
+   * For providers that set `countsRequests`: await this before each request to the service. It counts the request against the rate
+   * budget of that location and delays it when the budget is used up.
+   */
+  charge?: (operation: OperationClass, location: string) => Promise<void>
+}
+
+/** Any outcome can report the rate limit. `throttled` means that the request did nothing: the engine retries it and counts no failure. */
+export interface Rated {
+  rate?: RateReport
+}
+
+/** Two resources are the same if scope, location, kind and `immutableId` are equal. */
+export interface ResourceIdentity {
+  /** The account. */
+  scope: ScopeId
+  location: string
+  kind: string
+  /** The id or name that users type. It may be reused, so it never identifies a resource by itself. */
+  nativeId: string
+  /** Set at creation and never reused by the service. */
+  immutableId: string
+  /** Other immutable attributes, kept as evidence. No secrets. */
+  facts: Record<string, string>
+}
+
+/** The values of the ownership tags, each null if missing or unreadable. */
+export interface OwnershipTags {
+  ref: string | null
+  installation: string | null
+  /** The attempt token. */
+  attempt: string | null
+  /** The signed tag, verbatim. The engine verifies it. */
+  mac: string | null
+}
+
+/** Where a machine accepts SSH connections. */
+export interface SshAddress {
+  host: string
+  port: number
+  user: string
+  /** The working directory of commands. */
+  folder: string
+}
+
+/** A resource as a read shows it. Omit an optional field only if the service cannot report it. */
+export interface FoundResource {
+  resource: ResourceIdentity
+  tags: OwnershipTags
+  /**
+   * The attempt token, read from an attribute that tag edits and clones cannot reproduce, such as a client token. Null if the kind has
+   * none: the resource is then deleted only if its id was recorded when it was created.
+   */
+  fixedAttemptToken: string | null
+  /** The service's own name for the state. */
+  providerState: string
+  /** A stopped machine `exists`. */
+  existence: 'exists' | 'going' | 'gone'
+  /** Of a machine: whether it can be used yet. Default: `ready` as soon as it exists. */
+  readiness?: 'starting' | 'ready' | 'failed'
+  /** Why the boot failed. */
+  readinessReason?: string
+  /** Of a machine of an `ssh` provider, which is not ready without one. */
+  address?: SshAddress
+  /** Every label or tag. Null means unreadable, which is different from none. */
+  labels?: Record<string, string> | null
+  /** Of a direct box, whose reads must also include `labels`, even after it has stopped. */
+  guard?: GuardState
+  /** Why a sweep must not delete it, such as an attachment outside its group. */
+  reportOnly?: string | null
+  name?: string
+  /** Native ids of what it is attached to, such as a disk's machine. */
+  attachedTo?: string[]
+  /** Native ids of what the service deletes together with it. */
+  takesAlong?: string[]
+  /** An etag or row version, passed back in `Precondition`. */
+  version?: string
+}
+
+/** Something that carries a ref tag but cannot have been created by an attempt. It is reported and never deleted. */
+export interface Contradiction {
+  nativeId: string
+  location: string
+  why: string
+  /** The ref that it carries. Refs that this installation never issued are not reported. */
+  ref?: string
+}

@@ -1,0 +1,35 @@
+/** Every provider of this program. Commands read this list without loading any provider. */
+import type { InstallationId } from '../model/ids.ts'
+import type { ProviderDefaults } from '../model/settings/provider.ts'
+import type { Provider } from './contract.ts'
+
+export interface ProviderOptions {
+  dataFolder: string
+  /** Where local boxes keep their files. */
+  boxesFolder: string
+  installation: InstallationId
+}
+
+export interface ProviderDescriptor extends ProviderDefaults {
+  /** Its boxes cost money, and take minutes to create and delete. */
+  cloud?: true
+  /** Imports the provider's module. A cloud provider imports its SDK later still, on its first request. */
+  load(options: ProviderOptions): Promise<Provider>
+}
+
+export const providerRegistry: readonly ProviderDescriptor[] = [
+  {
+    name: 'process',
+    load: async ({ boxesFolder, installation }) =>
+      (await import('./process/index.ts')).createProcessProvider({ dataFolder: boxesFolder, installation }),
+  },
+  { name: 'docker', load: async ({ installation }) => (await import('./docker/index.ts')).createDockerProvider({ installation }) },
+  { name: 'simulated', load: async ({ dataFolder }) => (await import('./simulated/index.ts')).createSimulatedProvider({ dataFolder }) },
+]
+
+export const providerNames: readonly string[] = providerRegistry.map(({ name }) => name)
+
+export const isCloud = (provider: string): boolean => providerRegistry.some(({ name, cloud }) => name === provider && cloud)
+
+export const loadProviders = (options: ProviderOptions): Promise<Provider[]> =>
+  Promise.all(providerRegistry.map((descriptor) => descriptor.load(options)))
