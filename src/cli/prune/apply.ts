@@ -10,6 +10,7 @@ import { printable } from '../support/text.ts'
 import { noProject } from '../../model/sweep/plans.ts'
 import type { PlanView } from '../../model/wire/index.ts'
 import { approvalReason, approve as approvePlan, approvedText } from '../approve.ts'
+import { faultsText } from './text.ts'
 
 const defaultWaitMs = 600_000
 const pollMs = 500
@@ -109,6 +110,10 @@ export const defineApply = (command: Command, cli: Cli): void => {
     }
     const { outcome, text } = application.ended as NonNullable<ApplicationView['ended']>
     if (outcome !== 'applied' && outcome !== 'unchanged') cli.exitCode = exitCodes.failure
-    cli.show(flags, application, () => `${name}: ${outcome}: ${printable(text)}${remedies[outcome] ?? ''}\n`)
+    cli.show(
+      flags,
+      application,
+      () => `${name}: ${outcome}: ${printable(text)}${remedies[outcome] ?? ''}\n${faultsText(application.faults)}`,
+    )
   })
 }

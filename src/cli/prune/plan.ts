@@ -1,12 +1,11 @@
 /** `leasehold prune plan`, `prune diff` and `prune history`: what would be done, what differs, and what was done. */
 import type { Command } from 'commander'
-import { faultLine } from '../../model/prune/fault.ts'
 import type { ApplicationPlanView, DiffView, HistoryView, PlanAnswerView } from '../../prune/wire.ts'
 import { act, type Cli } from '../support/cli.ts'
 import { exitCodes, usageError } from '../support/errors.ts'
 import { segment } from '../support/http.ts'
 import { examples, withConnection, withJson } from '../support/options.ts'
-import { printableLines, swarmText } from './text.ts'
+import { faultsText, printableLines, swarmText } from './text.ts'
 import { printable, relative } from '../support/text.ts'
 import { pruneSweepText } from './sweep-text.ts'
 
@@ -27,8 +26,7 @@ const planText = (plan: ApplicationPlanView): string => {
 const answerText = (answer: PlanAnswerView, nowMs: number): string => {
   if (answer.kind === 'prune') return pruneSweepText(answer.sweep, nowMs)
   if (answer.kind === 'plan') return planText(answer.plan)
-  const faults = answer.faults.map((one) => `  ${printable(faultLine(one))}\n`).join('')
-  return `${answer.application}: planning failed, so the changes are unknown: ${printable(answer.error)}\n${faults}`
+  return `${answer.application}: planning failed, so the changes are unknown: ${printable(answer.error)}\n${faultsText(answer.faults)}`
 }
 
 export const definePlan = (command: Command, cli: Cli): void => {

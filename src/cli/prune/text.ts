@@ -1,6 +1,6 @@
 /** Applications for people. */
 import { counted } from '../../lib/counted.ts'
-import { faultLine } from '../../model/prune/fault.ts'
+import { faultLine, type Fault } from '../../model/prune/fault.ts'
 import type { ApplicationView, AppSetView, LeftoversView, PruneStatusView, SwarmView } from '../../prune/wire.ts'
 import type { Cli } from '../support/cli.ts'
 import type { Column } from '../support/table.ts'
@@ -9,6 +9,8 @@ import { pruneSweepText } from './sweep-text.ts'
 
 /** Each line for itself: they are made of texts of others. */
 export const printableLines = (text: string): string => text.split('\n').map(printable).join('\n')
+
+export const faultsText = (faults: readonly Fault[]): string => faults.map((one) => `  ${printable(faultLine(one))}\n`).join('')
 
 export const swarmText = (name: string): string => (name === '' ? '(default)' : name)
 
@@ -124,7 +126,7 @@ export const describeStatus = (cli: Cli, status: PruneStatusView): string => {
     ['app set', appSetText(status.appSet, now)],
     ['updated', relative(status.updatedAt, now)],
   ])
-  const faults = status.appSet.faults.map((one) => `  ${printable(faultLine(one))}\n`).join('')
+  const faults = faultsText(status.appSet.faults)
   const empty = status.appSet.empty ? 'The app set is empty. Its former applications are not pruned without approval.\n' : ''
   const applications = status.applications.length === 0 ? '' : `\n${cli.table(applicationColumns(now), status.applications)}`
   const swarms = cli.table(
@@ -172,7 +174,7 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
     ['error', one.error],
     ['failures', one.failures === 0 ? null : String(one.failures)],
   ])
-  const faults = one.faults.map((fault) => `  ${printable(faultLine(fault))}\n`).join('')
+  const faults = faultsText(one.faults)
   const releases = cli.table(
     [
       { title: 'RELEASE', cell: (each) => each.release },
