@@ -5,7 +5,7 @@ const signs: Readonly<Record<PlanAction, string>> = {
   create: '+ create',
   update: '~ update',
   adopt: '> adopt',
-  delete: '- delete',
+  delete: '. undeclared',
   blocked: '! blocked',
   taken: '! taken',
   'rolled-back': '! rolled back',
@@ -15,8 +15,9 @@ const signs: Readonly<Record<PlanAction, string>> = {
   unchanged: '  unchanged',
 }
 const order = Object.keys(signs) as PlanAction[]
+const pruneHint = '; only prune with syncPolicy.pruneResources deletes it'
 
-/** Ends in a line feed. What does not change is only counted. */
+/** Ends in a line feed. Unchanged objects are only counted. `delete` is shown as undeclared, because a sync never deletes. */
 export const planText = (plan: ReleasePlan): string => {
   const count = (action: PlanAction): number => plan.entries.filter((one) => one.action === action).length
   const shown = plan.entries
@@ -25,11 +26,11 @@ export const planText = (plan: ReleasePlan): string => {
     .flatMap(entryLines)
   const missing = plan.missing.map((one) => `! missing   ${one.kind} ${one.name}: declared external but not found on the Swarm`)
   const unknown = plan.unknown.map((one) => `? unknown   every ${one.kind}: ${one.why}`)
-  const counts = order.filter((one) => count(one) > 0).map((one) => `${count(one)} ${one}`)
+  const counts = order.filter((one) => count(one) > 0).map((one) => `${count(one)} ${one === 'delete' ? 'undeclared' : one}`)
   return `${[`release ${plan.release}: ${counts.length === 0 ? 'nothing declared' : counts.join(', ')}`, ...shown, ...missing, ...unknown].join('\n')}\n`
 }
 
 const entryLines = (one: PlanEntry): string[] => [
-  `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.why === null ? '' : `: ${one.why}`}`,
+  `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.why === null ? '' : `: ${one.why}`}${one.action === 'delete' ? pruneHint : ''}`,
   ...one.changes.map(({ field, from, to }) => `              ${field}: ${from ?? '(absent)'} -> ${to ?? '(absent)'}`),
 ]
