@@ -1,6 +1,7 @@
 /** Applications for people. */
 import { counted } from '../../lib/counted.ts'
 import { faultLine, type Fault } from '../../model/prune/fault.ts'
+import { namespaceLabel } from '../../model/prune/swarm/stamp.ts'
 import type { ApplicationView, AppSetView, LeftoversView, PruneStatusView, SwarmView } from '../../prune/wire.ts'
 import type { Cli } from '../support/cli.ts'
 import type { Column } from '../support/table.ts'
@@ -84,7 +85,11 @@ const leftLines = (one: LeftoversView, own: string): string[] => {
     ...(one.unknown === null ? [] : [`unknown: ${one.unknown}`]),
     ...one.left.map(({ release, application, reason }) => `${release} of ${application}: ${reason}`),
     ...one.unclaimed.map((each) => `${each.release}, which ${each.application} declares: ${unclaimedText(each, own)}`),
-    ...one.unmanaged.map(({ release, controller }) => `${release}: owned by ${whoseText(controller, own)}`),
+    ...one.unmanaged.map(({ release, controller }) =>
+      controller === null
+        ? `${release}: objects labelled ${namespaceLabel}=${release} have no known owner, so prune keeps them`
+        : `${release}: owned by ${whoseText(controller, own)}`,
+    ),
     ...one.poison.map(({ name, why }) => `record ${name}: ${why}`),
   ].map((line) => `  ${where}: ${line}\n`)
 }

@@ -83,7 +83,7 @@ interface Found extends Pick<Unit, 'rule' | 'application' | 'mode' | 'volumes' |
   objects: ReturnType<typeof allIn>
 }
 
-/** Each object needs its own proof, also where the whole release goes (prune R40). */
+/** Each object needs its own proof of ownership, even when the whole release is deleted. */
 const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, found: Found): Unit => {
   const { records, rule, application, mode, volumes } = found
   const { clusterId, release, uid, wave, createdAt } = ownedOf(sweep, records)
@@ -111,7 +111,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
     `${ruleTexts[rule]}${declaration?.commit ? ` (commit ${declaration.commit})` : ''}`,
     `its signed records (uid ${uid}, revision ${records.highest}, commit ${newest?.body.commit ?? 'unknown'}) name application ${application} as the owner`,
     ...objects.map((one) => `the records claim ${objectText(one)} (${one.id})`),
-    ...volumeNames.map((name) => `the records claim volume ${name}, which is deleted with the release`),
+    ...volumeNames.map((name) => `the records claim volume ${name}, which is deleted only where it has the release's label`),
     ...gate.ground.overridden.map((one) => `the prune block from ${one.application} was overridden (${one.id})`),
   ]
   const shape = ours.map(({ id, kind, spec }) => JSON.stringify([id, kind === 'service' ? spec : null])).toSorted()

@@ -11,7 +11,7 @@ import type { StatusView } from '../loop/service.ts'
 import { removalItem, sparedItem } from './views.ts'
 import type { PruneItemView } from './view-types.ts'
 
-/** Releases that no sweep has anything to say about. */
+/** Releases that sweeps do not report: declared and unmanaged ones. */
 const bystanders = ({ applications, leftovers }: StatusView): PruneItemView[] => [
   ...applications.flatMap(({ name, clusterId, declared }) =>
     clusterId === null
@@ -20,13 +20,18 @@ const bystanders = ({ applications, leftovers }: StatusView): PruneItemView[] =>
   ),
   ...leftovers.flatMap(({ clusterId, unmanaged }) =>
     unmanaged.map(({ release }) =>
-      sparedItem({ clusterId, release, application: null, why: 'no signed record shows that this controller owns it' }),
+      sparedItem({
+        clusterId,
+        release,
+        application: null,
+        why: 'objects with this stack name exist, but no signed record shows that this controller owns them',
+      }),
     ),
   ),
 ]
 
 /**
- * Where something stands, then the removals of it that have ended, newest first.
+ * The current state, then removals, newest first. The leftovers of a pruned release follow its removal.
  * @param key an application, a release, `swarm/CLUSTER/RELEASE`, an object by name or id, a finding or a removal
  * @throws LeaseholdError not_found
  */
@@ -40,9 +45,11 @@ export const explainPrune = async (store: Store, status: StatusView, key: string
     return [...new Map(found.map((one) => [one.id, removalItem(one)])).values()]
   })
   const swept = status.sweeps.flatMap((one) => one.items).filter((one) => one.removal === null)
-  const all = [...swept, ...bystanders(status).filter((one) => !swept.some(({ target }) => target === one.target)), ...removals]
+  const others = bystanders(status).filter((one) => !swept.some(({ target }) => target === one.target))
+  const leftovers = others.filter((one) => one.application === null && removals.some(({ target }) => target === one.target))
+  const all = [...swept, ...others.filter((one) => !leftovers.includes(one)), ...removals, ...leftovers]
   const exact = all.filter(isNamed)
-  // An object that is not to go is told by the release whose name it carries.
+  // An object that is not being pruned is explained by the release in its name.
   const items = exact.length > 0 ? exact : all.filter((one) => key.startsWith(`${one.release}_`))
   if (items.length > 0) return items
   const blind = status.sweeps.find(({ gate }) => gate === 'held' || gate === 'unknown')
