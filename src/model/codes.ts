@@ -70,7 +70,10 @@ export const eventCodes = {
     'warning',
     (p) => `Removal failed (${p.failures} in a row), next retry at ${p.retryAt}: ${p.error}`,
   ),
-  'removal.scaled': entry<{ until: string }>('warning', (p) => `Scaled to zero; nothing is deleted before ${p.until}`),
+  'removal.scaled': entry<{ until: string }>(
+    'warning',
+    (p) => `Services, if any, were scaled to zero; nothing is deleted before ${p.until}`,
+  ),
   'removal.disk-waits': entry<{ cloudId: string; until: string; command: string }>(
     'warning',
     (p) => `The machine vanished for an unknown cause, so disk ${p.cloudId} is kept until ${p.until}. To keep it longer: ${p.command}`,

@@ -71,7 +71,7 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
   return {
     state: removal.state,
     until,
-    why: `it is scaled to zero and will be deleted after ${iso(until)}; to restore it before then, declare it again or add a hold`,
+    why: `it ${body.members.some((one) => one.kind === 'service') ? 'is scaled to zero and ' : ''}will be deleted after ${iso(until)}; to keep it, declare it again or add a hold`,
   }
 }
 

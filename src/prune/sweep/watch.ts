@@ -92,7 +92,9 @@ const open = async (tx: Tx, sweep: Sweep, { one, plan, by }: Admitted['begin'][n
       servicesGoneAt: null,
       stopGraceMs: 0,
       failures: 0,
-      why: 'its services are about to be scaled to zero',
+      why: objects.some((object) => object.kind === 'service')
+        ? 'its services are about to be scaled to zero'
+        : 'its last grace period is about to start',
       until: null,
     },
   }
