@@ -23,6 +23,12 @@ const axisStyle = (value: string): Style | null => {
 const degradedReasons = (one: ApplicationView): string[] =>
   one.releases.flatMap((each) => (each.health === 'degraded' && each.healthReason) || [])
 
+/** Names the degraded releases that a worse overall health, such as `missing`, would hide. */
+const healthText = ({ health, releases }: ApplicationView): string => {
+  const degraded = releases.filter((one) => one.health === 'degraded').map((one) => one.release)
+  return health === 'degraded' || degraded.length === 0 ? health : `${health} (${degraded.join(', ')} degraded)`
+}
+
 /** The most important note on an application. Warnings come last. */
 const firstWord = (one: ApplicationView): string | null => {
   if (one.error !== null) return one.failures > 1 ? `${one.error} (${one.failures} times)` : one.error
@@ -41,7 +47,7 @@ export const applicationColumns = (nowMs: number): Column<ApplicationView>[] => 
   { title: 'NAME', cell: (one) => one.name },
   { title: 'SWARM', cell: (one) => one.swarm },
   { title: 'SYNC', cell: (one) => one.sync, style: (one) => axisStyle(one.sync) },
-  { title: 'HEALTH', cell: (one) => one.health, style: (one) => axisStyle(one.health) },
+  { title: 'HEALTH', cell: healthText, style: (one) => axisStyle(one.health) },
   { title: 'DRIFT', cell: (one) => one.drift, style: (one) => axisStyle(one.drift) },
   { title: 'RELEASES', cell: (one) => one.releases.length, align: 'right' },
   { title: 'COMMIT', cell: (one) => one.commit?.slice(0, 12) },
@@ -164,7 +170,7 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
     ['name', one.name],
     ['state', one.state],
     ['sync', one.waitsForPerson ? `${one.sync}; waiting for "leasehold prune apply ${one.name}"` : one.sync],
-    ['health', one.health],
+    ['health', healthText(one)],
     ['drift', one.drift],
     ['swarm', `${swarmText(one.swarm)}${one.clusterId === null ? '' : ` (${one.clusterId})`}`],
     ['source', `${source.repoURL} ${source.revision} ${source.releaseFile}`],
