@@ -1,4 +1,5 @@
 /** A plan for people: what changes first, one line an object, one line a field. */
+import { encryptedLabel } from '../swarm/encrypted.ts'
 import type { PlanAction, PlanEntry, ReleasePlan } from './plan.ts'
 
 const signs: Readonly<Record<PlanAction, string>> = {
@@ -32,5 +33,7 @@ export const planText = (plan: ReleasePlan): string => {
 
 const entryLines = (one: PlanEntry): string[] => [
   `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.why === null ? '' : `: ${one.why}`}${one.action === 'delete' ? pruneHint : ''}`,
-  ...one.changes.map(({ field, from, to }) => `              ${field}: ${from ?? '(absent)'} -> ${to ?? '(absent)'}`),
+  ...one.changes
+    .filter(({ field }) => field !== `Labels.${encryptedLabel}`)
+    .map(({ field, from, to }) => `              ${field}: ${from ?? '(absent)'} -> ${to ?? '(absent)'}`),
 ]

@@ -6,7 +6,7 @@ import { labelOf } from '../diff/observed.ts'
 import type { JsonMap } from '../document.ts'
 import type { ReleaseObjects, ServiceSpec } from './types.ts'
 
-const encryptedLabel = 'leasehold.encrypted'
+export const encryptedLabel = 'leasehold.encrypted'
 const placeholder = /<encrypted:\w+:\d+>/g
 
 /** Plain text by placeholder. */
