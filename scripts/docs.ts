@@ -58,7 +58,10 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     text: 'The [app set](../guide/applications.md) file; must be readable at startup. Set at most one of `appsetFile`, `appsetDir` and `appsetRepo`.',
   },
   appsetDir: { flag: '--appset-dir', text: 'A folder to which another process publishes the app set.' },
-  appsetRepo: { flag: '--appset-repo', text: "The app set's repository: an HTTPS URL without credentials, or an absolute path." },
+  appsetRepo: {
+    flag: '--appset-repo',
+    text: "The app set's repository: an HTTPS URL without credentials, an SSH remote or an absolute path.",
+  },
   appsetRevision: { flag: '--appset-revision', text: 'A branch, tag or full commit id. Required with `appsetRepo`.' },
   appsetPath: { flag: '--appset-path', text: "The app set's path within `appsetDir` or `appsetRepo`. Default: `applications.yaml`." },
   appsetIntervalSeconds: {

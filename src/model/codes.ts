@@ -2,6 +2,7 @@
  * Every event and finding that Leasehold writes: one registry of stable codes. Texts are one line, in the past tense, without the names of actor and
  * target, which stand in fields of their own (orphans R85).
  */
+import { counted } from '../lib/counted.ts'
 export type Level = 'info' | 'warning' | 'error'
 
 interface Entry<Payload> {
@@ -79,7 +80,7 @@ export const eventCodes = {
     (p) => `The machine vanished for an unknown cause, so disk ${p.cloudId} is kept until ${p.until}. To keep it longer: ${p.command}`,
   ),
   'removal.held': entry<{ by: string }>('warning', (p) => `Removal blocked by ${p.by}`),
-  'removal.gone': entry<{ cloudId: string; proof: string }>('info', (p) => `Verified that ${p.cloudId} is gone: ${p.proof}`),
+  'removal.gone': entry<{ cloudId: string; proof: string }>('info', (p) => `Verified the deletion of ${p.cloudId}: ${p.proof}`),
   'removal.member-gone': entry<{ cloudId: string; proof: string; left: number }>(
     'info',
     (p) => `Verified that ${p.cloudId} is gone, ${p.left} left in its group: ${p.proof}`,
@@ -209,7 +210,7 @@ export const eventCodes = {
   'backend.deleted': entry<Record<never, never>>('info', () => 'Backend deleted and draining'),
   'applications.loaded': entry<{ applications: number; source: string; commit: string | null }>(
     'info',
-    (p) => `App set loaded from ${p.source}${p.commit ? ` at ${p.commit}` : ''}: ${p.applications} applications`,
+    (p) => `App set loaded from ${p.source}${p.commit ? ` at ${p.commit}` : ''}: ${counted(p.applications, 'application')}`,
   ),
   'applications.unreadable': entry<{ source: string; why: string; stale: boolean }>(
     'warning',

@@ -5,8 +5,11 @@ import { printable, relative } from '../support/text.ts'
 
 const lines = (all: readonly string[]): string => all.map((line) => `${printable(line)}\n`).join('')
 
+/** Replaces the name of a stage. Empty where the reason already says it. */
+const stagePrefixes: Readonly<Partial<Record<PruneItemView['stage'], string>>> = { spared: 'not pruned: ', reported: '', scaled: '' }
+
 const itemLines = ({ release, application, rule, stage, why, objects, volumes, notes }: PruneItemView): string[] => [
-  `${release}${application === null ? '' : ` of ${application}`}${rule === null ? '' : ` (${rule})`}: ${stage}: ${why}`,
+  `release ${release}${application === null ? '' : ` of application ${application}`}${rule === null ? '' : ` (${rule})`}: ${stagePrefixes[stage] ?? `${stage}: `}${why}`,
   ...objects.map((one) => `  - ${objectText(one)}${one.gone ? ' (gone)' : ''}`),
   ...volumes.map((name) => `  - volume ${name}, with its data`),
   ...notes.map((one) => `  . ${one}`),
@@ -17,19 +20,19 @@ export const explainedText = (item: PruneItemView): string =>
     ...itemLines(item),
     ...item.proof.map((one) => `  because ${one}`),
     ...(['quarantine', 'waiting', 'begun', 'scaled'].includes(item.stage)
-      ? [`leasehold hold add ${item.target} --reason TEXT   protects it from deletion`]
+      ? [`leasehold hold add ${item.target} --reason TEXT  # protects it from deletion`]
       : []),
-    ...(item.removal === null ? [] : [`leasehold receipt ${item.removal}   shows the audit trail`]),
+    ...(item.removal === null ? [] : [`leasehold receipt ${item.removal}  # shows the audit trail`]),
   ])
 
 export const pruneSweepText = (sweep: PruneSweepView, nowMs: number): string => {
   const { swarm, clusterId, mode, sweptAt, why, items, plan, pruned, residual } = sweep
   const idle = sweep.gate === 'open' && items.length === 0
   return lines([
-    `Prune on ${swarm === '' ? clusterId : `${swarm} (${clusterId})`}, --prune ${mode === 'delete' ? 'on' : 'off'}, swept ${relative(sweptAt, nowMs)}: ${idle && why === 'open' ? 'nothing to delete' : why}`,
+    `Prune on ${swarm === '' ? clusterId : `${swarm} (${clusterId})`}, last swept ${relative(sweptAt, nowMs)} with --prune ${mode === 'delete' ? 'on' : 'off'}: ${idle && why === 'open' ? 'nothing to delete' : why.replace(/^open\b/, 'not blocked')}`,
     ...items.flatMap(itemLines).map((line) => `  ${line}`),
     ...(pruned.length === 0 ? [] : [`  pruned: ${pruned.join(', ')}`]),
     ...(residual.length === 0 ? [] : [`  pruned (residual): ${residual.join(', ')}`]),
-    ...(plan === null ? [] : [`A plan needs approval: ${plan.why}`, `${plan.command}   approves exactly this plan`]),
+    ...(plan === null ? [] : [`A plan needs approval: ${plan.why}`, `${plan.command}  # approves exactly this plan`]),
   ])
 }

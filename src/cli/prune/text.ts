@@ -1,5 +1,6 @@
 /** Applications for people. */
 import { counted } from '../../lib/counted.ts'
+import { formatDuration } from '../../lib/duration.ts'
 import { faultLine, type Fault } from '../../model/prune/fault.ts'
 import { namespaceLabel } from '../../model/prune/swarm/stamp.ts'
 import type { ApplicationView, AppSetView, LeftoversView, PruneStatusView, SwarmView } from '../../prune/wire.ts'
@@ -96,7 +97,7 @@ const leftLines = (one: LeftoversView, own: string): string[] => {
         ? `${release}: objects labelled ${namespaceLabel}=${release} have no known owner, so prune keeps them`
         : `${release}: owned by ${whoseText(controller, own)}`,
     ),
-    ...one.poison.map(({ name, why }) => `record ${name}: ${why}`),
+    ...one.poison.map(({ why }) => why),
   ].map((line) => `  ${where}: ${line}\n`)
 }
 
@@ -175,7 +176,7 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
     ['swarm', `${swarmText(one.swarm)}${one.clusterId === null ? '' : ` (${one.clusterId})`}`],
     ['source', `${source.repoURL} ${source.revision} ${source.releaseFile}`],
     ['commit', one.commit],
-    ['policy', `${policy.automated ? 'automatic' : 'manual'}, every ${policy.intervalSeconds} s`],
+    ['policy', `${policy.automated ? 'automatic' : 'manual'}, checked every ${formatDuration(policy.intervalSeconds * 1000)}`],
     ['planned', one.plannedAt === null ? 'never' : relative(one.plannedAt, now)],
     ['synced', one.syncedAt === null ? 'never' : relative(one.syncedAt, now)],
     ['next', one.dueAt === null ? null : relative(one.dueAt, now)],
@@ -207,7 +208,7 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
   const notes = one.releases
     .flatMap((each) => [
       ...(each.healthReason ? [`${each.release}: ${each.health}: ${each.healthReason}`] : []),
-      ...each.notes.map(({ code, text }) => `${each.release}: ${code}: ${text}`),
+      ...each.notes.map(({ code, text }) => `${each.release}: ${code === 'doubt' ? 'warning' : code}: ${text}`),
       ...each.orphaned.map(
         ({ kind, name }) => `${each.release}: ${kind} ${name} is no longer declared; see "leasehold prune explain ${name}"`,
       ),

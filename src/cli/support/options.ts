@@ -64,7 +64,7 @@ export const withAppSet = (command: Command): Command =>
     .optionsGroup('Applications:')
     .addOption(new Option('--appset-file <file>', 'read the app set from this file'))
     .addOption(new Option('--appset-dir <folder>', 'read the app set from this folder'))
-    .addOption(new Option('--appset-repo <url>', 'read the app set from this git repository (https://… or an absolute path)'))
+    .addOption(new Option('--appset-repo <url>', 'read the app set from this git repository (HTTPS URL, SSH remote or absolute path)'))
     .addOption(new Option('--appset-revision <revision>', 'branch, tag or full commit ID of the repository'))
     .addOption(new Option('--appset-path <path>', 'path of the app set in the folder or repository (default applications.yaml)'))
     .addOption(new Option('--appset-interval <duration>', 'poll interval (default 3m for a repository, otherwise 10s)'))

@@ -63,15 +63,16 @@ export const createSweeper = (parts: SweepParts): Sweeper => {
     })
   }
 
-  /** A line in every sweep, an event when something new holds it (prune R21). */
+  /** Logs a blocked sweep every time, and emits an event when the cause is new. */
   const tellHeld = async (before: PruneSweepView | null, { gate, why, clusterId, heldBy }: PruneSweepView): Promise<void> => {
     const wanted = parts.pruning.prune || parts.declarations().applications.some(({ policy }) => policy.prune || policy.pruneResources)
     if (!wanted || (gate !== 'held' && gate !== 'unknown')) return
-    log.info({ swarm: clusterId }, `prune is blocked: ${why}`)
+    const cause = why.replace(/^blocked: /, '')
+    log.info({ swarm: clusterId }, `prune is blocked: ${cause}`)
     const told = new Set(before?.heldBy.map((one) => one.why))
     if (gate === 'held' ? heldBy.every((one) => told.has(one.why)) : before?.why === why) return
     const about = { project: null, targets: [{ type: 'controller', id: controllerId, name: controllerId }] }
-    await fenced(parts, (tx) => appendEvents(tx, [event(tx, 'applications.prune-held', { swarm: clusterId, why }, about)]))
+    await fenced(parts, (tx) => appendEvents(tx, [event(tx, 'applications.prune-held', { swarm: clusterId, why: cause }, about)]))
   }
 
   const run = async (place: SwarmPlace, swept: Swept, now: number): Promise<void> => {
