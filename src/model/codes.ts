@@ -3,6 +3,7 @@
  * target, which stand in fields of their own (orphans R85).
  */
 import { counted } from '../lib/counted.ts'
+
 export type Level = 'info' | 'warning' | 'error'
 
 interface Entry<Payload> {
@@ -80,7 +81,7 @@ export const eventCodes = {
     (p) => `The machine vanished for an unknown cause, so disk ${p.cloudId} is kept until ${p.until}. To keep it longer: ${p.command}`,
   ),
   'removal.held': entry<{ by: string }>('warning', (p) => `Removal blocked by ${p.by}`),
-  'removal.gone': entry<{ cloudId: string; proof: string }>('info', (p) => `Verified the deletion of ${p.cloudId}: ${p.proof}`),
+  'removal.gone': entry<{ cloudId: string; proof: string }>('info', (p) => `Verified deletion of ${p.cloudId}: ${p.proof}`),
   'removal.member-gone': entry<{ cloudId: string; proof: string; left: number }>(
     'info',
     (p) => `Verified that ${p.cloudId} is gone, ${p.left} left in its group: ${p.proof}`,

@@ -64,14 +64,15 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
   if (course.kind !== 'go') throw new Paused(course.why)
   if (records.doubts.length > 0) throw new Paused(records.doubts.map((one) => one.why).join('; '))
   const work = { ...journal, records }
-  // Asked for as long as a service is left: somebody may have scaled it up since an earlier sweep failed to delete it.
+  // Scale down while any service remains: it may have been scaled up since an earlier deletion failed.
   const scales = isReversible(removal.state) || body.members.some((one) => one.kind === 'service' && !one.gone)
   const until = scales ? await scaleDown(work) : null
   if (until === null) return remove(work, course.volumes)
+  const scaled = body.members.some((one) => one.kind === 'service') ? 'is scaled to zero and ' : ''
   return {
     state: removal.state,
     until,
-    why: `it ${body.members.some((one) => one.kind === 'service') ? 'is scaled to zero and ' : ''}will be deleted after ${iso(until)}; to keep it, declare it again or add a hold`,
+    why: `it ${scaled}will be deleted after ${iso(until)}; to keep it, declare it again or add a hold`,
   }
 }
 
