@@ -1,5 +1,6 @@
 /** The commands of applications, over HTTP: on a real API, with real applications and a Swarm that is played. */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { applicationColumns } from '../../src/cli/prune/text.ts'
 import type { ApplicationView, PlanAnswerView } from '../../src/prune/wire.ts'
 import { recordLabels } from '../../src/model/prune/record-names.ts'
 import type { Store } from '../../src/store/store.ts'
@@ -179,6 +180,9 @@ describe('the commands of applications', () => {
     expect((await prune('status', 'edge')).out).toContain(`web: degraded: ${reason}`)
     expect((await prune('status', '--check')).err).toContain(reason)
     expect((await json<ApplicationView>('status', 'edge')).releases).toMatchObject([{ healthReason: reason }])
+    const edge = await json<ApplicationView>('status', 'edge')
+    const health = applicationColumns(0).find(({ title }) => title === 'HEALTH')
+    expect([health?.cell(edge), health?.cell({ ...edge, health: 'missing' })]).toEqual(['degraded', 'missing (web degraded)'])
     fake.tasks.clear()
   })
 
@@ -192,6 +196,11 @@ describe('the commands of applications', () => {
     await controller.later(180_000)
     expect((await prune('status')).out).toMatch(/blocked by:\n  edge on \w{25}: .*different commit/)
     expect(await json<object>('status')).toMatchObject({ pruneHeldBy: [{ application: 'edge', reason: 'new-commit' }] })
+
+    const applied = prune('apply', 'edge')
+    await expect.poll(() => controller.shown('edge').then(({ request, ended }) => request ?? ended?.outcome === 'failed')).toBeTruthy()
+    await controller.round()
+    expect(await applied).toMatchObject({ status: 1, out: expect.stringMatching(/^edge: failed: .*\n  web\.yml:1:\d+: /) as string })
   })
 })
 
@@ -215,7 +224,7 @@ describe('prune apply, beside a coordinator that plays', () => {
       const next = left.length > 1 ? left.shift() : left[0]
       return next === 'drop' || next === undefined
         ? 'drop'
-        : { status: 200, body: { application: { name: 'edge', request: null, ended: null, ...next } } }
+        : { status: 200, body: { application: { name: 'edge', request: null, ended: null, faults: [], ...next } } }
     }
   }
   const ended = (outcome: string, id = 'rq_1') => ({ ended: { ...request, id, endedAt: request.at, outcome, text: 'so it is' } })

@@ -169,6 +169,20 @@ describe('the plan of a release', () => {
     )
   })
 
+  it('shows an undeclared object as left for prune', async () => {
+    const plan = planRelease({ ...(await wants()), services: [] }, made(await wants()), 'u1')
+    expect(actions(plan)).toContain('delete service app_web')
+    expect(planText(plan)).toMatch(/1 undeclared[^]*undeclared service app_web: no longer declared; only prune .*pruneResources/)
+  })
+
+  it('hides the label of encrypted variables, which still counts as a change', async () => {
+    const objects = await wants()
+    const services = objects.services.map((one) => ({ ...one, Labels: { ...one.Labels, 'leasehold.encrypted': 'LEVEL' } }))
+    const plan = planRelease({ ...objects, services }, made(objects), 'u1')
+    expect(planText(plan)).toContain('~ update    service app_web')
+    expect(planText(plan)).not.toContain('leasehold.encrypted')
+  })
+
   it.each(['API_KEY', 'TOKEN', 'db_passwd', 'SENTRY_DSN', 'AWS_SECRET_ACCESS_KEY'])('masks the variable %s', (name) => {
     expect(changesBetween({ Env: { [name]: '=a' } }, { Env: { [name]: '=b' } })).toEqual([{ field: `Env.${name}`, from: '***', to: '***' }])
   })

@@ -121,6 +121,8 @@ describe('a removal', slow, () => {
     w.fake.take('service', 'shop_debug')
     await w.restart()
     expect([w.names(), (await w.sweep()).pruned]).toEqual([['shop_key'], ['shop']])
+    await w.pass()
+    expect((await w.prune().service.explain('shop')).map((one) => one.stage)).toEqual(['gone', 'spared'])
   })
 
   it('keeps a network that another application declares as external, even before that is deployed; and reports such networks (prune R36)', async () => {
