@@ -285,7 +285,7 @@ export const findingCodes = {
   undeclared: 'Signed records show that this installation manages a release or object that git no longer declares.',
   'prune-unfinished': 'A removal on a Swarm failed or left resources behind. Every sweep retries it.',
   'swarm-stranded': 'A configured Swarm name now points to a different cluster, and releases remain on the previous one.',
-  'bad-signature': 'A release record on a Swarm has an invalid signature. It is ignored, and its release is not pruned.',
+  'bad-signature': 'A release record on a Swarm cannot be verified by its signature. It is ignored, and its release is not pruned.',
   'malformed-ref': 'A resource has a ref tag with an invalid value.',
   stuck: 'An instance has been pending far longer than an attempt may take, or it is unknown whether its attempt created a resource.',
   protected: 'A resource would be an orphan but is protected from deletion.',

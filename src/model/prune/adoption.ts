@@ -11,6 +11,12 @@ export const isAdoptable = (spec: JsonMap, name: string, release: string): boole
   labelsIn(spec)[namespaceLabel] === release &&
   !Object.keys(labelsIn(spec)).some((key) => key.startsWith('leasehold.'))
 
+/** A secret that was adopted before, and that prune kept when it deleted that release and its records. */
+export const isLeftoverSecret = (spec: JsonMap, name: string, release: string, hasRecords: (uid: string) => boolean): boolean => {
+  const { [namespaceLabel]: stack, [uidLabel]: uid, [createdLabel]: created } = labelsIn(spec)
+  return nameIn(spec) === name && stack === release && created === undefined && typeof uid === 'string' && !hasRecords(uid)
+}
+
 /**
  * The labels that an existing object should have. A network's labels are immutable, so an adopted one never gets ownership labels.
  * An adopted secret is never marked as created, which keeps prune away from it: git may not have its content.
@@ -23,7 +29,7 @@ export const labelsFor = (kind: SwarmKind, wanted: Labels, seen: JsonMap): Label
 }
 
 export const adoptionNotes = {
-  secret: 'its content was not compared with git, and it will not be pruned',
+  secret: 'its content was not compared with git and stays as it is; it will not be pruned',
   volume: 'where it already exists, it keeps its data and will not be pruned; the tasks that mount it restart',
 }
 

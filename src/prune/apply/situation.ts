@@ -113,6 +113,7 @@ const situationWith = (objects: ReleaseObjects, observation: Observation, input:
   const facts: OnRecord = {
     volumes: input.records === null ? null : volumesOn(records),
     objectId: (kind, name) => ids.get(`${kind} ${name}`) ?? null,
+    hasRecords: (other) => input.records === null || [...input.records.releases, ...input.records.poison].some((one) => one.uid === other),
     secretDigest: (name) => recorded?.secrets.get(name),
     wasPushed: (service, seen) =>
       sameService(recorded?.services.get(service) as JsonMap, wanted?.services.get(service) as JsonMap, sameKey) &&

@@ -129,7 +129,9 @@ const finish = async (context: PassContext, entry: Entry, request: string | null
   const failures = end.failed ? shown.failures + 1 : 0
   const now = await context.loop.store.now()
   const inMs = nextPassMs(application.syncPolicy.intervalMs, failures)
-  entry.dueAt = end.again === true ? now : now + (end.held === true ? Math.min(heldMs, inMs) : inMs)
+  // A rollout is checked again soon, so that its health does not stay at `progressing` for a whole interval.
+  const soon = end.held === true || (end.outcome === 'applied' && shown.health === 'progressing')
+  entry.dueAt = end.again === true ? now : now + (soon ? Math.min(heldMs, inMs) : inMs)
   entry.state = entry.state === 'draining' ? 'draining' : 'active'
   entry.prunesFirstAt = end.prunesFirstAt ?? null
   entry.heldRequest = end.held === true ? request : null

@@ -1,14 +1,11 @@
-/** Keeps one finding for each record on a Swarm whose signature does not verify. */
+/** Keeps one finding for each record on a Swarm that does not verify: unsigned, altered, copied or malformed. */
 import { event, reportFinding, resolveAbout } from '../../engine/record.ts'
 import { swarmScope } from '../../model/prune/sweep/unit.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { Session } from '../../store/store.ts'
-import type { PoisonCode } from '../records/poison.ts'
 import type { SwarmRecords } from '../records/read.ts'
 import type { LoopContext } from './context.ts'
 import type { Holder } from './holder.ts'
-
-const signatureCodes: readonly PoisonCode[] = ['unsigned', 'unknown-key', 'wrong-signature', 'wrong-controller']
 
 const reported = async (session: Session, clusterId: string): Promise<string[]> => {
   const query = session.db.selectFrom('findings').select('target_id').where('state', '=', 'open').where('code', '=', 'bad-signature')
@@ -17,7 +14,8 @@ const reported = async (session: Session, clusterId: string): Promise<string[]> 
 
 /** @param records from a complete listing, so a record that is not among them is gone */
 export const reportSignatures = async ({ store }: LoopContext, holder: Holder, { clusterId, poison }: SwarmRecords): Promise<void> => {
-  const bad = poison.filter(({ code }) => signatureCodes.includes(code))
+  // A newer version of Leasehold may share the Swarm.
+  const bad = poison.filter(({ code }) => code !== 'unknown-version')
   const before = await store.read((session) => reported(session, clusterId))
   if (bad.length === 0 && before.length === 0) return
   await holder.write(async (tx) => {
@@ -25,7 +23,7 @@ export const reportSignatures = async ({ store }: LoopContext, holder: Holder, {
       const target = { type: 'record', id, name }
       if (!before.includes(id))
         await appendEvents(tx, [event(tx, 'applications.bad-signature', { swarm: clusterId, why }, { project: null, targets: [target] })])
-      const message = `${why}; its release is not pruned. Inspect it with "docker config inspect ${id}", and remove it if it is forged`
+      const message = `${why}; its release is not pruned. Inspect it with "docker config inspect ${id}". Restore it if it was altered, or remove it if Leasehold did not write it`
       const evidence = { clusterId, reason: code, uid }
       await reportFinding(tx, { code: 'bad-signature', project: null, scope: swarmScope(clusterId), target, message, evidence })
     }

@@ -85,6 +85,24 @@ describe('a stack that was deployed by hand', { timeout: 120_000 }, () => {
     expect(w.names()).toEqual(['shop_conf', 'shop_key'])
   })
 
+  it('adopts the secret that prune kept when it is declared again, but not one of a release that has records', async () => {
+    const w = await world()
+    await w.apply((await w.plan()).hash)
+    w.declare()
+    await w.pass(5)
+    const [kept] = structuredClone(w.state())
+    w.declare({ name: 'shop' })
+    await w.pass()
+    const relabel = (uid) => w.fake.change('secret', 'shop_key', (spec) => void (spec.Labels['leasehold.uid'] = uid))
+    relabel(w.service('keep_app').labels['leasehold.uid'])
+    expect((await w.plan()).text).toMatch(/taken +secret shop_key/)
+    relabel(kept.labels['leasehold.uid'])
+    expect(await w.apply((await w.plan()).hash)).toMatchObject({ outcome: 'applied' })
+    w.declare()
+    await w.pass(5)
+    expect(ids(w.state())).toEqual([kept.id])
+  })
+
   it('continues with a new approval after it failed half-way, and detects a later change of the secret', async () => {
     const w = await world()
     w.wire.before = (call) => (/^POST \/services\/.*update/.test(call) ? Promise.reject(new Error('connection lost')) : null)

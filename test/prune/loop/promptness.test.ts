@@ -15,3 +15,14 @@ it('runs a sync that was requested during a reconciliation as soon as that ends'
   await w.pass(1, 10_000)
   expect((await w.prune().service.application('shop')).ended).toMatchObject({ outcome: 'applied' })
 })
+
+it('checks the health of a rollout again before the next interval', { timeout: 60_000 }, async () => {
+  const w = await pruneWorld({ apps: [] })
+  w.fake.tasks.set('shop_app', [{ state: 'starting' }])
+  w.declare({ name: 'shop' })
+  await w.pass(1, 10_000)
+  expect((await w.prune().service.application('shop')).health).toBe('progressing')
+  w.fake.tasks.clear()
+  await w.pass(1, 15_000)
+  expect((await w.prune().service.application('shop')).health).toBe('healthy')
+})

@@ -2,7 +2,7 @@
  * What would have to change so that a Swarm holds what a release declares: shown before anything is done, and the ground that an apply stands on.
  * It gives no permission to delete: what it calls `delete` is a candidate, whose proof is another's work (prune R56).
  */
-import { adoptionNotes, isAdoptable, labelsFor } from '../adoption.ts'
+import { adoptionNotes, isAdoptable, isLeftoverSecret, labelsFor } from '../adoption.ts'
 import type { SwarmKind } from '../names.ts'
 import { namespaceLabel, uidLabel } from '../swarm/stamp.ts'
 import type { Labels, ReleaseObjects } from '../swarm/types.ts'
@@ -65,6 +65,8 @@ export interface OnRecord {
   volumes: ReadonlyMap<string, 'made' | 'begun'> | null
   /** The Swarm's id of what was made under that name; null: not known. */
   objectId: (kind: ListedKind, name: string) => string | null
+  /** Whether the Swarm has any record, valid or not, of the release with this uid. */
+  hasRecords: (uid: string) => boolean
   /** The keyed digest of what a secret was declared with when it was last on record. */
   secretDigest: (name: string) => string | undefined
   /** Whether a service was pushed already with exactly what is wanted of it. */
@@ -77,7 +79,13 @@ export interface OnRecord {
 export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: string | null, record?: OnRecord): ReleasePlan => {
   const names = new Map(observed.networks.ok ? observed.networks.list.map((one) => [one.Id, one.Name]) : [])
   const nameOf = (id: string): string => names.get(id) ?? record?.networkName(id) ?? id
-  const about: About = { release: wanted.release, adopt: wanted.adopt === true, uid, objectId: record?.objectId ?? (() => null) }
+  const about: About = {
+    release: wanted.release,
+    adopt: wanted.adopt === true,
+    uid,
+    hasRecords: record?.hasRecords ?? (() => true),
+    objectId: record?.objectId ?? (() => null),
+  }
   const networks = asObjects(observed.networks)
   const entries = [
     ...entriesOf('network', wanted.networks, networks, about, (want, { Spec }) => compareNetwork(want, Spec)),
@@ -117,6 +125,7 @@ interface About {
   adopt: boolean
   uid: string | null
   objectId: OnRecord['objectId']
+  hasRecords: OnRecord['hasRecords']
 }
 /** A node creates a volume when it first needs it. A manager cannot list other nodes' volumes, so only the records are used. */
 const volumeEntries = (wanted: ReleaseObjects, claimed: OnRecord['volumes'], adopting: boolean): PlanEntry[] => {
@@ -152,7 +161,7 @@ const entriesOf = <Want extends { Name: string; Labels: Labels }>(
   kind: ListedKind,
   wanted: readonly Want[],
   seen: Seen<SeenObject>,
-  { release, adopt, uid, objectId }: About,
+  { release, adopt, uid, objectId, hasRecords }: About,
   compare: (want: Want, seen: SeenObject) => Compared,
 ): PlanEntry[] => {
   const entry = (
@@ -182,7 +191,8 @@ const entriesOf = <Want extends { Name: string; Labels: Labels }>(
   const found = wanted.map((want) => {
     const one = there.get(want.Name.toLowerCase())
     if (!one) return entry(want.Name, 'create', null)
-    const adoptable = !isOurs(one) && isAdoptable(one.Spec, want.Name, release)
+    const isLeftover = kind === 'secret' && isLeftoverSecret(one.Spec, want.Name, release, hasRecords)
+    const adoptable = !isOurs(one) && (isLeftover || isAdoptable(one.Spec, want.Name, release))
     if (!isOurs(one) && !(adoptable && adopt)) {
       const why = carriesOurs(one) ? notTheOne : takenBy(one.Spec, release)
       return entry(want.Name, 'taken', one, [], adoptable ? `${why} (set "adopt: true" on the release to take it over)` : why)
