@@ -9,7 +9,7 @@ const patterns: readonly [RegExp, string][] = [
   [/\b(bearer)\s{1,5}[A-Za-z0-9._~+/=-]{8,}/gi, '$1 ***'],
   [/\b(\w{1,20}:\/\/[^/\s:@"']{0,200}):[^/\s"']{1,500}@/g, '$1:***@'],
   [
-    /((?:password|passwd|passphrase|secret|token|credentials?|signature|(?:api|access|private|account)[_-]?key)\\?["']?\s{0,5}[:=]\s{0,5})(?:\\?"[^"]*(?:"|$)|'[^']*(?:'|$)|[^\s"',;&]+)/gi,
+    /((?:password|passwd|passphrase|secret|token|credentials?|(?<!\bbad-)signature|(?:api|access|private|account)[_-]?key)\\?["']?\s{0,5}[:=]\s{0,5})(?:\\?"[^"]*(?:"|$)|'[^']*(?:'|$)|[^\s"',;&]+)/gi,
     '$1***',
   ],
   [/\b(AKIA|ASIA)[0-9A-Z]{16}\b/g, '$1***'],
