@@ -5,6 +5,7 @@ import { wire } from '../../prune/wire.ts'
 import { answers, untilGone, type Api, type PruneDoor, type Wiring } from '../app.ts'
 import { mayApply, mayChangeControllers, mayLetPass, mayPlan, mayRead } from '../prune-access.ts'
 import { answer, nothing, ref, withoutNulls } from '../schemas/kinds.ts'
+import * as requests from '../schemas/prune-requests.ts'
 import * as schemas from '../schemas/prune.ts'
 import { byKey, explained, letPassBody, passed } from '../schemas/prune-sweeps.ts'
 import { volumeRoutes } from './prune-volumes.ts'
@@ -73,7 +74,7 @@ const readRoutes = (app: Api, door: Door): void => {
         operationId: 'listApplications',
         summary: 'List applications',
         tags,
-        querystring: schemas.applicationQuery,
+        querystring: requests.applicationQuery,
         response: answers({ 200: answer('By name.', { applications: Type.Array(ref(schemas.Application)) }) }),
       },
     },
@@ -89,7 +90,7 @@ const readRoutes = (app: Api, door: Door): void => {
         operationId: 'getApplication',
         summary: 'Read one application',
         tags,
-        params: schemas.byApplication,
+        params: requests.byApplication,
         querystring: nothing,
         response: answers({ 200: answer('The application.', { application: ref(schemas.Application) }) }),
       },
@@ -106,7 +107,7 @@ const readRoutes = (app: Api, door: Door): void => {
         operationId: 'diffApplication',
         summary: 'Read the diff from the latest reconciliation',
         tags,
-        params: schemas.byApplication,
+        params: requests.byApplication,
         querystring: nothing,
         response: answers({ 200: answer('The plan from the latest reconciliation.', { diff: ref(schemas.Diff) }) }),
       },
@@ -123,7 +124,7 @@ const readRoutes = (app: Api, door: Door): void => {
         operationId: 'applicationHistory',
         summary: 'List the release revisions of an application, from its Swarm records',
         tags,
-        params: schemas.byApplication,
+        params: requests.byApplication,
         querystring: nothing,
         response: answers({ 200: answer('By release, newest first.', { history: ref(schemas.History) }) }),
       },
@@ -147,7 +148,7 @@ const planRoute = (app: Api, { closing }: Wiring, door: Door): void => {
           'Fetches, renders and compares without writing anything. The plan hash identifies the exact changes. If planning fails, the plan is `failed` and the changes are unknown.',
         tags,
         querystring: nothing,
-        body: schemas.planBody,
+        body: requests.planBody,
         response: answers({
           200: answer('One plan per application, then one per Swarm that has prune candidates.', {
             plans: Type.Array(schemas.PlanAnswer),
@@ -183,9 +184,9 @@ const applyRoute = (app: Api, door: Door): void => {
         description:
           'The active controller runs the sync. With `approve`, it applies exactly that plan, or ends as `changed` without applying anything if the plan differs by then. A sync deletes nothing.',
         tags,
-        params: schemas.byApplication,
+        params: requests.byApplication,
         querystring: nothing,
-        body: schemas.applyBody,
+        body: requests.applyBody,
         response: answers({ 202: schemas.applied }),
       },
     },
@@ -227,7 +228,7 @@ const sweepRoutes = (app: Api, door: Door): void => {
         description:
           'Lasts for one day, or until the application or its commit changes. The resources it last declared stay protected. Audited.',
         tags,
-        params: schemas.byApplication,
+        params: requests.byApplication,
         querystring: nothing,
         body: letPassBody,
         response: answers({ 200: passed }),
@@ -251,7 +252,7 @@ const controllerRoutes = (app: Api, door: Door): void => {
           'Use only if the key that registered the id is lost. The instance that owns the id must no longer be running. Audited.',
         tags,
         querystring: nothing,
-        body: schemas.reclaimBody,
+        body: requests.reclaimBody,
         response: answers({ 200: schemas.reclaimed }),
       },
     },
@@ -270,7 +271,7 @@ const controllerRoutes = (app: Api, door: Door): void => {
         description: 'Use after changing the id or retiring the other controller. No deployed object is modified. Audited.',
         tags,
         querystring: nothing,
-        body: schemas.adoptControllerBody,
+        body: requests.adoptControllerBody,
         response: answers({ 200: schemas.adopted }),
       },
     },
@@ -289,9 +290,9 @@ const controllerRoutes = (app: Api, door: Door): void => {
         description:
           'Applies only to the revisions identified by the fingerprint in the status. Their content and the deployed objects are not modified. Audited.',
         tags,
-        params: schemas.byApplication,
+        params: requests.byApplication,
         querystring: nothing,
-        body: schemas.claimBody,
+        body: requests.claimBody,
         response: answers({ 200: schemas.claimed }),
       },
     },

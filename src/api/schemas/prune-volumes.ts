@@ -2,7 +2,7 @@
 import { Type } from 'typebox'
 import { coverages } from '../../model/prune/sweep/coverage.ts'
 import { closed, component, flag, oneOf, orNull, text, textOrNull, time } from './kinds.ts'
-import { reason } from './prune.ts'
+import { reason } from './prune-requests.ts'
 
 const name = (description: string) => text({ minLength: 1, maxLength: 255, description })
 
