@@ -30,7 +30,11 @@ const withImage = (spec: NamedSpec, image: string): NamedSpec => {
 }
 
 /** @param logins undefined: no registry is consulted */
-export const createImages = ({ swarm, signal }: RecordsContext, logins: Logins | undefined, warnings: string[]): Images => {
+export const createImages = (
+  { swarm, signal }: Pick<RecordsContext, 'swarm' | 'signal'>,
+  logins: Logins | undefined,
+  warnings: string[],
+): Images => {
   const none: Login = { kind: 'none' }
   const loginAt = once(async (registry) => (await logins?.(registry, signal)) ?? none)
   const loginFor = async (image: string): Promise<Login> => {

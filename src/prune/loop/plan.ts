@@ -9,6 +9,7 @@ import { healthReason, worst } from '../../model/prune/health.ts'
 import { contested, type DeclaredRelease } from '../../model/prune/places.ts'
 import { withVersions } from '../../model/prune/swarm/versions.ts'
 import { planFor, type PlannedRelease } from '../apply/plan.ts'
+import { isWriting } from '../apply/write-objects.ts'
 import type { Signer } from '../records/keys.ts'
 import type { RenderedRelease } from '../render-releases.ts'
 import type { Look } from './looks.ts'
@@ -106,6 +107,14 @@ export const planApplication = (application: Application, rendered: Rendered, lo
     refusals: parts.flatMap(({ entry, refusals }) => refusals.map((why) => `${entry.name}: ${why}`)),
   }
 }
+
+/** The images of the services that a sync would create or update. */
+export const imagesToDeploy = ({ parts }: PlannedApplication): string[] =>
+  parts.flatMap(({ objects, planned }) =>
+    objects.services
+      .filter(({ Name }) => planned.plan.entries.some((one) => one.kind === 'service' && one.name === Name && isWriting(one)))
+      .map((one) => one.TaskTemplate.ContainerSpec.Image),
+  )
 
 const actionOf = ({ planned, refusals }: PlannedPart): ReleasePlanView['action'] => {
   if (refusals.length > 0) return 'refused'

@@ -20,13 +20,14 @@ import type { AppSetKeeper } from './app-set.ts'
 import type { LoopContext } from './context.ts'
 import type { DeclaredFrom } from '../../model/prune/holds.ts'
 import { historyOf } from './history.ts'
-import { planApplication, planView } from './plan.ts'
+import { imagesToDeploy, planApplication, planView } from './plan.ts'
 import { renderApplication } from './render.ts'
 import type { PlanAnswer, PruneService, RequestView, StatusView } from './service.ts'
 import type { Sources } from './sources.ts'
 import type { FoundSwarm, Swarms } from './swarm-place.ts'
 import { about } from './told.ts'
 import { applicationView, diffView, passes, statusView } from './views.ts'
+import { createImages } from '../apply/images.ts'
 import { sweepOfApplication } from '../sweep/views.ts'
 import { explainPrune, letPass } from '../sweep/words.ts'
 
@@ -97,10 +98,12 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     if (found.kind !== 'found') return failed(`cannot reach the Swarm: ${found.why}`)
     const rendered = await renderApplication(sources, application, row.spec_hash, null, signal, askedMs)
     if (!rendered.ok) return { kind: 'failed', application: row.application, error: rendered.error, faults: rendered.faults }
-    const { clusterId, looks } = found.place
+    const { clusterId, looks, swarm } = found.place
     const around = { clusterId, controllerId, signer: identity.signer, others }
     const planned = planApplication(application, rendered.rendered, await looks.after(askedMs), around)
-    return { kind: 'plan', plan: planView(application, planned, await store.now()) }
+    const images = createImages({ swarm, signal }, context.logins?.(application.registryAuth), [])
+    const refusals = [...planned.refusals, ...(await images.problems(imagesToDeploy(planned)))]
+    return { kind: 'plan', plan: planView(application, { ...planned, refusals }, await store.now()) }
   }
 
   return {

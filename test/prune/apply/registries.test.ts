@@ -6,6 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { registryOf } from '../../../src/model/prune/image.ts'
 import type { EngineCalls, EngineRequest } from '../../../src/providers/swarm/index.ts'
 import { loginsFrom } from '../../../src/prune/apply/logins.ts'
+import { pruneWorld } from '../../support/prune-sweeps.ts'
 import type { ApplyInput } from '../../../src/prune/apply/release.ts'
 import { scratchFolder } from '../../support/git.ts'
 import { imagesOn } from '../../support/prune-world.ts'
@@ -201,4 +202,17 @@ describe('a tag', () => {
     w.fake.tasks.set('web_app', [{ state: 'failed', error: 'task: non-zero exit (1)' }])
     expect(await w.apply(declared, 'repair')).toMatchObject({ kind: 'unchanged' })
   })
+})
+
+it('refuses the plan until the registryAuth secret is mounted', { timeout: 60_000 }, async () => {
+  let folder = ''
+  const logins = (secret) => loginsFrom({ CREDENTIALS_DIRECTORY: folder }, secret)
+  const w = await pruneWorld({ apps: [], controller: { logins } })
+  folder = w.scratch.folder
+  w.declare({ name: 'shop', automated: false, more: { registryAuth: 'team' } })
+  await w.pass()
+  const refused = async () => (await w.prune().service.plan('shop'))[0].plan.refused
+  expect(await refused()).toEqual([expect.stringContaining('mount the secret team')])
+  writeFileSync(join(folder, 'team'), '{}')
+  expect(await refused()).toEqual([])
 })
