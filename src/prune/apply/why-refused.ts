@@ -2,6 +2,7 @@
 import { controllerOf, parseStamp } from '../../model/prune/owner.ts'
 import { refusalsOf } from '../../model/prune/refusals.ts'
 import { nameProblems } from '../../model/prune/twins.ts'
+import { noHead } from '../records/deploy.ts'
 import type { ReleaseRecords } from '../records/read.ts'
 import { plannedNames } from './claims.ts'
 import { presentIn } from './observe.ts'
@@ -32,5 +33,5 @@ const whyOfRecords = (records: ReleaseRecords, controllerId: string): string[] =
   const controller = controllerOf(parseStamp(records.stamp ?? records.head?.state.stamp)?.owner ?? '')
   if (controller !== controllerId)
     return [`release ${records.release} belongs to controller ${controller ?? '(unknown)'}: run "leasehold prune adopt" first`]
-  return records.head === null ? [`${records.release} has no head record: ${records.uid} needs manual review`] : []
+  return records.head === null ? [noHead(records)] : []
 }

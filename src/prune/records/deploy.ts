@@ -7,7 +7,7 @@ import { errorText } from '../../lib/redact.ts'
 import type { Claim } from '../../model/prune/claims.ts'
 import { newestOf } from '../../model/prune/history.ts'
 import { controllerOf, ownerId, parseStamp } from '../../model/prune/owner.ts'
-import { type ReleaseName, type ReleaseUid, releaseUidLength } from '../../model/prune/record-names.ts'
+import { type ReleaseName, type ReleaseUid, recordName, releaseUidLength } from '../../model/prune/record-names.ts'
 import { type NamedObject, nameProblems } from '../../model/prune/twins.ts'
 import { trimHistory } from './history.ts'
 import { type ReleaseRecords, type RevisionRecord, type SwarmRecords, readRecords } from './read.ts'
@@ -71,6 +71,9 @@ const controllerBehind = ({ stamp, head }: ReleaseRecords): string | null =>
 export const isEmpty = ({ signer }: Pick<RecordsContext, 'signer'>, one: ReleaseRecords): boolean =>
   one.head !== null && one.highest === 0 && one.folded === null && one.head.key.publicKey === signer.publicKey
 
+export const noHead = ({ release, uid }: ReleaseRecords): string =>
+  `${release} has no head record that is valid: restore config ${recordName.head(uid)}, or remove the stack and all configs with ${uid} in their name, then sync again`
+
 const sameName = (records: SwarmRecords, release: string): ReleaseRecords[] =>
   records.releases.filter((one) => one.release.toLowerCase() === release.toLowerCase())
 
@@ -87,7 +90,7 @@ const findOrMake = async (
     const controller = controllerBehind(first)
     if (controller !== context.controllerId)
       return refused(`release ${release} belongs to controller ${controller ?? '(unknown)'}: run "leasehold prune adopt" first`)
-    if (first.head === null) return refused(`${release} has no head record: ${first.uid} needs manual review`)
+    if (first.head === null) return refused(noHead(first))
     return { kind: 'done', value: first }
   }
   if (group.length > 1) {
