@@ -19,7 +19,7 @@ export const isLeftoverSecret = (spec: JsonMap, name: string, release: string, h
 
 /**
  * The labels that an existing object should have. A network's labels are immutable, so an adopted one never gets ownership labels.
- * An adopted secret is never marked as created, which keeps prune away from it: git may not have its content.
+ * An adopted secret is never marked as created, so pruning it needs an approval: git may not have its content.
  */
 export const labelsFor = (kind: SwarmKind, wanted: Labels, seen: JsonMap): Labels => {
   const lacks = (label: string): boolean => labelsIn(seen)[label] === undefined
@@ -29,9 +29,14 @@ export const labelsFor = (kind: SwarmKind, wanted: Labels, seen: JsonMap): Label
 }
 
 export const adoptionNotes = {
-  secret: 'its content was not compared with git and stays as it is; it will not be pruned',
-  volume: 'where it already exists, it keeps its data and will not be pruned; the tasks that mount it restart',
+  secret: 'its content was not compared with git and stays as it is; pruning it needs a separate approval',
+  volume: 'where it already exists, it keeps its data, and pruning it needs a separate approval; the tasks that mount it restart',
 }
+
+/** A volume has no id. Its claim records this value instead if the volume may have existed before the adoption. */
+export const adoptedVolume = 'adopted'
+
+export const adoptHint = 'set "adopt: true" on the release to take it over'
 
 export const adopts = ({ entries }: { entries: readonly { action: string }[] }): boolean => entries.some(({ action }) => action === 'adopt')
 

@@ -12,7 +12,7 @@ export interface Claim {
   name: string
 }
 
-/** A claim with the Swarm's own id of the object; null: not made yet, or not known. A volume has none. */
+/** A claim with the Swarm's own id of the object; null: not made yet, or not known. A volume has none, or `adoptedVolume`. */
 export interface HeldClaim extends Claim {
   object: string | null
 }

@@ -1,8 +1,9 @@
 /** Why an apply of a release is refused before its first change: what can't be done whole is not begun (prune 2.3, 2.4, R79). */
-import { adopts } from './adoption.ts'
+import { adoptHint, adopts } from './adoption.ts'
 import type { PlanEntry, ReleasePlan } from './diff/plan.ts'
 
 const entryText = ({ kind, name, action, why }: PlanEntry): string | null => {
+  if (action === 'taken' && why?.includes(adoptHint)) return `${kind} ${name}: ${why}`
   if (action === 'taken') return `${kind} ${name}: ${why ?? 'the name is in use'}. Delete it, declare it as external, or use another name`
   return action === 'blocked' ? `${kind} ${name}: ${why ?? 'cannot be changed'}` : null
 }
@@ -17,13 +18,13 @@ export const refusalsOf = (plan: ReleasePlan, onRecord: boolean): string[] => {
   )
   const unknown = plan.unknown.map(({ kind, why }) => `the ${kind}s could not be listed, so nothing is applied: ${why}`)
   // Someone else deploys a stack under this name. An adoption is approved with these services in its plan.
-  const strangers =
+  const unmanaged =
     onRecord || adopts(plan)
       ? []
       : plan.entries.filter((one) => one.kind === 'service' && one.action === 'unmanaged').map((one) => one.name)
-  const stack =
-    strangers.length === 0
-      ? []
-      : [`stack ${plan.release} already has unmanaged services (${strangers.join(', ')}): remove that stack first, or rename the release`]
+  const fix = plan.entries.some(({ why }) => why?.includes(adoptHint))
+    ? 'adopting the stack leaves them as they are'
+    : 'remove that stack first, or rename the release'
+  const stack = unmanaged.length === 0 ? [] : [`stack ${plan.release} already has unmanaged services (${unmanaged.join(', ')}): ${fix}`]
   return [...missing, ...unknown, ...stack, ...plan.entries.map(entryText).filter((one) => one !== null)]
 }

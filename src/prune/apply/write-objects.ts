@@ -1,4 +1,5 @@
 /** All objects of a release, in the order in which one needs another: networks, configs, secrets, then the services that use them. */
+import { adoptedVolume, adopts } from '../../model/prune/adoption.ts'
 import type { ListedKind, PlanEntry, PlannedKind } from '../../model/prune/diff/plan.ts'
 import { nameIn, type Seen, type SeenObject } from '../../model/prune/diff/observed.ts'
 import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
@@ -81,6 +82,9 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
     made.set(claimId(uid, kind, named.Name), outcome.id)
     if (kind !== 'service') ids[kind].set(named.Name, outcome.id)
   }
+  if (adopts(situation.plan))
+    for (const { Name: name } of objects.volumes)
+      if (planned.get(`volume ${name}`)?.action !== 'unchanged') made.set(claimId(uid, 'volume', name), adoptedVolume)
   return { kind: 'applied', made }
 }
 

@@ -4,7 +4,7 @@ import type { SeenObject } from '../../model/prune/diff/observed.ts'
 import { known, unread } from '../../model/prune/sweep/facts.ts'
 import { runsNothing } from '../../model/prune/sweep/scale-first.ts'
 import { scaledService } from '../../model/prune/sweep/specs.ts'
-import type { BoundObject } from '../../model/prune/sweep/unit.ts'
+import { approvedAdopted, type BoundObject } from '../../model/prune/sweep/unit.ts'
 import { objectVerdict, type ObjectVerdict } from '../../model/prune/sweep/verdict.ts'
 import { seenObject } from '../apply/observe.ts'
 import { confirmSwarm } from '../records/write.ts'
@@ -40,6 +40,7 @@ export const verdictOn = (work: Work, member: BoundObject, seen: SeenObject, use
   const renewedMs = sweep.swarms.renewedMs(sweep.place)
   return objectVerdict({
     ...factsOf(sweep, { records, rule, application: removal.application }, { ...member, kind }, users, gone),
+    evenIfAdopted: kind === 'secret' && approvedAdopted(removal.body, kind).includes(member.name),
     inspected: known(runningOf(kind, seen)),
     inspectedMs: readMs,
     nowMs: sweep.loop.time.monotonic(),

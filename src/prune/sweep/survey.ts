@@ -1,5 +1,6 @@
 /** One look at a Swarm beside what is declared: what could go, and what is spared and why. No call and no write; found anew by every sweep (prune R14). */
 import { sha256 } from '../../lib/sha256.ts'
+import { adoptedVolume } from '../../model/prune/adoption.ts'
 import { labelOf, type Seen } from '../../model/prune/diff/observed.ts'
 import { asObjects, type ListedKind } from '../../model/prune/diff/plan.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
@@ -91,8 +92,12 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
   const notes = [...found.notes]
   // Services come first: what only they use is free once they are gone.
   const leaving = new Set<string>()
+  // Volume pruning is the opt-in for all data that git cannot restore. The record must name the secret's id.
+  const claims = volumes === 'delete' ? claimsOf(records) : []
+  const isAdoptedSecret = ({ kind, id, created }: RunningObject): boolean =>
+    kind === 'secret' && !created && claims.some(({ object }) => object === id)
   const ours = found.objects.filter((one) => {
-    const facts = factsOf(sweep, found, one, users, leaving)
+    const facts = { ...factsOf(sweep, found, one, users, leaving), evenIfAdopted: isAdoptedSecret(one) }
     const spared = against(facts, one)
     if (spared === null && one.kind === 'service') leaving.add(one.id)
     if (spared === null) return true
@@ -105,13 +110,21 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
   const declaration = sweep.declared.applications.find((one) => one.application === application)
   const inSet = declaration && { name: application, automated: declaration.policy.automated, progress: declaration.progress }
   const volumeNames = volumes === 'delete' ? volumesOf(records) : []
-  const turn = turnOf({ rule, application: inSet ?? null, emptySet: gate.kind === 'needs-approval', appSetChanged, volumeNames })
+  const adoptedVolumes = claims.flatMap(({ object, name }) => (object === adoptedVolume ? [name] : []))
+  const adopted = [
+    ...ours.filter(isAdoptedSecret).map(({ name }) => ({ kind: 'secret' as const, name })),
+    ...adoptedVolumes.map((name) => ({ kind: 'volume' as const, name })),
+  ]
+  const turn = turnOf({ rule, application: inSet ?? null, emptySet: gate.kind === 'needs-approval', appSetChanged, volumeNames, adopted })
   const newest = newestOf(records.revisions)
   const proof = [
     `${ruleTexts[rule]}${declaration?.commit ? ` (commit ${declaration.commit})` : ''}`,
     `its signed records (uid ${uid}, revision ${records.highest}, commit ${newest?.body.commit ?? 'unknown'}) name application ${application} as the owner`,
     ...objects.map((one) => `the records claim ${objectText(one)} (${one.id})`),
-    ...volumeNames.map((name) => `the records claim volume ${name}, which is deleted only where it has the release's label`),
+    ...volumeNames.map(
+      (name) =>
+        `the records claim volume ${name}, which is deleted only where it has the ${adoptedVolumes.includes(name) ? 'stack' : 'release'}'s label`,
+    ),
     ...gate.ground.overridden.map((one) => `the prune block from ${one.application} was overridden (${one.id})`),
   ]
   const shape = ours.map(({ id, kind, spec }) => JSON.stringify([id, kind === 'service' ? spec : null])).toSorted()
@@ -132,6 +145,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
     mode,
     volumes,
     volumeNames,
+    adopted,
     ...turn,
     ...refusal,
   }

@@ -3,6 +3,7 @@ import { bodyOf } from '../../engine/admin/audit.ts'
 import { inner, textIn } from '../../engine/receipt/bodies.ts'
 import type { RemovalId } from '../../model/ids.ts'
 import { labelOf } from '../../model/prune/diff/observed.ts'
+import { approvedAdopted } from '../../model/prune/sweep/unit.ts'
 import { auditOfRemoval } from '../../store/audit.ts'
 import { claimsOf } from '../records/read.ts'
 import { jobLabel } from '../volumes/job-spec.ts'
@@ -76,6 +77,7 @@ export const volumeStage = async (work: Work): Promise<Purged['stage']> => {
       release,
       uid: records.uid,
       names: claimsOf(records).flatMap(({ kind, name }) => (kind === 'volume' ? [name] : [])),
+      adopted: approvedAdopted(removal.body, 'volume'),
       policy: { kind: 'after', minAgeMs: sweep.pruning.graceMs },
       undeclaredForMs: (await context.now()) - removal.body.firstSeenAt,
     },

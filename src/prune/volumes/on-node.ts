@@ -11,6 +11,8 @@ export interface Doomed {
   name: string
   /** As the look saw it: a volume has no id, and one that was made again under the name is another. */
   createdAt: string
+  /** It has the stack label but no ownership label. */
+  adopted?: true
 }
 
 type Label = readonly [key: string, value: string]
@@ -68,7 +70,7 @@ const readOnNode = async (port: NodePort, { uid, stack, names }: NodeRequest): P
       mounting: users(one.Name).map((user) => user.Names?.[0]?.slice(1) ?? user.Id),
       unused: unused.some((each) => each.Name === one.Name),
     })),
-    ending: found.some((one) => has(one, uid) && users(one.Name).some((user) => has(user, stack))),
+    ending: found.some((one) => (has(one, uid) || has(one, stack)) && users(one.Name).some((user) => has(user, stack))),
   }
 }
 
@@ -81,11 +83,11 @@ const patiently = async <T>(port: NodePort, attempt: () => Promise<T>, again: (r
   }
 }
 
-const deleteOnNode = async (port: NodePort, request: NodeRequest, { name, createdAt }: Doomed): Promise<Deletion> => {
+const deleteOnNode = async (port: NodePort, request: NodeRequest, { name, createdAt, adopted }: Doomed): Promise<Deletion> => {
   const now = (await readOnNode(port, request)).volumes.find((one) => one.name === name)
   if (now === undefined) return { kind: 'gone', requestId: null }
-  if (now.uid !== request.uid[1] || now.createdAt !== createdAt)
-    return { kind: 'changed', why: 'the volume was replaced after it was evaluated' }
+  const isLabelled = adopted ? now.uid === null && now.stack === request.stack[1] : now.uid === request.uid[1]
+  if (!isLabelled || now.createdAt !== createdAt) return { kind: 'changed', why: 'the volume was replaced after it was evaluated' }
   if (now.mounting.length > 0 || !now.unused) return { kind: 'changed', why: 'a container is now using the volume' }
   port.check()
   try {

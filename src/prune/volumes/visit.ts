@@ -88,7 +88,7 @@ export const visitNodes = async (
   for (const [nodeId, reply] of seen)
     for (const volume of volumesIn(reply).filter((one) => judge(one).kind === 'delete')) {
       await journal.intend(nodeId, volume)
-      doomed.push({ nodeId, name: volume.name, createdAt: volume.createdAt })
+      doomed.push({ nodeId, name: volume.name, createdAt: volume.createdAt, ...(volume.uid === null && { adopted: true }) })
     }
   const after = await ask([...new Set(doomed.map((one) => one.nodeId))], { ...look, doomed })
   await answerIntents(purge, after)

@@ -2,13 +2,14 @@
 import { describe, expect, it } from 'vitest'
 import { root } from '../../support/engine.ts'
 import { pruneWorld, shop, wholeShop } from '../../support/prune-sweeps.ts'
+import { playedNode } from '../../support/prune-volumes.ts'
 
 const Labels = { 'com.docker.stack.namespace': 'shop' }
 const base64 = (text) => Buffer.from(text).toString('base64')
 const releases = (adopt) => ({ 'shop.releases.yaml': JSON.stringify({ releases: [{ name: 'shop', compose: ['shop.yml'], adopt }] }) })
 
-const world = async ({ adopt = true, serviceLabels = Labels, conf = 'a' } = {}) => {
-  const w = await pruneWorld({ apps: [], files: releases(adopt) })
+const world = async ({ adopt = true, serviceLabels = Labels, conf = 'a', pruning = {} } = {}) => {
+  const w = await pruneWorld({ apps: [], files: releases(adopt), pruning })
   await w.byHand('network', { Name: 'shop_default', Driver: 'overlay', Labels })
   await w.byHand('config', { Name: 'shop_conf', Data: base64(conf), Labels })
   await w.byHand('secret', { Name: 'shop_key', Data: base64('by hand'), Labels })
@@ -76,6 +77,14 @@ describe('a stack that was deployed by hand', { timeout: 120_000 }, () => {
     expect(w.state()).toEqual(w.before)
   })
 
+  it('advises only "adopt: true" when that would resolve the refusal', async () => {
+    const w = await world({ adopt: false })
+    await w.extra()
+    const { refused } = await w.plan()
+    expect(refused.join()).toContain('adopt: true')
+    expect(refused.join()).not.toMatch(/Delete it|remove that stack/)
+  })
+
   it('leaves a config with other content alone, and deploys the declared one under a versioned name', async () => {
     const w = await world({ conf: 'edited by hand' })
     expect(await w.apply((await w.plan()).hash)).toMatchObject({ outcome: 'applied' })
@@ -113,5 +122,64 @@ describe('a stack that was deployed by hand', { timeout: 120_000 }, () => {
     w.repo.commit({ 'key.txt': `${shop['key.txt']}!` })
     await w.pass()
     expect(w.names('shop_key')).toHaveLength(2)
+  })
+})
+
+describe('adopted data under volume pruning', { timeout: 120_000 }, () => {
+  /** Both volumes are declared, but only `shop_data` has the stack's label. */
+  const departed = async () => {
+    const w = await world({ pruning: { pruneVolumes: true } })
+    const node = playedNode('node1')
+    w.fake.local = node.engine
+    w.wire.nodes = [node.listed]
+    node.add('shop_data', Labels)
+    node.add('shop_other', null)
+    const compose = JSON.parse(shop['shop.yml'])
+    compose.services.app.volumes = ['data:/data', 'other:/other']
+    const commit = () => w.repo.commit({ 'shop.yml': JSON.stringify({ ...compose, volumes: { data: {}, other: {} } }) })
+    commit()
+    expect(await w.apply((await w.plan()).hash)).toMatchObject({ outcome: 'applied' })
+    // A later revision must remember what was adopted.
+    compose.services.app.image = 'app:2'
+    commit()
+    await w.pass()
+    expect(await w.prune().service.application('shop')).toMatchObject({ sync: 'synced', drift: 'none' })
+    w.declare()
+    await w.pass(5)
+    return { ...w, node }
+  }
+
+  it('is deleted after an approval that names it, except a volume without the stack label', async () => {
+    const w = await departed()
+    expect((await w.sweep()).plan.why).toMatch(/adopted: secret shop_key, volume shop_data/)
+    await w.approve()
+    await w.pass(3)
+    expect([w.names(), w.node.names(), await w.stages()]).toEqual([[], ['shop_other'], []])
+  })
+
+  it('is kept without that approval', async () => {
+    const w = await departed()
+    expect([w.names(), w.node.names(), await w.stages()]).toEqual([wholeShop, ['shop_data', 'shop_other'], ['shop waiting']])
+  })
+
+  it('is kept if volume pruning is disabled after the approval, and the rest is pruned', async () => {
+    const w = await departed()
+    await w.approve()
+    await w.pass()
+    expect(await w.stages()).toEqual(['shop scaled'])
+    await w.restart({ pruneVolumes: false })
+    await w.pass(6)
+    expect([w.names(), w.node.names(), await w.stages()]).toEqual([['shop_key'], ['shop_data', 'shop_other'], []])
+  })
+
+  it('is kept if the secret was replaced after the approval', async () => {
+    const w = await departed()
+    await w.approve()
+    await w.pass()
+    const { labels } = w.state().find(({ name }) => name === 'shop_key')
+    w.fake.take('secret', 'shop_key')
+    await w.byHand('secret', { Name: 'shop_key', Data: base64('another'), Labels: labels })
+    await w.pass(3)
+    expect(w.names()).toEqual(['shop_key'])
   })
 })

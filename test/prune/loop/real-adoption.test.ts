@@ -31,41 +31,49 @@ serviceOr(
     return { ...w, container, shows }
   }
 
-  it('adopts a stack of docker stack deploy, and prunes it later without its secret and volume', { timeout }, async () => {
-    const w = await world('hand')
-    const compose = {
-      version: '3.9',
-      services: { app: w.service({ configs: ['site'], secrets: ['key'] }), db: w.service({ volumes: ['data:/data'] }) },
-      configs: { site: { file: 'file.txt' } },
-      secrets: { key: { file: 'file.txt' } },
-      volumes: { data: {} },
-    }
-    w.repo.commit({
-      ...w.filesOf('hand', compose),
-      'hand.releases.yaml': JSON.stringify({ releases: [{ name: 'hand', compose: ['hand.yml'], adopt: true }] }),
-    })
-    writeFileSync(join(w.scratch.folder, 'hand.yml'), JSON.stringify(compose))
-    writeFileSync(join(w.scratch.folder, 'file.txt'), 'of git')
-    await docker(`stack deploy --resolve-image never -c ${join(w.scratch.folder, 'hand.yml')} hand`)
-    await w.running(2)
-    const ids = async () => [await docker('service inspect -f {{.ID}} hand_app hand_db'), await w.container()]
-    const before = await ids()
+  it(
+    'adopts a stack of docker stack deploy, and prunes it with its secret and volume only after another approval',
+    { timeout },
+    async () => {
+      const w = await world('hand')
+      const compose = {
+        version: '3.9',
+        services: { app: w.service({ configs: ['site'], secrets: ['key'] }), db: w.service({ volumes: ['data:/data'] }) },
+        configs: { site: { file: 'file.txt' } },
+        secrets: { key: { file: 'file.txt' } },
+        volumes: { data: {} },
+      }
+      w.repo.commit({
+        ...w.filesOf('hand', compose),
+        'hand.releases.yaml': JSON.stringify({ releases: [{ name: 'hand', compose: ['hand.yml'], adopt: true }] }),
+      })
+      writeFileSync(join(w.scratch.folder, 'hand.yml'), JSON.stringify(compose))
+      writeFileSync(join(w.scratch.folder, 'file.txt'), 'of git')
+      await docker(`stack deploy --resolve-image never -c ${join(w.scratch.folder, 'hand.yml')} hand`)
+      await w.running(2)
+      const ids = async () => [await docker('service inspect -f {{.ID}} hand_app hand_db'), await w.container()]
+      const before = await ids()
 
-    w.declare({ name: 'hand' })
-    await w.pass()
-    const [{ plan }] = await w.prune().service.plan('hand')
-    expect(plan.text).toContain('5 adopt')
-    expect(plan.releases[0].entries.flatMap(({ changes }) => changes)).toEqual([])
-    await w.prune().service.apply('hand', { actor: root, approve: plan.hash })
-    await w.pass()
-    expect(await w.prune().service.application('hand')).toMatchObject({ sync: 'synced', drift: 'none', error: null })
-    await w.running(2)
-    expect(await ids()).toEqual(before)
+      w.declare({ name: 'hand' })
+      await w.pass()
+      const [{ plan }] = await w.prune().service.plan('hand')
+      expect(plan.text).toContain('5 adopt')
+      expect(plan.releases[0].entries.flatMap(({ changes }) => changes)).toEqual([])
+      await w.prune().service.apply('hand', { actor: root, approve: plan.hash })
+      await w.pass()
+      expect(await w.prune().service.application('hand')).toMatchObject({ sync: 'synced', drift: 'none', error: null })
+      await w.running(2)
+      expect(await ids()).toEqual(before)
 
-    w.declare()
-    await w.passUntil(async () => (await w.stages()).length === 0 && !(await w.names()).includes('hand_app'), 'the stack is pruned')
-    expect([await w.names(), await w.volumes([1])]).toEqual([['hand_key'], ['hand_data']])
-  })
+      w.declare()
+      await w.pass(4)
+      expect((await w.sweep()).plan.why).toContain('secret hand_key, volume hand_data')
+      expect([await w.names(), await w.volumes([1])]).toEqual([expect.arrayContaining(['hand_app', 'hand_key']), ['hand_data']])
+      await w.approve()
+      await w.passUntil(async () => (await w.stages()).length === 0 && !(await w.names()).includes('hand_app'), 'the stack is pruned')
+      expect([await w.names(), await w.volumes([1])]).toEqual([[], ['']])
+    },
+  )
 
   it('rolls a service over to an edited config, prunes old versions, and can still roll back', { timeout }, async () => {
     const w = await world('edit')

@@ -2,7 +2,7 @@
  * What would have to change so that a Swarm holds what a release declares: shown before anything is done, and the ground that an apply stands on.
  * It gives no permission to delete: what it calls `delete` is a candidate, whose proof is another's work (prune R56).
  */
-import { adoptionNotes, isAdoptable, isLeftoverSecret, labelsFor } from '../adoption.ts'
+import { adoptHint, adoptionNotes, isAdoptable, isLeftoverSecret, labelsFor } from '../adoption.ts'
 import type { SwarmKind } from '../names.ts'
 import { namespaceLabel, uidLabel } from '../swarm/stamp.ts'
 import type { Labels, ReleaseObjects } from '../swarm/types.ts'
@@ -195,7 +195,7 @@ const entriesOf = <Want extends { Name: string; Labels: Labels }>(
     const adoptable = !isOurs(one) && (isLeftover || isAdoptable(one.Spec, want.Name, release))
     if (!isOurs(one) && !(adoptable && adopt)) {
       const why = carriesOurs(one) ? notTheOne : takenBy(one.Spec, release)
-      return entry(want.Name, 'taken', one, [], adoptable ? `${why} (set "adopt: true" on the release to take it over)` : why)
+      return entry(want.Name, 'taken', one, [], adoptable ? `${why} (${adoptHint})` : why)
     }
     const { changes, why, refusal = 'blocked', doubt = null } = compare({ ...want, Labels: labelsFor(kind, want.Labels, one.Spec) }, one)
     if (adoptable && (changes.length === 0 || why === null))

@@ -35,6 +35,8 @@ export const courseOf = ({ removal, declaredBy, heldBy, now, others }: CourseInp
   const unbound = whole && unit.objects.some(({ id }) => !body.members.some((one) => one.id === id))
   if (unbound || unit.application !== removal.application || unit.rule !== body.rule)
     return { kind: 'withdraw', why: 'the resources changed since they were planned' }
+  if (unit.volumes === 'keep' && body.adopted?.some(({ kind }) => kind === 'secret'))
+    return { kind: 'withdraw', why: 'volume pruning was disabled, so the adopted secrets are kept' }
   if (heldBy !== null) return { kind: 'wait', why: `blocked by ${heldBy}` }
   if (unit.waitsFor !== null) return { kind: 'wait', why: unit.waitsFor }
   const before = whole ? others.find((other) => goesBefore(other, removal)) : undefined

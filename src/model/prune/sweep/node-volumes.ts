@@ -61,13 +61,17 @@ export const servicesMounting = (services: readonly { name: string; spec: unknow
 export interface VolumeOwner extends Pick<VolumeFacts, 'release' | 'uid' | 'policy' | 'undeclaredForMs'> {
   /** The volumes that its verified records claim. */
   names: readonly string[]
+  /** Those that existed before the stack was adopted, and whose deletion an operator approved. */
+  adopted: readonly string[]
 }
 
 /** `kept`: the release's own, so its node stays open. `reported`: not provably its own, so a person is told and nothing waits for it. */
 export type VolumeFate = { kind: 'delete' } | { kind: 'kept' | 'reported'; why: string }
 
 export const fateOf = (owner: VolumeOwner, volume: NodeVolume, services: readonly string[]): VolumeFate => {
-  const { name, uid, stack, mounting, unused, driver } = volume
+  const { name, stack, mounting, unused, driver } = volume
+  // Volume labels are immutable, so an adopted volume has only the stack label. The approval stands in for the ownership label.
+  const uid = volume.uid ?? (stack === owner.release && owner.adopted.includes(name) ? owner.uid : null)
   const verdict = volumeVerdict({
     ...owner,
     name,

@@ -1,5 +1,5 @@
 /** Whose turn it is, the apply's or prune's, and when a person must agree whatever the limits say (prune R18, R67; 7.3). */
-import type { PruneRule, Unit } from './unit.ts'
+import { objectText, type PruneRule, type Unit } from './unit.ts'
 
 /**
  * Where an application stands with its current commit.
@@ -9,7 +9,7 @@ import type { PruneRule, Unit } from './unit.ts'
  */
 export type Progress = 'applied' | 'prune-first' | 'pending'
 
-export interface TurnInput extends Pick<Unit, 'volumeNames'> {
+export interface TurnInput extends Pick<Unit, 'volumeNames' | 'adopted'> {
   rule: PruneRule
   /** Null: it is not in the app set. */
   application: { name: string; automated: boolean; progress: Progress } | null
@@ -27,11 +27,14 @@ const whyPerson = ({ rule, application, emptySet, appSetChanged, volumeNames }: 
   return unseen ? `${application.name} uses manual sync` : null
 }
 
+const whyAdopted = ({ adopted = [] }: TurnInput): string | null =>
+  adopted.length === 0 ? null : `this deletes data from before the stack was adopted: ${adopted.map(objectText).join(', ')}`
+
 export const turnOf = (input: TurnInput): Pick<Unit, 'waitsFor' | 'needsPerson' | 'first'> => {
   const own = input.rule === 'orphaned' || input.rule === 'undeclared' ? input.application : null
   return {
     waitsFor: own?.progress === 'pending' ? `${own.name} has not been applied successfully at its current commit` : null,
-    needsPerson: whyPerson(input),
+    needsPerson: [whyPerson(input), whyAdopted(input)].filter((why) => why !== null).join('; ') || null,
     first: own?.progress === 'prune-first',
   }
 }

@@ -48,6 +48,8 @@ export interface Unit extends Place {
   volumes: 'keep' | 'delete'
   /** The volumes that are to go with it. They have no ids, and are found node by node. */
   volumeNames: readonly string[]
+  /** The secrets and volumes to delete that existed before the release was adopted. Missing in data from earlier versions. */
+  adopted?: readonly { kind: 'secret' | 'volume'; name: string }[]
   /** What must happen before it may go; null: nothing. */
   waitsFor: string | null
   /** Why it needs an approval even within the limits; null: it does not. */
@@ -71,7 +73,7 @@ export interface BoundObject extends UnitObject {
 /** Times in ms. */
 export interface PruneRemovalBody extends Pick<
   Unit,
-  'uid' | 'rule' | 'notes' | 'proof' | 'fingerprint' | 'wave' | 'createdAt' | 'volumes' | 'volumeNames' | 'first'
+  'uid' | 'rule' | 'notes' | 'proof' | 'fingerprint' | 'wave' | 'createdAt' | 'volumes' | 'volumeNames' | 'adopted' | 'first'
 > {
   /** Bound by id before the first change; only the release's records are added later. */
   members: BoundObject[]
@@ -91,6 +93,10 @@ export interface PruneRemovalBody extends Pick<
   why: string
   until: number | null
 }
+
+/** The adopted secrets or volumes that this removal may delete: none unless an operator approved the plan that named them. */
+export const approvedAdopted = ({ adopted = [], approval }: PruneRemovalBody, kind: 'secret' | 'volume'): string[] =>
+  approval === null ? [] : adopted.flatMap((one) => (one.kind === kind ? [one.name] : []))
 
 export interface PruneRemoval extends Place {
   id: string

@@ -54,6 +54,8 @@ export interface ObjectFacts {
   references: Read<readonly Reference[]>
   /** Ids of services of this same removal: what they use is free once they are gone. For a plan; empty when something is to be deleted now. */
   leaving: ReadonlySet<string>
+  /** It is an adopted secret that may be deleted. */
+  evenIfAdopted?: boolean
   /** P5: null: another process or nobody has it. `renewedMs` of one's own monotonic clock. */
   lease: Read<{ renewedMs: number; ttlMs: number; epoch: number } | null>
   /** P5: the plan that was shown, and what it would be now. */
@@ -117,7 +119,7 @@ export const against = (facts: StandingFacts, inspected: Inspected | null): Spar
     if (recorded !== null && recorded !== inspected.id)
       return spare('stranger', 'it has the name of an object that this release created, but is a different object')
     if (inspected.uid === null && claim.read && recorded === null) return spare('stranger', 'no record shows that this release created it')
-    if (marked.has(target.kind) && !inspected.created)
+    if (marked.has(target.kind) && !inspected.created && facts.evenIfAdopted !== true)
       return spare('adopted', `it existed before this release used it; to delete it, run "docker ${target.kind} rm ${target.id}"`)
   }
   if (claim.read && claim.value === null) return spare('stranger', 'no record of this release claims it')
