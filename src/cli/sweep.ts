@@ -5,9 +5,9 @@ import { approvalReason, approve, approvedText } from './approve.ts'
 import { act, type Cli } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'
 import { alsoKnownAs, examples, withConnection, withJson } from './support/options.ts'
-import { findingsForPerson, personText, resolvedFindings } from './support/person-text.ts'
+import { dismissedIn, findingsForPerson, personText } from './support/person-text.ts'
 import { describePlan } from './support/plan-text.ts'
-import { describeSweep, dismissedCount, reviewCount } from './support/sweep-text.ts'
+import { describeSweep, reviewCount } from './support/sweep-text.ts'
 import { defineList, defineShow } from './sweeps.ts'
 
 /** The coordinator answers within 55 s, with what is known; a dry run answers when its listing has ended. */
@@ -79,13 +79,12 @@ export const define = (command: Command, cli: Cli): void => {
     const { sweeps } = (await cli.waiting(flags, 'Sweeping', sweeping)).body
     const standing = flags['json'] === true ? [] : await findingsForPerson(client, sweeps)
     const flagged = sweeps.some((one) => reviewCount(one) > 0)
-    const resolved = flagged && flags['json'] !== true ? await resolvedFindings(client) : []
+    const dismissed = await dismissedIn(client, flags['json'] === true ? [] : sweeps)
     const needsReview = standing.length > 0 || flagged
     cli.show(
       flags,
       sweeps,
-      () =>
-        `${sweeps.map((one) => describeSweep(cli, one, needsReview, dismissedCount(one, resolved))).join('\n')}${personText(cli, standing)}`,
+      () => `${sweeps.map((one) => describeSweep(cli, one, needsReview, dismissed.get(one))).join('\n')}${personText(cli, standing)}`,
     )
     if (sweeps.some((one) => one.outcome === 'failed')) cli.exitCode = exitCodes.removalFailed
     else if (sweeps.some((one) => one.state === 'pending')) cli.exitCode = exitCodes.waitTimeout

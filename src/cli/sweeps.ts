@@ -5,6 +5,7 @@ import type { SweepView } from '../model/wire/index.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
+import { dismissedIn } from './support/person-text.ts'
 import { describeSweep, outcomeStyle, outcomeText } from './support/sweep-text.ts'
 import { relative } from './support/text.ts'
 
@@ -17,7 +18,8 @@ const coverage = (one: SweepView): string =>
 const show = async (cli: Cli, { project: _, ...flags }: Flags, id: string): Promise<void> => {
   const { client } = await cli.session(flags)
   const { sweep } = await client.get<{ sweep: SweepView }>(`/v1/sweeps/${segment(id)}`)
-  cli.show(flags, sweep, () => describeSweep(cli, sweep))
+  const dismissed = await dismissedIn(client, flags['json'] === true ? [] : [sweep])
+  cli.show(flags, sweep, () => describeSweep(cli, sweep, false, dismissed.get(sweep)))
 }
 
 export const defineShow = (command: Command, cli: Cli): void => {
@@ -42,6 +44,8 @@ export const defineList = (command: Command, cli: Cli): void => {
     const { client } = await cli.session(rest)
     const query = { backend: flags['backend'] as string, project: project as string, limit: flags['limit'] as number }
     const { sweeps } = await client.get<{ sweeps: SweepView[] }>('/v1/sweeps', { query })
+    const dismissed = await dismissedIn(client, flags['json'] === true ? [] : sweeps)
+    const outcome = (one: SweepView): string => outcomeText(one, false, dismissed.get(one))
     const now = cli.io.now()
     cli.list(
       flags,
@@ -49,7 +53,7 @@ export const defineList = (command: Command, cli: Cli): void => {
       [
         { title: 'ID', cell: (one) => one.id },
         { title: 'BACKEND', cell: (one) => `${one.project}/${one.backend}` },
-        { title: 'OUTCOME', cell: (one) => outcomeText(one), style: (one) => outcomeStyle(outcomeText(one)) },
+        { title: 'OUTCOME', cell: outcome, style: (one) => outcomeStyle(outcome(one)) },
         { title: 'MODE', cell: (one) => one.mode },
         { title: 'STARTED', cell: (one) => relative(one.startedAt, now) },
         { title: 'TOOK', cell: took },

@@ -82,3 +82,16 @@ it('refuses a review without a reason, or of an unknown finding', async () => {
   }
   expect(await findings()).toHaveLength(1)
 })
+
+it('counts a dismissed group as dismissed in sweep list, sweep show and a dry run, and a new one as needing review', async () => {
+  const { store, boxes, run, id } = await withClone()
+  await advance(store, 60_000)
+  const [last] = JSON.parse((await run('sweep list --json')).out)
+  const commands = ['sweep list', `sweep show ${last.id}`, 'sweep --dry-run']
+  for (const command of commands) expect((await run(command)).out, command).toContain('1 group needs review')
+  await run(`findings dismiss ${id} --reason known`)
+  for (const command of commands) expect((await run(command)).out, command).toMatch(/(?<!review), 1 dismissed finding/)
+  const clone = boxes.get('clone')
+  boxes.set('another', { ...clone, name: 'another', resource: { ...clone.resource, nativeId: 'another', immutableId: 'another' } })
+  expect((await run('sweep --dry-run')).out).toContain('1 group needs review, 1 dismissed finding')
+})

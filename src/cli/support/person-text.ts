@@ -4,6 +4,7 @@ import { needsPerson } from '../../model/codes.ts'
 import type { FindingView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from './cli.ts'
 import type { Client } from './http.ts'
+import { dismissedCount, reviewCount } from './sweep-text.ts'
 import { relative } from './text.ts'
 
 const most = 500
@@ -17,9 +18,19 @@ export const findingsForPerson = async (client: Client, sweeps: readonly SweepVi
   return findings.filter(concerns)
 }
 
-/** The API lists dismissed findings as resolved. Last seen first. */
-export const resolvedFindings = async (client: Client): Promise<FindingView[]> =>
-  (await client.get<{ findings: FindingView[] }>('/v1/findings', { query: { state: 'resolved', limit: most } })).findings
+/** How many of each sweep's groups for review have a dismissed finding. The API lists those as resolved. */
+export const dismissedIn = async (client: Client, sweeps: readonly SweepView[]): Promise<Map<SweepView, number>> => {
+  const flagged = sweeps.filter((one) => reviewCount(one) > 0)
+  const counts = new Map<SweepView, number>()
+  if (flagged.length === 0) return counts
+  const { findings } = await client.get<{ findings: FindingView[] }>('/v1/findings', { query: { state: 'resolved', limit: most } })
+  for (const sweep of flagged) {
+    const query = { project: sweep.project, backend: sweep.backend, limit: 1 }
+    const last = sweep.state === 'dry-run' ? (await client.get<{ sweeps: SweepView[] }>('/v1/sweeps', { query })).sweeps[0] : sweep
+    counts.set(sweep, dismissedCount(sweep, findings, last))
+  }
+  return counts
+}
 
 export const personText = (cli: Cli, findings: readonly FindingView[]): string => {
   if (findings.length === 0) return ''

@@ -20,18 +20,25 @@ const isForReview = (reason: string): boolean => !reason.startsWith('orphan.') &
 
 export const reviewCount = (sweep: SweepView): number => countOf(sweep, isForReview)
 
-/** Of the groups that `reviewCount` counts, those that this sweep saw and whose finding is dismissed. */
-export const dismissedCount = ({ project, backend, startedAt }: SweepView, findings: readonly FindingView[]): number =>
-  findings.filter(
+/**
+ * Of the groups that `reviewCount` counts, those whose finding is dismissed.
+ * @param seenBy the sweep that recorded the findings; a dry run records none
+ */
+export const dismissedCount = (sweep: SweepView, findings: readonly FindingView[], seenBy: SweepView = sweep): number => {
+  const { project, backend, startedAt, endedAt } = seenBy
+  if (startedAt === null || endedAt === null) return 0
+  const dismissed = findings.filter(
     (one) =>
       one.review?.action === 'dismiss' &&
       one.project === project &&
       one.backend === backend &&
-      startedAt !== null &&
-      one.lastSeenAt >= startedAt &&
-      one.reason !== null &&
-      isForReview(one.reason),
-  ).length
+      one.firstSeenAt <= endedAt &&
+      one.lastSeenAt >= startedAt,
+  )
+  return Object.entries(sweep.verdicts)
+    .filter(([reason]) => isForReview(reason))
+    .reduce((sum, [reason, count]) => sum + Math.min(count, dismissed.filter((one) => one.reason === reason).length), 0)
+}
 
 /** The stored outcome `clean` only means that the sweep need not be repeated soon, so it is shown only if nothing was found either. */
 export const outcomeText = (sweep: SweepView, needsReview = false, dismissed = 0): string => {
