@@ -8,7 +8,7 @@ import { findingCodes, needsPerson, type FindingCode } from '../../model/codes.t
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { concludeRemoval, deleted, obstacles } from './conclude.ts'
+import { concludeRemoval, deleted, obstacles } from './conclude-removal.ts'
 import { explainStanding, providerOfTarget, standingOf, subjectsOf } from './judged.ts'
 import { withMembers } from './member.ts'
 import { loadOwner, type Owner } from './owner.ts'

@@ -12,7 +12,7 @@ import type { Session } from '../../store/store.ts'
 import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { isoOrNull } from '../views.ts'
-import { obstacles } from './conclude.ts'
+import { obstacles } from './conclude-removal.ts'
 import { freezeNode, holdNode } from './owner-tree.ts'
 import { conclusionNode, node, type Told } from './told.ts'
 
