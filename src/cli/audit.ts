@@ -87,7 +87,7 @@ const describe = (cli: Cli, one: AuditVerificationView): string => {
       `${counted(one.checked, 'record')}, ${one.checked === 0 ? `none after position ${one.from.seq}` : `positions ${one.from.seq + 1} to ${one.to.seq}`}`,
     ],
     ['head', pointText(one.head)],
-    ['sealed', one.sealedAt],
+    ['last extended', one.sealedAt],
     ['not yet in chain', waiting],
   ])
   const keep =
@@ -174,7 +174,7 @@ const defineList = (command: Command, cli: Cli): void => {
       flags,
       records,
       [
-        { title: 'SEQ', cell: (one) => one.seq ?? 'not sealed', align: 'right' },
+        { title: 'SEQ', cell: (one) => one.seq ?? 'pending', align: 'right' },
         { title: 'AT', cell: (one) => one.at },
         { title: 'KIND', cell: (one) => one.kind },
         { title: 'REMOVAL', cell: (one) => one.removalID },

@@ -92,7 +92,7 @@ export const endProblem = (last: ChainPoint, head: ChainPoint, newest: number): 
       what: 'truncated',
       seq: last.seq + 1,
       recordID: null,
-      message: `${missing(last.seq + 1, head.seq)} at the end: the chain was sealed up to ${head.seq}`,
+      message: `${missing(last.seq + 1, head.seq)} at the end: the chain had reached position ${head.seq}`,
     }
   if (newest > head.seq)
     return {

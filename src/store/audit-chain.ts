@@ -63,7 +63,8 @@ export const writeSeals = async (tx: Tx, held: Held, seals: readonly Seal[], own
   // What is chained is never chained again. Asked as `seq is null`, PostgreSQL would read all that wait for each batch.
   const written = await sql`update audit set seq = v.seq, hash = v.hash from ${values} as v
     where audit.id = v.id and coalesce(audit.seq, -1) = -1`.execute(tx.db)
-  if (written.numAffectedRows !== BigInt(seals.length)) throw new Error('audit records disappeared before they could be sealed')
+  if (written.numAffectedRows !== BigInt(seals.length))
+    throw new Error('audit records disappeared before they could be added to the hash chain')
   return true
 }
 

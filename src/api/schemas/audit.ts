@@ -40,7 +40,7 @@ export const receiptKey = closed({
   }),
 })
 
-const seqOrNull = () => wholeOrNull({ description: 'The position in the chain; null: not sealed yet.' })
+const seqOrNull = () => wholeOrNull({ description: 'The position in the chain; null: not yet in the hash chain.' })
 
 export const AuditRecord = component(
   'AuditRecord',
@@ -225,7 +225,7 @@ export const Receipt = component(
     subject: text(),
     project: textOrNull(),
     at: time(),
-    whole: flag({ description: 'All expected records are present, and the hash of every sealed record is verified.' }),
+    whole: flag({ description: 'All expected records are present, and the hash of every record in the chain is verified.' }),
     summary: text(),
     removals: Type.Array(ref(ReceiptRemoval), { description: 'Newest first, at most 50; empty: no removal was ever requested.' }),
   },

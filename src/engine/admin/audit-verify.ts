@@ -141,7 +141,7 @@ const unsealedProblem = (waiting: { count: number; oldestAt: number | null }, no
         what: 'unsealed',
         seq: null,
         recordID: null,
-        message: `${waiting.count >= mostCounted ? `${mostCounted} or more` : waiting.count} audit records are not sealed yet, the oldest since ${iso(waiting.oldestAt)}: no coordinator is sealing records, or sealing is behind`,
+        message: `${waiting.count >= mostCounted ? `${mostCounted} or more` : waiting.count} audit records are saved but not yet in the hash chain, the oldest since ${iso(waiting.oldestAt)}. A running coordinator adds them: check that one is running, and look for database errors in its log`,
       }
 
 /**

@@ -97,7 +97,7 @@ export const createSealer = ({ store, replicaId, log }: Pick<EngineContext, 'sto
       await running
       if (timer === undefined) return
       await sealAll(store, replicaId).catch((error: unknown) =>
-        log.warn({ error: errorText(error) }, 'the latest audit records will be sealed at the next start'),
+        log.warn({ error: errorText(error) }, 'the latest audit records will be added to the hash chain at the next start'),
       )
     },
   }
