@@ -146,6 +146,19 @@ eachStore('cleanup without an operator', (open) => {
       expect([one.running(), await findings(one)]).toEqual([[], []])
     })
 
+    it('does not switch a backend to another cloud account on adopt, so the machines of the former account stay', async () => {
+      const one = await start()
+      const { lease, ids } = await groupOn(one)
+      await copy(one)
+      const scopes = () => one.store.read(({ db }) => db.selectFrom('backends').select('scope').execute())
+      const before = await scopes()
+      one.cloud.database.run("update account set id = 'other'")
+      await adoptInstallation(one.engine.context, root, { reason: 'a new host', original: 'stopped' })
+      await release(one, lease)
+      await one.advanceInSteps(3, 600)
+      expect([await scopes(), one.count('remove'), one.isRunning(ids.machine)]).toEqual([before, 0, true])
+    })
+
     it('keeps deleting them after a plain restart, but not once it is copied again', async () => {
       const one = await start()
       await copy(one)

@@ -37,6 +37,18 @@ eachStore('a machine that vanishes during an active lease', (open) => {
     expect(JSON.stringify(receipt)).toContain('the provider terminated it (spot interruption)')
   })
 
+  it.each(['attached elsewhere', 'retagged'])('keeps the disk of a spot machine that was %s', async (how) => {
+    const one = await start()
+    const { lease, ids } = await groupOn(one)
+    one.cloud.end(ids.machine, { spot: true })
+    const [rescuer] = one.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'rescuer', tags: {} }]).resources
+    if (how === 'retagged') one.cloud.addTags(ids.disk, { leasehold_ref: 'aaaaaaaaaaaa' })
+    else one.cloud.attach({ member: ids.disk, target: rescuer.id, onEnd: 'keep' })
+    await check(one)
+    await one.advanceInSteps(6, graceSeconds)
+    expect([await stateOf(one, lease), one.isRunning(ids.disk), one.count('remove', ids.disk)]).toEqual(['failed', true, 0])
+  })
+
   it('tells the holder after two not-founds one visibility window apart, and keeps the disk for a grace period', async () => {
     const one = await start({ visibilitySeconds: 30 })
     const { lease, ids } = await groupOn(one)

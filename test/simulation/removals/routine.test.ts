@@ -88,6 +88,17 @@ eachStore('routine failures of a removal', (open) => {
       expect(await receiptOf(one)).toContain("the box's own TTL had passed")
     })
 
+    it.each(rescues)('keeps a disk that was %s after the box ended itself', async (_how, rescue) => {
+      const one = await start()
+      await one.lease({ ttlSeconds: 60 })
+      const disk = one.running().find((id) => id.startsWith('d-'))
+      await one.stop()
+      await one.advance(60 + 300)
+      const kept = await rescue(one, { disk })
+      await one.restart()
+      await expectKept(one, kept)
+    })
+
     it('leaves a retained box and its group alone', async () => {
       const one = await start()
       const lease = await one.lease({ ttlSeconds: 60, keep: true })
