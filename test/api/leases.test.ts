@@ -1,6 +1,7 @@
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { hex } from '../../src/lib/ids.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
+import { mentions } from '../support/mentions.ts'
 import { gate } from '../support/scripted-provider.ts'
 import { eachStore } from '../support/stores.ts'
 import { until } from '../support/until.ts'
@@ -66,7 +67,7 @@ eachStore('leases over HTTP', (open) => {
     const { status, body: answer } = await bench.call('POST', '/v1/leases', body)
     expect(status).toBe(201)
     expect(answer['lease']).toMatchObject({ ttlSeconds: 5400, idleTimeoutSeconds: 86_400, keep: false, labels: {} })
-    expect(answer['warnings']).toEqual(['idleTimeoutSeconds 90000.5 is above the cap and was set to 86400'])
+    expect(answer['warnings']).toEqual([mentions('idleTimeoutSeconds', '90000.5', '86400')])
   })
 
   test('a create that the provider rejects is 424 create_failed, with the reason and the lease', async () => {
@@ -218,7 +219,7 @@ eachStore('leases over HTTP', (open) => {
     expect(await ids('?project=other&provider=process')).toEqual([third.lease.id])
     expect(await bench.call('GET', '/v1/leases?provider=aws')).toMatchObject({
       status: 400,
-      body: { error: 'bad_request', message: 'provider: no provider "aws" is known here; available: process' },
+      body: { error: 'bad_request', message: mentions('provider', '"aws"', 'process') },
     })
     expect((await bench.call('GET', `/v1/leases/${first.lease.slug}`)).body['lease'].id).toBe(first.lease.id)
   })

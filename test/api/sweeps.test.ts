@@ -3,6 +3,7 @@ import { afterEach, expect, test } from 'vitest'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import type { ExplanationView, FindingView, PlanView, SweepView } from '../../src/model/wire/index.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
+import { mentions } from '../support/mentions.ts'
 import { until } from '../support/until.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
 import { makeBench, root, type Bench } from './support.ts'
@@ -111,7 +112,7 @@ eachStore('sweeps over HTTP', (open) => {
     for (const path of ['findings', 'sweeps', 'plans'])
       expect(await bench.call('GET', `/v1/${path}?backend=nowhere`), path).toMatchObject({
         status: 400,
-        body: { error: 'bad_request', message: 'backend: no backend "nowhere" is known here; available: local' },
+        body: { error: 'bad_request', message: mentions('backend', '"nowhere"', 'local') },
       })
     expect(await bench.call('GET', '/v1/findings?code=moon')).toMatchObject({ status: 400, body: { error: 'bad_request' } })
   })

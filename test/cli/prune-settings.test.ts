@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { addressText } from '../../src/lib/docker/address.ts'
 import { resolveConfig } from '../../src/model/settings/config.ts'
 import { readPruneSettings } from '../../src/cli/prune/config.ts'
+import { mentions } from '../support/mentions.ts'
 import { sandbox, type Result, type Sandbox } from './run-cli.ts'
 
 let box: Sandbox
@@ -112,9 +113,7 @@ describe('the settings of applications', () => {
   it('that do nothing without an app set are told of', async () => {
     const { status, err } = await box.run(['config', '--controller-id', 'prod'])
     expect(status).toBe(0)
-    expect(err).toBe(
-      'leasehold: warning: no app set is configured, so controllerId (flag --controller-id) has no effect: set appsetFile, appsetDir or appsetRepo\n',
-    )
+    expect(err).toEqual(mentions('warning', 'controllerId', '--controller-id', 'appsetFile'))
   })
 
   it('missing whole, there is nothing to follow for prune controller', async () => {

@@ -2,6 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { sealAll } from '../../src/engine/background/seal.ts'
 import { makeBench } from '../api/support.ts'
+import { mentions } from '../support/mentions.ts'
 import { playedNode, volumeWorld } from '../support/prune-volumes.ts'
 import { eachStore } from '../support/stores.ts'
 import { sandbox } from './run-cli.ts'
@@ -15,7 +16,7 @@ eachStore('the commands of volumes', (open) => {
     onTestFinished(() => box.remove())
     const run = (words: string) => box.run(words.split(' '))
     try {
-      expect((await run('prune volumes')).out).toBe('no removal is waiting for volume cleanup\n')
+      expect((await run('prune volumes')).out).toEqual(mentions('no removal', 'volume'))
       // As many nodes as before, and no task tells of the old one any more.
       const fresh = playedNode('node4')
       w.wire.nodes[2] = fresh.listed

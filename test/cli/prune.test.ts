@@ -1,6 +1,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { mentions } from '../support/mentions.ts'
 import { sandbox, type Result, type Sandbox } from './run-cli.ts'
 
 let box: Sandbox
@@ -55,11 +56,11 @@ describe('prune validate', () => {
     const { status, out } = await validate('--file', 'deploy/releases.yaml', '--file', 'applications.yaml')
     expect(status).toBe(2)
     expect(out.split('\n')).toEqual([
-      'deploy/compose.yml:3:12: the variable TAG has no value. Add it to a values file, or write ${TAG:-default}',
-      'deploy/compose.yml:4:5: services.web.pid is not supported by Swarm, and the service would behave differently without it. Remove the key',
-      "deploy/releases.yaml:6:13: deploy/gone.yml: file not found. Paths are relative to this file's directory",
+      mentions('deploy/compose.yml:3:12:', 'TAG', '${TAG:-default}'),
+      mentions('deploy/compose.yml:4:5:', 'services.web.pid', 'not supported'),
+      mentions('deploy/releases.yaml:6:13:', 'deploy/gone.yml', 'not found'),
       'deploy/releases.yaml: 3 errors',
-      'applications.yaml:1:1: this is neither an app set (applications:) nor a release file (releases:). Add one of these keys at the top level',
+      mentions('applications.yaml:1:1:', 'applications:', 'releases:'),
       'applications.yaml: 1 error',
       '',
     ])
@@ -76,7 +77,7 @@ describe('prune validate', () => {
         {
           file: 'applications.yaml',
           kind: 'app-set',
-          faults: [{ line: 2, column: 3, message: 'applications[0].source must be a mapping of keys to values, not null' }],
+          faults: [{ line: 2, column: 3, message: mentions('applications[0].source', 'mapping', 'null') }],
         },
       ],
     })

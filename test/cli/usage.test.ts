@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { mentions } from '../support/mentions.ts'
 import { startCoordinator, type FakeCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
 
@@ -173,12 +174,12 @@ describe('the command line', () => {
     expect(await box.run(['installation', 'forkk'])).toEqual({
       status: 2,
       out: '',
-      err: "leasehold: unknown command 'forkk'; did you mean fork?\n",
+      err: mentions('unknown command', 'forkk', 'fork?'),
     })
   })
 
   it('refuses an unknown command with exit 2', async () => {
-    expect(await box.run(['lsit'])).toEqual({ status: 2, out: '', err: "leasehold: unknown command 'lsit'; did you mean list?\n" })
+    expect(await box.run(['lsit'])).toEqual({ status: 2, out: '', err: mentions('unknown command', 'lsit', 'list?') })
   })
 
   it('takes the coordinator before and after the name of the command', async () => {

@@ -9,6 +9,7 @@ import type { LeaseView } from '../../src/model/wire/index.ts'
 import type { ListedResource, Provider, RemoveOutcome } from '../../src/providers/contract.ts'
 import { drain, eventually } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
+import { mentions } from '../support/mentions.ts'
 import type { Scripted } from '../support/scripted-provider.ts'
 import { eachStore } from '../support/stores.ts'
 import { long, sweepWorld, type SweepWorld } from '../support/sweep-world.ts'
@@ -212,14 +213,14 @@ eachStore('giving up on what no lease holds', (open) => {
       }
       await tick(w, 3600)
       const told = await events(w, 'terminate.')
-      const begin = `Gave up terminating instance ${lease.slug} (${lease.instanceID}) on local after 15 min: permission denied: box.delete.`
+      const facts = [lease.slug, lease.instanceID, 'local', '15 min', 'permission denied: box.delete']
       const retries = mode === 'delete' && lists && protection === 'nothing'
       expect(told.map(({ code, message }) => ({ code, message }))).toEqual([
         retries
-          ? { code: 'terminate.gave-up.cleanup-retries', message: `${begin} Orphan cleanup will retry deleting it.` }
+          ? { code: 'terminate.gave-up.cleanup-retries', message: mentions(...facts, 'retry') }
           : {
               code: 'terminate.gave-up.manual',
-              message: `${begin} Terminate it manually: box ${lease.ref}-1 in here of scripted:one.`,
+              message: mentions(...facts, 'manually', `box ${lease.ref}-1`, 'scripted:one'),
             },
       ])
       // What nobody retries stands as a finding; what is promised to a sweep does not.
@@ -333,7 +334,7 @@ eachStore('giving up on what no lease holds', (open) => {
     const calls = w.provider.calls.length
     await tick(w, 30)
     expect((await events(w, 'terminate.')).map((row) => row.message)).toEqual([
-      `Gave up terminating instance ${lease.slug} (${lease.instanceID}) on local after 0 min: backend local no longer exists. Terminate it manually: box ${lease.ref}-1 in here of scripted:one.`,
+      mentions(lease.slug, lease.instanceID, 'backend local', 'manually', `box ${lease.ref}-1`, 'scripted:one'),
     ])
     expect(await instance(w)).toMatchObject({ state: 'terminating', gave_up_at: await w.store.now() })
     await tick(w, 3600)

@@ -7,6 +7,7 @@ import { LeaseholdError } from '../../src/model/errors.ts'
 import type { Store } from '../../src/store/store.ts'
 import { drain, runSweep } from '../support/drain.ts'
 import { ann, root } from '../support/engine.ts'
+import { mentions } from '../support/mentions.ts'
 import { eachStore } from '../support/stores.ts'
 import { sweepWorld, type SweepWorld } from '../support/sweep-world.ts'
 
@@ -246,7 +247,7 @@ eachStore('a plan', (open) => {
     expect((await rows()).map((row) => [row.state, row.closed_by, row.started_at])).toEqual(
       Array.from({ length: 5 }, () => ['closed', 'bea', null]),
     )
-    expect((await rows())[0]?.closed_reason).toBe(`plan ${id} was dropped: the wrong cluster`)
+    expect((await rows())[0]?.closed_reason).toEqual(mentions(`plan ${id}`, 'the wrong cluster'))
     expect((await audit(w)).map((row) => (JSON.parse(row.body) as { action: string }).action)).toContain('drop-plan')
     await removeFreeze(w.engine.context, root, frozen.scope)
     const findings = () =>

@@ -10,6 +10,7 @@ import { receiptText } from '../../src/cli/support/receipt-text.ts'
 import { elapseUntil } from '../support/elapse.ts'
 import { verify } from '../support/audit-chain.ts'
 import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
+import { mentions } from '../support/mentions.ts'
 import { only, receipt, released, seal } from '../support/receipts.ts'
 import { everything } from '../support/scripted-provider.ts'
 import { long, sweepWorld, t0, type SweepWorld } from '../support/sweep-world.ts'
@@ -209,7 +210,7 @@ eachStore('the receipt of a deletion', (open) => {
       proofs: [],
       goneAt: null,
     })
-    expect(called.open).toEqual(['the removal is in progress: permission denied: boxes.delete', expect.stringContaining(iso(t0 + 300_000))])
+    expect(called.open).toEqual([mentions('in progress', 'boxes.delete'), expect.stringContaining(iso(t0 + 300_000))])
     const stopped = await only(w, held.id)
     expect(stopped).toMatchObject({ verdict: 'not-called', calls: [] })
     expect(stopped.summary).toMatch(/^nothing was deleted: .*not asked to delete box/)

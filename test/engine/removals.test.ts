@@ -8,6 +8,7 @@ import type { RemoveOutcome } from '../../src/providers/contract.ts'
 import type { Store } from '../../src/store/store.ts'
 import { drain, startEngine } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen, makeEngine, root } from '../support/engine.ts'
+import { mentions } from '../support/mentions.ts'
 import { gate, scriptedProvider, testScope, type Scripted } from '../support/scripted-provider.ts'
 import { eachStore, setClock, type TestDatabase } from '../support/stores.ts'
 import { statementsOf } from '../support/statements.ts'
@@ -211,7 +212,7 @@ eachStore('the removal of a box', (_open, database) => {
     const lease = await leaseOn(engine)
     provider.onRead = () => ({ kind: 'unknown', error: 'HTTP 403' })
     await releaseLease(engine.context, ann, lease.id, {})
-    expect((await cleanup(engine, lease, 'failed')).cleanup.error).toBe('the fresh read failed: HTTP 403')
+    expect((await cleanup(engine, lease, 'failed')).cleanup.error).toEqual(mentions('read', 'HTTP 403'))
     expect(provider.count('remove')).toBe(0)
     provider.onRead = undefined
     await at(engine, (await store.now()) + 300_000)

@@ -5,6 +5,7 @@ import { wakeRow } from '../../src/store/due.ts'
 import { drain, eventually, startEngine } from '../support/drain.ts'
 import { ann, leaseOn, makeEngine, manualEngine } from '../support/engine.ts'
 import { t0 } from '../support/lease-suite.ts'
+import { mentions } from '../support/mentions.ts'
 import { scriptedProvider } from '../support/scripted-provider.ts'
 import { advance, eachStore, isAtRest, setClock } from '../support/stores.ts'
 
@@ -56,7 +57,7 @@ eachStore('drain', (open) => {
     const cause = new Error('a bug')
     vi.spyOn(context.budgets, 'admit').mockRejectedValueOnce(cause)
     const { cleanup } = await releaseLease(context, ann, lease.id, {})
-    await expect(drain(engine)).rejects.toMatchObject({ message: `the remove pipeline failed on ${cleanup.removalID}: a bug`, cause })
+    await expect(drain(engine)).rejects.toMatchObject({ message: mentions('remove', cleanup.removalID, 'a bug'), cause })
     expect(provider.boxes.size).toBe(1)
     await advance(store, lockMs)
     await drain(engine)

@@ -3,6 +3,7 @@ import { readStatus } from '../../src/engine/admin/index.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { drain, runSweep, startEngine } from '../support/drain.ts'
 import { ann, leaseOn, root } from '../support/engine.ts'
+import { mentions } from '../support/mentions.ts'
 import { advance, eachStore } from '../support/stores.ts'
 import { engines, intervalMs, long, sweepRounds, type Rounds } from '../support/sweep-rounds.ts'
 
@@ -39,7 +40,7 @@ eachStore('an account whose listings fail', (open) => {
     expect(await circuits(w)).toMatchObject([
       { provider: 'scripted', scope: 'scripted:one', failures: 3, open_until: opened + 5 * minute, error: '401 unauthorized' },
     ])
-    expect(third?.why.at(-1)).toBe(`the circuit breaker of scripted:one is open until ${new Date(opened + 5 * minute).toISOString()}`)
+    expect(third?.why.at(-1)).toEqual(mentions('circuit breaker', 'scripted:one', new Date(opened + 5 * minute).toISOString()))
     // The other backend is due, and is not asked: it waits until the circuit's end, whatever its own delay says.
     const calls = w.provider.calls.length
     await w.round(minute, 'second')

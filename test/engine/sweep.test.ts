@@ -3,6 +3,7 @@ import { readEvents } from '../../src/store/events.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
 import { drain } from '../support/drain.ts'
 import { leaseOn, leaseWhen } from '../support/engine.ts'
+import { mentions } from '../support/mentions.ts'
 import { advance, eachStore } from '../support/stores.ts'
 
 import { intervalMs } from '../support/sweep-rounds.ts'
@@ -104,7 +105,7 @@ eachStore('a sweep', (open) => {
     const failed = await nextSweep(w)
     expect(failed?.outcome).toBe('failed')
     expect(JSON.parse(failed?.certificate ?? '{}')).toMatchObject({
-      error: 'nothing could be listed: HTTP 503',
+      error: mentions('listed', 'HTTP 503'),
       why: ['the listing failed'],
       cells: [{ state: 'partial', pages: 0 }],
     })

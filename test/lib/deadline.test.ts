@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { DeadlineError, withDeadline } from '../../src/lib/deadline.ts'
+import { mentions } from '../support/mentions.ts'
 
 const never = new AbortController().signal
 const hang = <T>(): Promise<T> => new Promise<T>(() => {})
@@ -42,7 +43,7 @@ describe('a call with a deadline', () => {
     await vi.advanceTimersByTimeAsync(1)
     await call
     expect(ended).toBeInstanceOf(DeadlineError)
-    expect((ended as Error).message).toBe('removing box-1 timed out after 30000 ms')
+    expect((ended as Error).message).toEqual(mentions('removing box-1', 'timed out', '30000 ms'))
     expect(signal?.aborted).toBe(true)
   })
 

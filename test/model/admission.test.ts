@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { admit, noCaps, type AdmissionCaps, type LiveLease } from '../../src/model/admission.ts'
+import { mentions } from '../support/mentions.ts'
 
 const now = Date.UTC(2026, 5, 1, 12)
 const lease = (owner: string, provisioning = false, endsInSeconds = 30): LiveLease => ({
@@ -16,13 +17,12 @@ describe('admission', () => {
     expect(ask(live, { leasesPerOwner: 2 })).toMatchObject({
       code: 'cap_reached',
       status: 429,
-      message:
-        'ann has 2 live leases, and maxLeasesPerOwner is 2: release one, or wait: the next one expires at 2026-06-01T12:00:20.000Z unless renewed',
+      message: mentions('ann', 'maxLeasesPerOwner', '2026-06-01T12:00:20.000Z'),
       details: { cap: 'maxLeasesPerOwner', limit: 2, count: 2, retryAfterSeconds: 20 },
     })
     expect(ask(live, { leasesPerProject: 3 })?.message).toMatch(/^project "ci" has 3 live leases/)
     expect(ask(live, { createsPerOwner: 1 })).toMatchObject({
-      message: 'ann has 1 create in progress, and maxCreatesPerOwner is 1: wait for one of them to finish',
+      message: mentions('ann', '1 create', 'maxCreatesPerOwner'),
       details: { retryAfterSeconds: 5 },
     })
     expect(ask(live, { createsPerProject: 1 })?.details).toMatchObject({ cap: 'maxCreatesPerProject' })

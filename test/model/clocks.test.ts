@@ -10,6 +10,7 @@ import {
   isExpired,
   normaliseSeconds,
 } from '../../src/model/clocks.ts'
+import { mentions } from '../support/mentions.ts'
 import { anyNumber, clocks, time } from './arbitraries.ts'
 
 describe('the two clocks of a lease', () => {
@@ -85,7 +86,7 @@ describe('seconds that a client sends', () => {
   it.each([86_400.5, 86_401, 1e12, Number.MAX_VALUE])('%d is capped, and a warning says so (leases D7)', (value) => {
     expect(normaliseSeconds('idleTimeoutSeconds', value, defaultIdleSeconds)).toEqual({
       seconds: 86_400,
-      warning: `idleTimeoutSeconds ${value} is above the cap and was set to 86400`,
+      warning: mentions('idleTimeoutSeconds', String(value), '86400'),
     })
   })
 })

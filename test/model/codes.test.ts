@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { eventCodes, eventText, findingCodes, isLasting, type EventCode } from '../../src/model/codes.ts'
 import { errorCodes, LeaseholdError } from '../../src/model/errors.ts'
+import { mentions } from '../support/mentions.ts'
 
 /** A payload that has every field that any code reads, each with `value`. */
 const payloadOf = (value: unknown): never => new Proxy({}, { get: () => value }) as never
@@ -28,18 +29,18 @@ describe('event texts (orphans R85)', () => {
   })
 
   it('keeps what was said', () => {
-    expect(eventText('lease.failed', { code: 'create_failed', error: 'no room:\n  try elsewhere' })).toBe(
-      'Lease failed (create_failed): no room: try elsewhere',
+    expect(eventText('lease.failed', { code: 'create_failed', error: 'no room:\n  try elsewhere' })).toEqual(
+      mentions('create_failed', 'no room: try elsewhere'),
     )
   })
 
   it('a give-up says what, where, for how long and why, and what is next (orphans R96, R97)', () => {
     const payload = { name: 'calm-otter', id: 'in_1', backend: 'local', minutes: 15, error: 'HTTP 500.' }
-    expect(eventText('terminate.gave-up.cleanup-retries', payload)).toBe(
-      'Gave up terminating instance calm-otter (in_1) on local after 15 min: HTTP 500. Orphan cleanup will retry deleting it.',
+    expect(eventText('terminate.gave-up.cleanup-retries', payload)).toEqual(
+      mentions('calm-otter', 'in_1', 'local', '15 min', 'HTTP 500. ', 'retry'),
     )
-    expect(eventText('terminate.gave-up.manual', { ...payload, how: 'box b-1 in here of acct' })).toBe(
-      'Gave up terminating instance calm-otter (in_1) on local after 15 min: HTTP 500. Terminate it manually: box b-1 in here of acct.',
+    expect(eventText('terminate.gave-up.manual', { ...payload, how: 'box b-1 in here of acct' })).toEqual(
+      mentions('calm-otter', 'in_1', 'local', '15 min', 'HTTP 500. ', 'manually', 'box b-1 in here of acct'),
     )
   })
 

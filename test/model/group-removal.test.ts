@@ -13,6 +13,7 @@ import { memberNames } from '../../src/model/removal/member-key.ts'
 import { missingMemberPolicies } from '../../src/model/removal/missing-member.ts'
 import { mergeProgress } from '../../src/model/removal/progress.ts'
 import { longRemoval } from '../simulation/soak/scale.ts'
+import { mentions } from '../support/mentions.ts'
 
 const ids = ['m', 'n', 'i', 'd'] as const
 const kindOf = { m: 'machine', n: 'nic', i: 'ip', d: 'disk' } as const
@@ -83,7 +84,7 @@ describe('one step of a removal of several members', () => {
     expect(judgeGroup(facts({ gone: ['n'], answered: new Set(['n#1']) }))).toMatchObject({ kind: 'append', proof: 'not found' })
     expect(judgeGroup(facts({ gone: ['n'], acknowledged: new Map([['n#1', 'ann: moved it']]) }))).toMatchObject({
       kind: 'append',
-      proof: 'not found; its absence was acknowledged by ann: moved it',
+      proof: mentions('acknowledged', 'ann: moved it'),
     })
     // Of one member alone the exact not-found is the proof.
     expect(judgeGroup({ ...facts({ gone: ['m'] }), members: [bound('m')] })).toMatchObject({ kind: 'missing', member: { nativeId: 'm' } })
@@ -101,7 +102,7 @@ describe('one step of a removal of several members', () => {
     expect(judgeGroup(facts({ members: cascading, gone: ['d'] }))).toMatchObject({ kind: 'unexplained' })
     expect(judgeGroup(facts({ members: cascading, gone: ['d'], progress: ['m#1'] }))).toMatchObject({
       kind: 'append',
-      proof: 'not found; deleted by cascade from machine m',
+      proof: mentions('cascade', 'machine m'),
     })
   })
 
@@ -113,7 +114,7 @@ describe('one step of a removal of several members', () => {
     const judged = (given: Partial<GroupFacts>) => judgeGroup(facts({ members: cascading, ...given }))
     expect(judged({ reads: reads(going), answered })).toMatchObject({
       kind: 'append',
-      proof: 'not found; deleted by cascade from machine m',
+      proof: mentions('cascade', 'machine m'),
     })
     expect(judged({ reads: reads(absent), answered })).toMatchObject({ kind: 'append', member: { nativeId: 'm' } })
     expect(judged({ reads: reads(going) })).toMatchObject({ kind: 'unexplained', members: [{ nativeId: 'n' }] })

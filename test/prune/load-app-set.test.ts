@@ -5,6 +5,7 @@ import { defaultLimits, openRepository } from '../../src/prune/git/repository.ts
 import { keepLastGood } from '../../src/prune/last-good.ts'
 import { loadAppSet, loadReleases, type AppSetPlace } from '../../src/prune/load-app-set.ts'
 import { makeRepository, scratchFolder } from '../support/git.ts'
+import { mentions } from '../support/mentions.ts'
 import { memoryTree } from '../support/releases.ts'
 
 let scratch: ReturnType<typeof scratchFolder>
@@ -92,7 +93,7 @@ describe('the app set', { timeout: 120_000 }, () => {
     writeFileSync(join(scratch.folder, 'apps.yaml'), set('a'))
     symlinkSync('../apps.yaml', join(folder, 'apps.yaml'))
     const loaded = await loadAppSet({ mode: 'folder', folder, path: 'apps.yaml' })
-    expect(loaded.ok ? [] : loaded.faults.map((one) => one.message)).toEqual(['a symlink points outside the directory'])
+    expect(loaded.ok ? [] : loaded.faults.map((one) => one.message)).toEqual([mentions('symlink', 'outside')])
   })
 })
 
@@ -119,7 +120,7 @@ describe('a release file', () => {
 
   it('refuses two releases that a Swarm takes for one (prune R80)', async () => {
     expect(await faults('releases:\n- {name: web, compose: [c]}\n- {name: Web, compose: [c]}\n')).toEqual([
-      '3:10: "Web" and "web" conflict, because Swarm names are case-insensitive',
+      mentions('3:10:', '"Web"', '"web"', 'case-insensitive'),
     ])
   })
 

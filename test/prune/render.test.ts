@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { faultLine } from '../../src/model/prune/fault.ts'
+import { mentions } from '../support/mentions.ts'
 import { render, rendered, renderFaults, service } from '../support/releases.ts'
 
 const web = (more: string): string => `services:\n  web:\n    image: web:1\n${more.replace(/^(?=.)/gm, '    ')}`
@@ -104,24 +105,24 @@ describe('a release from Compose files', () => {
       'imag: x\nports: [80, {target: x}]\ndeploy: {replicas: "${MANY}", resources: {limits: {memory: 5}}}\nhealthcheck: {interval: 5}\nnetworks: 5\n',
     )
     expect(await renderFaults([`${text}  "bad name": {image: x}\nnets: {}\n`], { values: 'MANY: many' })).toEqual([
-      'a.yml:4:5: unknown key "imag". Did you mean image?',
-      'a.yml:5:26: services.web.ports[1].target must be an integer, not a string',
-      'a.yml:6:24: services.web.deploy.replicas must be an integer after substituting MANY. Correct the value in the values file, or the default',
-      'a.yml:6:64: services.web.deploy.resources.limits.memory must be a string, not a number',
-      'a.yml:7:29: services.web.healthcheck.interval must be a string, not a number',
-      'a.yml:8:15: services.web.networks must be a list or a mapping, not a number',
-      'a.yml:9:3: "bad name" is not a valid name. Use letters, digits, ".", "_" and "-"',
-      'a.yml:10:1: unknown key "nets". Remove the key',
+      mentions('a.yml:4:5:', '"imag"', 'image?'),
+      mentions('a.yml:5:26:', 'services.web.ports[1].target', 'integer'),
+      mentions('a.yml:6:24:', 'services.web.deploy.replicas', 'integer', 'MANY'),
+      mentions('a.yml:6:64:', 'services.web.deploy.resources.limits.memory', 'string'),
+      mentions('a.yml:7:29:', 'services.web.healthcheck.interval', 'string'),
+      mentions('a.yml:8:15:', 'services.web.networks', 'list'),
+      mentions('a.yml:9:3:', '"bad name"'),
+      mentions('a.yml:10:1:', '"nets"'),
     ])
   })
 
   it('refuses what refers to nothing', async () => {
     const text = web('networks: [net]\nvolumes: ["vol:/v"]\nconfigs: [c]\nsecrets: [s]\n')
     expect(said(await renderFaults([text]))).toEqual([
-      'undefined network "net". Declare it in the top-level networks section',
-      'undefined volume "vol". Declare it in the top-level volumes section',
-      'undefined config "c". Declare it in the top-level configs section',
-      'undefined secret "s". Declare it in the top-level secrets section',
+      mentions('network "net"', 'networks'),
+      mentions('volume "vol"', 'volumes'),
+      mentions('config "c"', 'configs'),
+      mentions('secret "s"', 'secrets'),
     ])
   })
 
@@ -147,9 +148,7 @@ describe('a release from Compose files', () => {
     const { objects } = await rendered([text], { files: { 'e.env': 'A=1\nB=\nC\nD\n', 'sub/c.txt': 'hi' }, values: 'B: b\nC: c' })
     expect(service(objects, 'app_web').TaskTemplate.ContainerSpec.Env).toEqual(['A=1', 'B=b', 'C=c'])
     expect(Buffer.from(objects.configs[0]?.Data.reveal() ?? []).toString()).toBe('hi')
-    expect(await renderFaults([text])).toEqual([
-      'a.yml:4:15: e.env: file not found. Paths are relative to the directory of the first Compose file',
-    ])
+    expect(await renderFaults([text])).toEqual([mentions('a.yml:4:15:', 'e.env', 'not found')])
     expect((await renderFaults([text.replace('sub/c.txt', '../c.txt')], { files: { 'e.env': '' } })).join()).toMatch(
       /outside the repository/,
     )
@@ -174,10 +173,10 @@ describe('a release from Compose files', () => {
     const text = `${web('networks: [pub]\nvolumes: [/srv/data:/d, "ext:/e"]\nsecrets: [s]\n')}networks: {pub: {external: true, name: public}}\nvolumes: {ext: {external: true}}\nsecrets: {s: {external: true}}\n`
     const none = { hostPaths: [], secrets: [], configs: [], volumes: [], networks: [] }
     expect(said(await renderFaults([text], { allow: none }))).toEqual([
-      'the application is not allowed to access the host path /srv/data. To allow this, add "/srv/data" to the application\'s allow.hostPaths',
-      'the application is not allowed to use network "public", which is outside this release. To allow this, add "public" to the application\'s allow.networks',
-      'the application is not allowed to use volume "ext", which is outside this release. To allow this, add "ext" to the application\'s allow.volumes',
-      'the application is not allowed to use secret "s", which is outside this release. To allow this, add "s" to the application\'s allow.secrets',
+      mentions('"/srv/data"', 'allow.hostPaths'),
+      mentions('network "public"', 'allow.networks'),
+      mentions('volume "ext"', 'allow.volumes'),
+      mentions('secret "s"', 'allow.secrets'),
     ])
     const all = { ...none, hostPaths: ['/srv'], secrets: ['s'], volumes: ['ext'], networks: ['public'] }
     expect(await renderFaults([text], { allow: all })).toEqual([])

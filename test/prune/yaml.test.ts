@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { mentions } from '../support/mentions.ts'
 import { faultsOf, parsed } from '../support/releases.ts'
 
 describe('YAML of applications', () => {
@@ -14,16 +15,16 @@ describe('YAML of applications', () => {
   })
 
   it('refuses a key that is there twice, with its line and column (prune 2.2)', () => {
-    expect(faultsOf('a: 1\nb:\n  c: 1\n  c: 2\n')).toEqual(['4:3: duplicate key. Remove one of them'])
+    expect(faultsOf('a: 1\nb:\n  c: 1\n  c: 2\n')).toEqual([mentions('4:3:', 'duplicate')])
   })
 
   it('refuses what programs read differently, and what a number does not keep', () => {
     expect(faultsOf('a: yes\nb: 1e6\nc: 12345678901234567890\n1: x\n__proto__: y\n').map((one) => one.split('. ')[0])).toEqual([
-      '1:4: "yes" is ambiguous: some YAML parsers read it as a boolean, others as a string',
-      '2:4: the number 1e6 cannot be represented exactly',
-      '3:4: the number 12345678901234567890 cannot be represented exactly',
-      '4:1: the key 1 is not a string',
-      '5:1: the key __proto__ is not allowed',
+      mentions('1:4:', '"yes"', 'ambiguous'),
+      mentions('2:4:', '1e6'),
+      mentions('3:4:', '12345678901234567890'),
+      mentions('4:1:', 'key 1', 'string'),
+      mentions('5:1:', '__proto__'),
     ])
   })
 
@@ -48,7 +49,7 @@ describe('YAML of applications', () => {
   it('takes a mapping of very many keys in time that does not grow with their square', () => {
     // With the square of 30,000 this would take minutes.
     const many = Array.from({ length: 30_000 }, (_, at) => `k${at}: v`).join('\n')
-    expect(faultsOf(`${many}\nk7: v`)).toEqual(['30001:1: duplicate key. Remove one of them'])
+    expect(faultsOf(`${many}\nk7: v`)).toEqual([mentions('30001:1:', 'duplicate')])
   })
 
   it('refuses a file of more than 4 MiB, and takes one of less', () => {

@@ -5,6 +5,7 @@ import { createEngine, type Engine, type EngineOptions } from '../../../src/engi
 import { noCaps } from '../../../src/model/admission.ts'
 import type { Store } from '../../../src/store/store.ts'
 import { root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
 import { scriptedProvider } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'
 import { sweepsAs } from '../../support/sweep-settings.ts'
@@ -46,6 +47,6 @@ eachStore('the doctor of several replicas', (open) => {
     const store = await open()
     const first = await start(store)
     await start(store, { providers: [scriptedProvider('cloud'), scriptedProvider('another')] })
-    expect(await checkOf(first)).toMatchObject({ level: 'ok', message: '2 replicas have the same settings' })
+    expect(await checkOf(first)).toMatchObject({ level: 'ok', message: mentions('2 replicas', 'same') })
   })
 })

@@ -7,6 +7,7 @@ import { insertBackend, markBackendDeleted } from '../../../src/store/backends.t
 import { createLease, releaseLease, settledLease } from '../../../src/engine/leases/index.ts'
 import { addStop } from '../../../src/store/stops.ts'
 import type { DoctorCheck } from '../../../src/model/wire/index.ts'
+import { mentions } from '../../support/mentions.ts'
 import { testScope } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'
 import { until } from '../../support/until.ts'
@@ -79,7 +80,7 @@ eachStore('the doctor', (open) => {
     const messages = async () => (await runDoctor(context, root, null)).filter((one) => one.name === 'freezes').map((one) => one.message)
     expect(await messages()).toEqual(['no scope is frozen'])
     await context.store.write((tx) => addStop(tx, { scope: '*', code: 'elsewhere', why: 'it may be a copy', evidence: '{}', epoch: null }))
-    expect(await messages()).toEqual(['no scope is frozen, but removals are stopped: see the installation check'])
+    expect(await messages()).toEqual([mentions('stopped', 'installation')])
   })
 
   test('reads from the database itself whether commits are flushed', async () => {

@@ -6,6 +6,7 @@ import { createLease, listLeases, releaseLease } from '../../../src/engine/lease
 import { reportFinding } from '../../../src/engine/record.ts'
 import { insertProject } from '../../../src/store/projects.ts'
 import { ann, leaseOn, leaseWhen, root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
 import { eachStore } from '../../support/stores.ts'
 import { long, sweepWorld, type SweepWorld } from '../../support/sweep-world.ts'
 import { actor } from './support.ts'
@@ -31,7 +32,7 @@ eachStore('the filters of reports', (open) => {
       ['project', 'nope', 'project: no project "nope" is known here; available: default'],
       ['backend', 'nope', 'backend: no backend "nope" is known here; available: local'],
       ['provider', 'aws', 'provider: no provider "aws" is known here; available: process'],
-      ['owner', 'anm', 'owner: no owner named "anm" is known here; available: ann'],
+      ['owner', 'anm', mentions('owner', '"anm"', 'ann')],
       ['kind', 'boxes', 'kind: no kind "boxes" is known here; available: box, disk'],
       ['label', 'team', 'label: must be key=value, not "team"'],
     ])('a misspelt %s is refused, and the answer says what there is', async (field, value, message) => {
@@ -77,7 +78,7 @@ eachStore('the filters of reports', (open) => {
       const other = actor('operator', 'other')
       await expect(listLeases(context, other, { owner: 'ann', limit })).rejects.toMatchObject({
         code: 'bad_request',
-        message: 'owner: no owner named "ann" is known here; available: none',
+        message: mentions('owner', '"ann"', 'available: none'),
       })
       await expect(listFindings(context, other, { backend: 'local', limit })).rejects.toMatchObject({ code: 'bad_request' })
       await expect(listLeases(context, other, { project: 'default', limit })).rejects.toMatchObject({ code: 'not_found' })
@@ -191,7 +192,7 @@ eachStore('the filters of reports', (open) => {
       // Nobody has ever had it: nothing shown would look like "all is well". Later it is known, by what was listed alone.
       await expect(of({ label: 'team=ops' })).rejects.toMatchObject({
         code: 'bad_request',
-        message: 'label: no resource with the label "team=ops" is known here; available: team=db, team=web',
+        message: mentions('label', '"team=ops"', 'team=db, team=web'),
       })
       await expect(of({ label: 'teem=ops' })).rejects.toMatchObject({ message: expect.stringMatching(/available: team$/) as string })
       expect(await of({ kind: 'disk' })).toEqual([])

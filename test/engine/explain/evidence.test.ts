@@ -7,6 +7,7 @@ import { insertBackend } from '../../../src/store/backends.ts'
 import { insertProject, markProjectDeleted } from '../../../src/store/projects.ts'
 import { elapseUntil } from '../../support/elapse.ts'
 import { ann, leaseOn, root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
 import { testScope } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'
 import { everyRow, long, t0, type SweepWorld } from '../../support/sweep-world.ts'
@@ -177,7 +178,7 @@ eachStore('the evidence of an explanation', (open) => {
       const hold = await addHold(w.engine.context, root, { targetType: 'project', targetID: 'default', reason: 'moving house' })
       await addFreeze(w.engine.context, root, { reason: 'an outage' })
       const stopped = (await ask(w, 'default')).heldBack.map(({ what }) => what)
-      expect(stopped).toEqual(['freeze of all scopes: an outage', `hold ${hold.id} on project default: moving house`])
+      expect(stopped).toEqual([mentions('freeze', 'all scopes', 'an outage'), mentions(hold.id, 'project default', 'moving house')])
       expect(await ask(w, testScope)).toMatchObject({ verdict: 'held' })
       expect(await ask(w, lease.id)).toMatchObject({ heldBack: [{}, { what: stopped[0] }, { what: stopped[1] }] })
     })

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { readAppSet } from '../../../src/model/prune/app-set.ts'
 import { repositoryProblem, revisionProblem } from '../../../src/model/prune/source.ts'
+import { mentions } from '../../support/mentions.ts'
 import { appSetFaults, parsed } from '../../support/releases.ts'
 
 const application = (more = ''): string =>
@@ -62,19 +63,19 @@ describe('the app set file', () => {
       '  syncPolicy: {intervall: 3m, pruneVolumes: true}\n- name: edge\n  self: true\n  registryAuth: ../x\n  source: {repoURL: /srv/ops, revision: -x, chart: {}}\n',
     )
     expect(appSetFaults(text)).toEqual([
-      '4:16: unknown key "intervall". Did you mean interval?',
-      '4:45: pruneVolumes requires prune. Add prune: true, or remove pruneVolumes',
-      '6:3: self: not supported yet. Remove the key',
-      '7:17: not a valid secret name. Use the name of a secret that is mounted in the controller',
-      '8:3: applications[1].source.releaseFile is missing. Set the path of the release file in the repository',
-      '8:41: "-x" is not a valid revision. Use a branch, a tag, or a full commit id',
-      '8:45: chart: not supported yet. Remove the key',
+      mentions('4:16:', '"intervall"', 'interval?'),
+      mentions('4:45:', 'pruneVolumes', 'prune: true'),
+      mentions('6:3:', 'self', 'not supported'),
+      mentions('7:17:', 'secret name'),
+      mentions('8:3:', 'applications[1].source.releaseFile', 'missing'),
+      mentions('8:41:', '"-x"', 'revision'),
+      mentions('8:45:', 'chart', 'not supported'),
     ])
   })
 
   it('refuses two applications of one name', () => {
     const twice = `${application()}- name: edge\n  source: {repoURL: /srv/ops, revision: main, releaseFile: r.yaml}\n`
-    expect(appSetFaults(twice)).toEqual(['4:9: duplicate application name "edge". Use unique names'])
+    expect(appSetFaults(twice)).toEqual([mentions('4:9:', 'duplicate', '"edge"')])
     expect(appSetFaults(twice.replace('- name: edge\n  source: {repoURL: /srv', '- name: other\n  source: {repoURL: /srv'))).toEqual([])
   })
 

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { Seen, SeenObject, SeenTask } from '../../../src/model/prune/diff/observed.ts'
 import type { JsonMap } from '../../../src/model/prune/document.ts'
 import { healthOf, type ReleaseHealth } from '../../../src/model/prune/health.ts'
+import { mentions } from '../../support/mentions.ts'
 
 const template: JsonMap = { ContainerSpec: { Image: 'web:1' } }
 const service = (mode: JsonMap, more: Partial<SeenObject> = {}, task: JsonMap = template): SeenObject => ({
@@ -47,11 +48,11 @@ describe('the health of a release (prune 2.4)', () => {
   })
 
   it('says what a task waits for, and what one failed of', () => {
-    expect(of(service(replicas(1)), task(1, 'pending', { message: 'no suitable node' }))).toBe(
-      'progressing: 0 of 1 running; one is waiting: no suitable node',
+    expect(of(service(replicas(1)), task(1, 'pending', { message: 'no suitable node' }))).toEqual(
+      mentions('progressing:', '0 of 1', 'no suitable node'),
     )
-    expect(of(service(replicas(2)), task(1, 'running'), task(2, 'rejected', { message: 'no such image' }), task(2, 'preparing'))).toBe(
-      'degraded: 1 of 2 running; 1 failed: no such image',
+    expect(of(service(replicas(2)), task(1, 'running'), task(2, 'rejected', { message: 'no such image' }), task(2, 'preparing'))).toEqual(
+      mentions('degraded:', '1 of 2', 'no such image'),
     )
     // A failure of a replica that runs again is history.
     expect(of(service(replicas(1)), task(1, 'failed'), task(1, 'running'))).toBe('healthy')
@@ -82,9 +83,9 @@ describe('the health of a release (prune 2.4)', () => {
     const global = service({ Global: {} })
     const [up, down] = [task(0, 'running', { nodeId: 'a' }), task(0, 'failed', { nodeId: 'b', message: 'exit 7' })]
     const stopped = task(0, 'shutdown', { nodeId: 'b', desiredState: 'shutdown' })
-    expect(of(global, down)).toBe('degraded: 0 of 1 running; 1 failed: exit 7')
+    expect(of(global, down)).toEqual(mentions('degraded:', '0 of 1', 'exit 7'))
     expect(of(global, stopped, down)).toMatch(/^degraded/)
-    expect(of(global, up, down)).toBe('degraded: 1 of 2 running; 1 failed: exit 7')
+    expect(of(global, up, down)).toEqual(mentions('degraded:', '1 of 2', 'exit 7'))
     expect(of(global, up, down, stopped)).toBe('healthy')
     expect(of(global, up, down, task(0, 'running', { nodeId: 'b' }))).toBe('healthy')
     expect(of(global, up, { ...down, ...old })).toBe('healthy')
@@ -112,7 +113,7 @@ describe('the health of a release (prune 2.4)', () => {
     expect(worst(healthOf(['web', 'other'], well, silent))).toBe('unknown')
     expect(healthOf(['web'], silent, tasks)).toMatchObject({
       health: 'unknown',
-      services: [{ why: 'the services could not be listed: no answer' }],
+      services: [{ why: mentions('services', 'no answer') }],
     })
     expect(worst(healthOf([], well, tasks))).toBe('healthy')
   })

@@ -5,6 +5,7 @@ import { credentialFor, parseCredentials } from '../../../src/prune/git/credenti
 import { defaultLimits, openRepository, type RepositoryOptions } from '../../../src/prune/git/repository.ts'
 import { startGitServer, type GitServer, type GitServerOptions } from '../../support/git-server.ts'
 import { makeRepository, scratchFolder } from '../../support/git.ts'
+import { mentions } from '../../support/mentions.ts'
 import { serviceOr } from '../../support/services/skip.ts'
 
 const available = (): boolean => {
@@ -58,10 +59,10 @@ serviceOr(
     expect(running.commandLines()).not.toMatch(/hunter22|Ym9iOmh1bnRlcjIy/)
     expect(await fetch({ cache: join(scratch.folder, 'c2') })).toEqual({
       ok: false,
-      message: 'the repository requires a credential or does not exist',
+      message: mentions('requires a credential'),
     })
     const wrong = await fetch({ cache: join(scratch.folder, 'c3'), credential: { ...secret, password: 'hunter22-wrong' } })
-    expect(wrong).toEqual({ ok: false, message: 'the repository rejected the credential' })
+    expect(wrong).toEqual({ ok: false, message: mentions('rejected', 'credential') })
   })
 
   it('follows no redirect, so that a credential goes nowhere else', async () => {

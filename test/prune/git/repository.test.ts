@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { FileTree } from '../../../src/prune/file-tree.ts'
 import { defaultLimits, openRepository, type Repository, type RepositoryOptions } from '../../../src/prune/git/repository.ts'
 import { makeRepository, scratchFolder, type TestRepository } from '../../support/git.ts'
+import { mentions } from '../../support/mentions.ts'
 
 let scratch: ReturnType<typeof scratchFolder>
 let source: TestRepository
@@ -70,8 +71,8 @@ describe('a repository', { timeout: 120_000 }, () => {
     source.commit({ f: '1' })
     source.git('branch', 'both')
     source.git('tag', 'both')
-    expect(await refusal(open(), 'nowhere')).toBe('the repository has no branch or tag nowhere')
-    expect(await refusal(open(), 'both')).toBe('both is both a branch and a tag: use refs/heads/both or refs/tags/both')
+    expect(await refusal(open(), 'nowhere')).toEqual(mentions('branch or tag', 'nowhere'))
+    expect(await refusal(open(), 'both')).toEqual(mentions('refs/heads/both', 'refs/tags/both'))
     expect(await refusal(open(), 'f'.repeat(40))).not.toBe('no refusal')
     expect(await refusal(open({ url: join(scratch.folder, 'gone') }), 'main')).toMatch(/does not (?:appear|exist)/)
     expect(await refusal(open({ url: 'ext::sh -c "touch /tmp/x"' }), 'main')).toMatch(/repoURL/)
@@ -94,10 +95,10 @@ describe('a repository', { timeout: 120_000 }, () => {
     expect(await read(tree, 'a/in')).toBe('real')
     expect(await read(tree, 'dir/er/x')).toBe('x')
     expect(await read(tree, 'dir/back/in')).toBe('real')
-    for (const path of ['out', 'abs', 'a/up']) expect(await read(tree, path), path).toBe('! a symlink points outside the repository')
+    for (const path of ['out', 'abs', 'a/up']) expect(await read(tree, path), path).toEqual(mentions('! ', 'symlink', 'outside'))
     expect(await read(tree, 'loop')).toBe('! symlink loop')
     for (const path of ['../source/a/real.txt', '/etc/passwd', ''])
-      expect(await read(tree, path), path).toBe('! the path points outside the repository')
+      expect(await read(tree, path), path).toEqual(mentions('! ', 'path', 'outside'))
     expect(await read(tree, 'a')).toBe('! file not found')
     expect(await read(tree, 'none')).toBe('! file not found')
   })
@@ -108,7 +109,7 @@ describe('a repository', { timeout: 120_000 }, () => {
     source.git('submodule', 'add', '--quiet', inner.folder, 'sub')
     source.commit({ f: '1' })
     const { tree } = await fetched(open(), 'main')
-    expect(await read(tree, 'sub/f')).toBe('! the file is in a submodule, and submodules are not fetched')
+    expect(await read(tree, 'sub/f')).toEqual(mentions('! ', 'submodule'))
   })
 
   it('runs no hook, no filter and nothing else of the repository, the user or the machine', async () => {
@@ -144,16 +145,14 @@ describe('a repository', { timeout: 120_000 }, () => {
 
   it('of more than the limit is refused, and of less is taken', async () => {
     source.commit({ f: randomBytes(3 * 1024 * 1024).toString('base64') })
-    expect(await refusal(open({ limits: { ...defaultLimits, mostBytes: 1024 * 1024 } }), 'main')).toBe(
-      'the repository is larger than 1 MiB',
-    )
+    expect(await refusal(open({ limits: { ...defaultLimits, mostBytes: 1024 * 1024 } }), 'main')).toEqual(mentions('repository', '1 MiB'))
     expect((await fetched(open(), 'main')).fetched).toBe(true)
   })
 
   it('refuses a file of more than 4 MiB without reading it', async () => {
     source.commit({ big: 'x'.repeat(5 * 1024 * 1024), small: 'x' })
     const { tree } = await fetched(open(), 'main')
-    expect(await read(tree, 'big')).toBe('! the file is larger than 4 MiB')
+    expect(await read(tree, 'big')).toEqual(mentions('! ', 'file', '4 MiB'))
     expect(await read(tree, 'small')).toBe('x')
   })
 

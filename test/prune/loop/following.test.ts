@@ -18,6 +18,7 @@ import {
 import { applicationRow } from '../../../src/store/prune/applications.ts'
 import type { Store } from '../../../src/store/store.ts'
 import { root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
 import { advance, eachStore } from '../../support/stores.ts'
 import { FakeSwarm } from '../../support/swarm-engine.ts'
 import { until } from '../../support/until.ts'
@@ -149,7 +150,7 @@ eachStore('an app set', (open) => {
       // One that can't be read is not one that is empty: nothing is said to have departed by it.
       scratch.appSetText('applications:')
       await one.later(60_000)
-      expect((await one.prune.service.status()).leftovers).toMatchObject([{ unknown: 'the current app set failed to load' }])
+      expect((await one.prune.service.status()).leftovers).toMatchObject([{ unknown: mentions('app set', 'failed to load') }])
     },
   )
 

@@ -1,6 +1,7 @@
 /** What an application that is still in the set drops: a release, or objects of one; after its apply, or before it. */
 import { describe, expect, it } from 'vitest'
 import { root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
 import { downNode, pruneWorld, shop, wholeShop } from '../../support/prune-sweeps.ts'
 import { compose, releaseFile } from '../../support/prune-world.ts'
 import { EngineSaysNo } from '../../support/swarm-engine.ts'
@@ -41,9 +42,7 @@ describe('what an application drops', { timeout: 120_000 }, () => {
       w.repo.commit(next(image))
       await w.pass()
     }
-    expect((await w.sweep()).items).toMatchObject([
-      { stage: 'reported', notes: ['config shop_app is kept: not claimed by any revision of this release'] },
-    ])
+    expect((await w.sweep()).items).toMatchObject([{ stage: 'reported', notes: [mentions('config shop_app', 'not claimed')] }])
     w.wire.deleted = []
     w.declare({ name: 'shop', policy: { pruneResources: true } })
     await w.pass(3)

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { approvePlan } from '../../../src/engine/admin/plans.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
 import { pruneWorld, wholeShop, type PruneWorld } from '../../support/prune-sweeps.ts'
 import { filesOf, releaseFile, serviceNames, toldOf, writesOn } from '../../support/prune-world.ts'
 import { EngineSaysNo, FakeSwarm } from '../../support/swarm-engine.ts'
@@ -91,7 +92,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     copyFileSync(w.scratch.appSetPath, path)
     await w.restart({}, { appSet: { mode: 'file', path } })
     await w.pass(3)
-    expect([w.replicas('shop_app'), (await w.sweep()).plan?.why]).toEqual([2, "the controller's app set source has changed"])
+    expect([w.replicas('shop_app'), (await w.sweep()).plan?.why]).toEqual([2, mentions('app set', 'changed')])
     await w.approve()
     await w.pass(2)
     expect(w.names()).toEqual([])

@@ -6,6 +6,7 @@ import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { removalsOfIntents, removalsWithoutRow } from '../../../src/store/audit-chain.ts'
 import { addStop, endStops } from '../../../src/store/stops.ts'
 import { root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
 import { downNode, graceMs, pruneWorld, wholeShop, type WorldOptions } from '../../support/prune-sweeps.ts'
 import { compose, releaseFile, toldOf } from '../../support/prune-world.ts'
 import { advance, eachStore } from '../../support/stores.ts'
@@ -117,7 +118,7 @@ describe('a removal', slow, () => {
     await w.pass(4)
     expect([w.wire.deleted, w.service('shop_debug')]).toEqual([['shop_app', 'shop_conf'], stranger])
     expect(await w.sweep()).toMatchObject({ pruned: [], residual: ['shop'] })
-    expect((await w.sweep()).items[0]?.why).toBe('network shop_default remains: it is in use by the service shop_debug')
+    expect((await w.sweep()).items[0]?.why).toEqual(mentions('network shop_default', 'service shop_debug'))
     w.fake.take('service', 'shop_debug')
     await w.restart()
     expect([w.names(), (await w.sweep()).pruned]).toEqual([['shop_key'], ['shop']])

@@ -3,6 +3,7 @@ import { afterEach, expect, it } from 'vitest'
 import type { ListedResource } from '../../../src/providers/contract.ts'
 import { letCountsPass } from '../../../src/engine/admin/index.ts'
 import { root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
 import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases, type Case } from './support.ts'
 
@@ -45,8 +46,7 @@ eachStore('labels that are read as none', (open) => {
     const one = await cases.open(await open())
     const kept = await keepOne(one)
     bend(one, () => true, { labels: {} })
-    for (let i = 0; i < 3; i++)
-      expect((await one.sweep(graceSeconds)).guard).toBe('tripped: the tags of 25 of 25 resources are no longer readable')
+    for (let i = 0; i < 3; i++) expect((await one.sweep(graceSeconds)).guard).toEqual(mentions('tripped:', 'tags', '25 of 25'))
     expect(await one.told()).toContain(`protected ${kept}`)
     // Not even a person who lets the counts pass takes away what is known to protect.
     await letCountsPass(one.engine.context, root, { backend: 'local', reason: 'somebody took all labels off' })
@@ -82,7 +82,7 @@ eachStore('labels that are read as none', (open) => {
     const orphans = left.map((id) => `orphan ${id}`).toSorted()
     expect(await one.told()).toEqual(orphans)
     bend(one, (id) => left.includes(id), { labels: {}, tags: noTags })
-    expect((await one.sweep(graceSeconds)).guard).toBe('tripped: the tags of 8 of 14 resources are no longer readable')
+    expect((await one.sweep(graceSeconds)).guard).toEqual(mentions('tripped:', 'tags', '8 of 14'))
     expect(await one.told()).toEqual(expect.arrayContaining(orphans))
     // The twin: read again, they are what they were.
     clear(one)

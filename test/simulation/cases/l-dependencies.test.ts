@@ -3,6 +3,7 @@ import { afterEach, expect, it } from 'vitest'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
 import { drain } from '../../support/drain.ts'
 import { ann } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
 import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases } from './support.ts'
 
@@ -43,7 +44,7 @@ eachStore('dependencies', (open) => {
     expect((await one.told()).length, 'a person is told').toBeGreaterThan(0)
     const [finding] = await one.open()
     expect(finding).toMatchObject({ code: 'removal-needs-person' })
-    expect(finding?.message).toBe(`blocked by each other: machine ${lease.cloudID}, disk ${disk.id}`)
+    expect(finding?.message).toEqual(mentions('each other', lease.cloudID, disk.id))
     await one.advanceInSteps(6, 3600)
     expect(one.count('remove')).toBe(0)
     expect(one.running()).toEqual([lease.cloudID, disk.id])

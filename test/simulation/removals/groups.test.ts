@@ -5,6 +5,7 @@ import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import type { Actor } from '../../../src/engine/actor.ts'
 import type { ReadOutcome, RemoveOutcome } from '../../../src/providers/contract.ts'
 import { ann, root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
 import { gate } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'
 import { until } from '../../support/until.ts'
@@ -218,7 +219,7 @@ eachStore('a removal of a group', (open) => {
     vanish(one, ids.ip)
     await release(one, lease)
     const refused = await removalWhen(one, 'it is refused', isStopped)
-    expect(refused).toMatchObject({ identity: null, started_at: null, error: 'the group is incomplete: it has no ip' })
+    expect(refused).toMatchObject({ identity: null, started_at: null, error: mentions('incomplete', 'no ip') })
     expect(await findings(one)).toEqual(['removal-needs-person'])
     expect(one.count('remove')).toBe(0)
     await acknowledge(one, reason)

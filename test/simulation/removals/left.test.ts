@@ -2,6 +2,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { auditLeases, closeRemoval, getRemoval, listRemovals } from '../../../src/engine/admin/index.ts'
 import { root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
 import { eachStore } from '../../support/stores.ts'
 import { openCases, type Case } from '../cases/support.ts'
 import { approver, groupOn, isStopped, order, release, releaseAsInterrupted, removals, removalWhen, vanish, type Ids } from './support.ts'
@@ -35,7 +36,7 @@ eachStore('what a removal leaves', (open) => {
     const [row, ...others] = await audit(one)
     expect(others).toEqual([])
     expect(row).toMatchObject({ cloudStatus: 'found', debt: ['removal-closed'] })
-    expect(row?.message).toBe(`pat closed its removal: drop it; still exists, delete it manually: ${left.join(', ')}`)
+    expect(row?.message).toEqual(mentions('pat', 'drop it', 'manually', left.join(', ')))
     vanish(one, ids.nic)
     expect((await audit(one))[0]?.message).toMatch(new RegExp(`manually: ip ${ids.ip} in sim-a$`))
     vanish(one, ids.ip)

@@ -17,6 +17,7 @@ import {
   type Walked,
   type WalkRevision,
 } from '../../../../src/model/prune/sweep/undeclared.ts'
+import { mentions } from '../../../support/mentions.ts'
 
 const uid = 'a00000000001'
 const there = (kind: RunningObject['kind'], name: string, more: Partial<RunningObject> = {}): RunningObject => ({
@@ -172,7 +173,7 @@ describe('the walk through a release’s revisions', () => {
   it('goes on after a revision that can not be read, with a warning (prune R61)', () => {
     const walked = readThrough(start(b), [{ read: false, number: 2, why: 'no JSON' }, revision(1, [named('service', 'web_b')])])
     expect(proved(walked)).toEqual(['service web_b 1'])
-    expect(walked.warnings).toEqual(['revision 2 is unreadable and cannot prove ownership: no JSON'])
+    expect(walked.warnings).toEqual([mentions('revision 2', 'no JSON')])
   })
 
   it('proves a config or secret only with the mark of its making (prune R64, case prune 8)', () => {

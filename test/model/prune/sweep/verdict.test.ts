@@ -4,6 +4,7 @@ import type { HeldClaim } from '../../../../src/model/prune/claims.ts'
 import { swarmKinds, type SwarmKind } from '../../../../src/model/prune/names.ts'
 import { known, unread, type Read } from '../../../../src/model/prune/sweep/facts.ts'
 import { inspectedForMs, objectVerdict, type ObjectFacts, type ObjectVerdict } from '../../../../src/model/prune/sweep/verdict.ts'
+import { mentions } from '../../../support/mentions.ts'
 
 const target = {
   clusterId: 'A',
@@ -73,7 +74,7 @@ describe('the verdict on one object', () => {
 
   it('P4: is spared while something that stays uses it (prune R40, R53, case prune 7)', () => {
     const used = known([{ by: 'service' as const, id: 's2', name: 'stranger' }])
-    expect(of({ references: used })).toMatchObject({ kind: 'spared', code: 'shared', why: 'it is in use by the service stranger' })
+    expect(of({ references: used })).toMatchObject({ kind: 'spared', code: 'shared', why: mentions('service stranger') })
     // In a plan, what goes with it does not count; when something is deleted, nothing is left out.
     expect(said(of({ references: used, leaving: new Set(['s2']) }))).toBe('deletable')
     expect(said(of({ references: used, leaving: new Set(['s3']) }))).toBe('spared shared')

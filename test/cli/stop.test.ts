@@ -1,0 +1,189 @@
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import type { Claim } from '../../src/model/direct/claim-file.ts'
+import type { LeaseView } from '../../src/model/wire/index.ts'
+import { openClaims } from '../../src/store/claims.ts'
+import { cleanup, leaseView, startCoordinator, type FakeCoordinator } from './coordinator.ts'
+import { sandbox, type Sandbox } from './run-cli.ts'
+
+let coordinator: FakeCoordinator
+let box: Sandbox
+beforeEach(async () => {
+  coordinator = await startCoordinator()
+  box = sandbox(coordinator.url)
+})
+afterEach(async () => {
+  box.remove()
+  await coordinator.close()
+})
+
+const claims = (): Claim[] => openClaims(box.data).list().claims
+const only = <T>(list: T[]): T => {
+  expect(list).toHaveLength(1)
+  return list[0] as T
+}
+
+describe('lease release and stop', () => {
+  const warm = async (...more: string[]): Promise<LeaseView> => JSON.parse((await box.run(['warmup', '--json', ...more])).out) as LeaseView
+
+  it.each([
+    [['lease', 'release'], {}],
+    [['lease', 'release', '--delete'], { delete: true }],
+    [['lease', 'release', '--no-delete'], { delete: false }],
+    [['stop'], { delete: true }],
+    [['release'], { delete: true }],
+  ])('%j sends %j (leases R30)', async (words, body) => {
+    const { id } = await warm()
+    await box.run([...words, id])
+    expect(coordinator.calls('POST', /\/release$/).map((seen) => seen.body)).toEqual([body])
+  })
+
+  it.each(['lease', 'admin'])('%s release refuses --no-delete with --delete, and sends nothing', async (group) => {
+    const { status, err } = await box.run([group, 'release', (await warm()).id, '--no-delete', '--delete'])
+    expect([status, err, coordinator.calls('POST', /\/release$/)]).toEqual([2, expect.stringContaining('--delete and --no-delete'), []])
+  })
+
+  it('stop drops the claim only after the removal is proved (leases R39)', async () => {
+    const { id } = await warm()
+    coordinator.removal = ['removing', 'removing', 'verifying', 'gone']
+    let during: Claim[] | null = null
+    coordinator.override = ({ method, path }) => {
+      if (method === 'GET' && path.endsWith(id) && coordinator.leases.get(id)?.endedAt !== null) during = claims()
+      return null
+    }
+    const { status, out } = await box.run(['stop', 'brave-otter'])
+    expect([status, out]).toEqual([0, expect.stringMatching(`${id} .*released.*verified`)])
+    expect(during).toHaveLength(1)
+    expect(claims()).toEqual([])
+    expect(readdirSync(join(box.data, 'claim-locks'))).toEqual([])
+  })
+
+  it('stop is exit 5 and keeps the claim when the proof does not come in time', async () => {
+    const { id } = await warm()
+    coordinator.removal = ['removing']
+    const { status, err } = await box.run(['stop', id, '--wait-timeout', '200ms', '--json'])
+    expect([status, err]).toEqual([5, expect.stringContaining('not verified within 0.2 s')])
+    expect(claims()).toHaveLength(1)
+  })
+
+  it('stop is exit 7 when the removal failed, and 0 with --no-wait', async () => {
+    const { id } = await warm()
+    coordinator.removal = ['failed']
+    expect((await box.run(['stop', id, '--no-wait'])).status).toBe(0)
+    coordinator.removal = ['failed', 'failed', 'failed', 'failed', 'failed']
+    expect((await box.run(['stop', id, '--wait-timeout', '100ms'])).status).toBe(7)
+    expect(claims()).toHaveLength(1)
+  })
+
+  it('never takes "released, nothing ordered" for gone: only a terminated instance proves it', async () => {
+    const { id } = await warm()
+    coordinator.removal = ['none', 'none', 'none', 'none', 'none']
+    let state = 'terminating'
+    coordinator.override = ({ path }) => (path.startsWith('/v1/instances/') ? { status: 200, body: { instance: { state } } } : null)
+    expect((await box.run(['stop', id, '--wait-timeout', '100ms'])).status).toBe(5)
+    expect(claims()).toHaveLength(1)
+    state = 'terminated'
+    expect((await box.run(['stop', id])).status).toBe(0)
+    expect(claims()).toEqual([])
+  })
+
+  const id = 'lh_0123456789ab'
+  it('stop says at once who closed the removal and what is left, and is exit 1 (orphans R91)', async () => {
+    const closed = cleanup('closed', { removalID: 'rm_1', closedBy: 'pat', mayBeLeft: ['nic nic-2 in sim-a', 'ip ip-3 in sim-a'] })
+    coordinator.leases.set(id, leaseView({ state: 'failed', endedAt: '2030-01-01T00:00:00.000Z' }))
+    coordinator.override = ({ method }) =>
+      method === 'POST' ? { status: 200, body: { lease: { ...coordinator.leases.get(id), cleanup: closed } } } : null
+    const { status, err } = await box.run(['stop', id])
+    expect(status).toBe(1)
+    expect(err).toContain(
+      'closed by pat and will not be retried; manually delete any of these that still exist: nic nic-2 in sim-a, ip ip-3',
+    )
+    expect(err).not.toContain('will retry')
+    // At once: nobody was asked how it is by now.
+    expect(coordinator.calls('GET', /leases/)).toHaveLength(1)
+  })
+
+  it('stop says at once that a try came to where a person is needed, and waits for one that may still succeed (leases R80)', async () => {
+    const failed = (attempts: number) => cleanup('failed', { removalID: 'rm_1', error: 'its group is incomplete', attempts })
+    coordinator.leases.set(id, leaseView({ state: 'released', endedAt: '2030-01-01T00:00:00.000Z', cleanup: failed(1) }))
+    let looks = 0
+    coordinator.override = ({ method }) => {
+      // The failure that it waited with is not the answer; the next one is.
+      const lease = { ...coordinator.leases.get(id), cleanup: method === 'POST' || ++looks < 3 ? failed(1) : failed(2) }
+      return { status: 200, body: { lease } }
+    }
+    const { status, err } = await box.run(['stop', id])
+    expect(status).toBe(7)
+    expect(err).toMatch(/manual review.*leasehold admin removals show rm_1/)
+    expect(looks).toBe(3)
+  })
+
+  it('what a fork left is never said to be gone or still there: list and status name the installation that has it (decisions 6)', async () => {
+    const left = leaseView({
+      id,
+      state: 'failed',
+      endedAt: '2030-01-01T00:00:00.000Z',
+      cleanup: cleanup('closed', { closedBy: 'admin', leftTo: 'other123' }),
+    })
+    coordinator.override = ({ path }) => ({ status: 200, body: path === '/v1/leases' ? { leases: [left] } : { lease: left } })
+    const short = await box.run(['list'])
+    expect(short.err).toContain('1 owned by another installation')
+    expect(short.err).not.toContain('gone')
+    for (const args of [
+      ['list', '--all'],
+      ['status', id],
+    ]) {
+      const { out } = await box.run(args)
+      expect(out).toContain('installation other123')
+      expect(out).not.toContain('may still exist')
+    }
+    const { status, err } = await box.run(['stop', id])
+    expect(status).toBe(1)
+    expect(err).toContain('installation other123')
+  })
+
+  it('stop of an unknown lease is exit 4, of a claim whose create never arrived it cancels that', async () => {
+    expect((await box.run(['stop', 'nobody'])).status).toBe(4)
+    const store = openClaims(box.data)
+    const lease = await warm()
+    const { revision: _, ...claim } = only(claims())
+    await store.write(null, {
+      ...claim,
+      leaseID: 'lh_00000000000b',
+      slug: '',
+      labels: { state: 'provisioning' },
+      createAttemptID: `cat_${'0'.repeat(32)}`,
+    })
+    const { status } = await box.run(['stop', 'lh_00000000000b'])
+    expect(status).toBe(0)
+    expect(only(coordinator.calls('POST', /cancel-create$/)).body).toEqual({ createAttemptID: `cat_${'0'.repeat(32)}` })
+    expect(only(claims()).leaseID).toBe(lease.id)
+  })
+
+  it.each([['list'], ['status'], ['lease get']])('%s drops the claim of a lease that is seen to be gone, and no other', async (words) => {
+    const gone = await warm('--slug', 'gone')
+    const live = await warm('--slug', 'live')
+    Object.assign(coordinator.leases.get(gone.id) as LeaseView, {
+      state: 'expired',
+      endedAt: '2030-01-01T00:00:02.000Z',
+      cleanup: cleanup('gone'),
+    })
+    await box.run([...words.split(' '), ...(words === 'list' ? [] : [gone.id])])
+    expect(claims().map(({ leaseID }) => leaseID)).toEqual([live.id])
+  })
+
+  it('does not drop a claim on the lease of another coordinator', async () => {
+    const lease = await warm()
+    const store = openClaims(box.data)
+    const claim = only(claims())
+    await store.write(claim, { ...claim, coordinator: 'http://elsewhere' })
+    Object.assign(coordinator.leases.get(lease.id) as LeaseView, {
+      state: 'expired',
+      endedAt: '2030-01-01T00:00:02.000Z',
+      cleanup: cleanup('gone'),
+    })
+    await box.run(['list'])
+    expect(claims()).toHaveLength(1)
+  })
+})
