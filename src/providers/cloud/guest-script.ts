@@ -1,0 +1,116 @@
+/** The service that runs as root on a cloud machine. It polls the machine's tags, installs a granted key, and ends the machine when due. */
+import { guardFiles } from '../../model/direct/guard-files.ts'
+import { guestTag } from './guest-tags.ts'
+
+/** Holds the cloud's scripts `read-tags`, `read-id` and `self-delete`. */
+export const scriptFolder = '/usr/local/lib/leasehold'
+
+/** A new tag takes time to reach the machine, and tags are not read atomically. The machine ends only after this many polls in a row say so. */
+const confirmations = 8
+
+/**
+ * `age_of VALUE` sets `age` to the seconds of uptime since VALUE was first seen, summed over reboots. The wall clock is never read.
+ * `look` fails unless all tags were read and they are this machine's own.
+ */
+const common = `
+set -f
+LC_ALL=C
+state=\${STATE_DIRECTORY:?} bin=\${0%/*} poll=\${LEASEHOLD_POLL_SECONDS:-15}
+seen='' age=0 counted='' said='' votes=0
+[ ! -f "$state/age" ] || read -r seen age < "$state/age"
+case $age in '' | *[!0-9]*) age=0 ;; esac
+say() {
+  [ "$1" = "$said" ] || printf 'leasehold: %s\\n' "$1"
+  said=$1
+}
+tag() {
+  printf '%s\\n' "$tags" | sed -n "s/^$1=//p"
+}
+age_of() {
+  read -r up _ < /proc/uptime
+  up=\${up%.*}
+  if [ "$1" = "$seen" ]; then age=$((age + up - \${counted:-$up})); else seen=$1 age=0; fi
+  counted=$up
+  printf '%s %s\\n' "$seen" "$age" > "$state/age"
+}
+look() {
+  why='unarmed: the tags cannot be read'
+  tags=$(timeout 60 sh -e "$bin/read-tags") || return 1
+  owner=$(tag ${guestTag.machine})
+  [ -n "$owner" ] && [ -s "$bin/read-id" ] || return 0
+  id=$(timeout 60 sh -e "$bin/read-id") || return 1
+  why="unarmed: this machine is a copy of $owner"
+  [ "$id" = "$owner" ]
+}`
+
+const backstop = `
+due() {
+  why='unarmed: there is no backstop tag'
+  newest=$(printf '%s\\n' "$tags" | sed -n 's/^${guestTag.backstop}\\([0-9][0-9]*=\\)/\\1/p' | sort -n | tail -n 1)
+  lifetime=\${newest#*=}
+  lifetime=\${lifetime%%-*}
+  case $lifetime in '' | *[!0-9]* | ???????????*) return 1 ;; esac
+  age_of "$newest"
+  why=armed
+  [ "$age" -gt "$lifetime" ] && why='the backstop has expired'
+}`
+
+/** Gives the guard the tags as its labels file, so that every kind of box decides by the same code. */
+const guarded = (guard: string, provider: string): string => `${guard}
+due() {
+  why='unarmed: there is no clock tag'
+  clock=$(tag ${guestTag.clock})
+  case $clock in '' | 0* | *[!0-9]* | ?????????????*) return 1 ;; esac
+  age_of "$clock"
+  read -r boot < /proc/sys/kernel/random/boot_id
+  {
+    printf 'clock %s %s\\n' "$boot" $((clock + age - up - 1))
+    printf '%s\\n' "$tags" | grep -E '^(leasehold|provider|keep|state|expires_at)='
+    echo end
+  } > "$state/${guardFiles.labels}"
+  lh_folder=$state lh_here=${provider}
+  lh_due && why=$lh_why && return
+  why=$lh_status
+  return 1
+}`
+
+/** Polls every second until the first key arrives, because its holder is waiting. */
+const granted = (user: string): string => `
+grant() {
+  key=$(printf '%s\\n' "$tags" | sort | sed -n 's/^${guestTag.key}[0-9]*=//p' | tr -d '\\n')
+  [ -n "$key" ] && [ "$key" != "$(cat "$state/key" 2> /dev/null)" ] || return 0
+  printf '%s\\n' "$key" | runuser -u ${user} -- sh -c 'umask 077 && mkdir -p ~/.ssh && cat > ~/.ssh/authorized_keys' &&
+    printf '%s' "$key" > "$state/key"
+}
+pause() {
+  waited=0
+  until [ -s "$state/key" ] || [ "$waited" -ge "$poll" ]; do
+    sleep 1
+    waited=$((waited + 1))
+    look && grant
+  done
+  sleep $((poll - waited))
+}`
+
+const ungranted = `
+grant() { :; }
+pause() { sleep "$poll"; }`
+
+const loop = `
+while :; do
+  if look && { grant; due; }; then votes=$((votes + 1)); else votes=0; fi
+  say "$why"
+  [ "$votes" -lt ${confirmations} ] || timeout 120 sh -e "$bin/self-delete"
+  pause
+done
+`
+
+export interface GuestRole {
+  /** The account that receives a granted key; null if the machine was created with its holder's key. */
+  grantTo: string | null
+  /** Of a direct box; null for a brokered one, which obeys its backstop. */
+  direct: { guard: string; provider: string } | null
+}
+
+export const guestScript = ({ grantTo, direct }: GuestRole): string =>
+  common + (direct ? guarded(direct.guard, direct.provider) : backstop) + (grantTo === null ? ungranted : granted(grantTo)) + loop

@@ -1,0 +1,42 @@
+/** The tags that a cloud machine reads about itself. `guest-script.ts` is their reader. */
+import { labelTime } from '../../model/labels.ts'
+
+type Tags = Record<string, string>
+
+export const guestTag = {
+  backstop: 'leasehold_backstop_',
+  key: 'leasehold_key_',
+  clock: 'leasehold_clock',
+  machine: 'leasehold_machine',
+} as const
+
+/**
+ * The backstop of a brokered box. The machine counts the lifetime from when it first sees the value, so no two clocks have to agree.
+ * Each `order` has its own key and the machine obeys the highest, so a late write cannot shorten a later holder's time.
+ *
+ * @param order from `rearm`. Omit it in `create`, where the result depends on the lifetime alone so that the request can be repeated.
+ */
+export const backstopTags = (lifetimeSeconds: number, order = 0): Tags => ({
+  [`${guestTag.backstop}${order}`]: `${Math.ceil(lifetimeSeconds)}-${order === 0 ? 0 : Date.now()}`,
+})
+
+/** The backstop keys among `tags` that `order` replaces. Delete them after a `rearm`, because clouds limit the number of tags. */
+export const supersededTags = (tags: Readonly<Tags>, order: number): string[] =>
+  Object.keys(tags).filter((key) => key.startsWith(guestTag.backstop) && Number(key.slice(guestTag.backstop.length)) < order)
+
+/** Authorizes the holder's key on a fleet's box. A key that is too long for one tag is split. */
+export const grantTags = (publicKey: string): Tags => {
+  const parts =
+    publicKey
+      .trim()
+      .split(/\s+/, 2)
+      .join(' ')
+      .match(/.{1,250}/g) ?? []
+  return Object.fromEntries(parts.map((part, index) => [`${guestTag.key}${String(index).padStart(2, '0')}`, part]))
+}
+
+/** The labels of a direct box, for `create` and `relabel`, with the time from which its guard counts. */
+export const guardTags = (labels: Readonly<Tags>, nowMs: number): Tags => ({ ...labels, [guestTag.clock]: labelTime(nowMs) })
+
+/** Write this as soon as the machine's id is known. A copy of the machine, which inherits user data and tags, then never ends itself. */
+export const machineTags = (id: string): Tags => ({ [guestTag.machine]: id })

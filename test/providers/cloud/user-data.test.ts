@@ -1,0 +1,85 @@
+import { execFile } from 'node:child_process'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { once } from 'node:events'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { guardScript } from '../../../src/guard/script.ts'
+import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
+import { backstopTags, grantTags } from '../../../src/providers/cloud/guest-tags.ts'
+import { cloudInit } from '../../../src/providers/cloud/user-data.ts'
+import { guestSuite, startGuest } from '../../support/guest/index.ts'
+import { until } from '../../support/until.ts'
+
+const [hostKey, holder] = [1, 2].map((byte) => sshKeyPair(Buffer.alloc(32, byte)))
+const request = { labels: { provider: 'aws' }, secretEnvironment: {}, maximumLifetimeSeconds: 60, ssh: { hostKey, authorizedKey: null } }
+const scripts = { user: 'worker', readTags: 'true', selfDelete: 'true' }
+
+describe('user data', () => {
+  it("leaves a cloud's own scripts 4 kB of EC2's 16 kB", () => {
+    const direct = { ...request, direct: { guard: guardScript, nowMs: 0 } }
+    expect(Buffer.byteLength(cloudInit(direct, scripts))).toBeLessThan(12 * 1024)
+  })
+
+  it('is the same when a create is repeated later, and carries no secret variable', () => {
+    const later = { ...request, maximumLifetimeSeconds: 30, secretEnvironment: { LEASEHOLD_LEASE_TOKEN: 'secret' } }
+    expect(cloudInit(later, scripts)).toBe(cloudInit(request, scripts))
+  })
+
+  it('refuses a login name that a shell would interpret', () => {
+    expect(() => cloudInit(request, { ...scripts, user: 'a; b' })).toThrow('not a valid login name')
+  })
+})
+
+guestSuite("a fleet's box, booted by cloud-init", () => {
+  let tags = backstopTags(3600)
+  const server = createServer((_request, response) =>
+    response.end(
+      Object.entries(tags)
+        .map((tag) => `${tag.join('=')}\n`)
+        .join(''),
+    ),
+  )
+  let guest, folder
+
+  beforeAll(async () => {
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const { port } = server.address()
+    const userData = cloudInit(request, {
+      user: 'worker',
+      readTags: `curl -fsS http://127.0.0.1:${port}/`,
+      selfDelete: 'systemctl poweroff',
+    })
+    guest = await startGuest(userData, { ports: [port] })
+    folder = mkdtempSync(join(tmpdir(), 'lh-keys-'))
+    writeFileSync(join(folder, 'key'), holder.privateKey, { mode: 0o600 })
+    writeFileSync(join(folder, 'hosts'), `[127.0.0.1]:${guest.port} ${hostKey.publicKey}\n`)
+    await guest.booted()
+  })
+  afterAll(async () => {
+    await guest?.stop()
+    server.close()
+    rmSync(folder, { recursive: true })
+  })
+
+  const ssh = (command) =>
+    new Promise((resolve) => {
+      const options = ['BatchMode=yes', 'IdentitiesOnly=yes', 'StrictHostKeyChecking=yes', 'UserKnownHostsFile=hosts', 'IdentityFile=key']
+      const words = ['-F', 'none', '-p', guest.port, ...options.map((option) => `-o${option}`), 'worker@127.0.0.1', command]
+      execFile('ssh', words, { cwd: folder }, (_error, stdout, stderr) => resolve(stdout + stderr))
+    })
+
+  it('presents the pinned host key, offers no password login, and admits the holder only once the key is granted', async () => {
+    expect(await ssh('id -un')).toContain('Permission denied (publickey).')
+    tags = { ...tags, ...grantTags(`${holder.publicKey} a comment`) }
+    await until(() => existsSync(guest.inGuest('var/lib/leasehold/key')), 'the key is installed')
+    expect(await ssh('id -un; sudo id -un; cloud-init status')).toBe('worker\nroot\nstatus: done\n')
+  })
+
+  it('ends itself at its backstop', async () => {
+    expect(guest.running()).toBe(true)
+    tags = { ...tags, ...backstopTags(1, 5) }
+    await until(() => !guest.running(), 'the guest has powered off', 60_000)
+  })
+})
