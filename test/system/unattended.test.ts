@@ -81,6 +81,7 @@ it('leases on backend local again once a database from another machine is adopte
   expect(await scope()).toMatchObject([{ scope: 'machine:former' }])
   expect((await cli('status')).stdout).toContain('leasehold admin installation adopt')
   expect((await cli('admin', 'installation', 'adopt', '--original-is-stopped', '--reason', 'new host')).status).toBe(0)
+  expect((await scope())[0]?.scope).not.toBe('machine:former')
   expect(await cli('run', '--', 'echo', 'hi')).toMatchObject({ status: 0, stdout: 'hi\n' })
 })
 
