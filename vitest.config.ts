@@ -23,7 +23,8 @@ export default defineConfig({
     // Spawning a process costs time in proportion to the parent's memory, and the prune suites spawn git thousands of times.
     execArgv: ['--max-semi-space-size=4', '--max-old-space-size=1024'],
     // Node.js processes that tests start reuse compiled code instead of stripping types again.
-    env: { NODE_COMPILE_CACHE: join(import.meta.dirname, '.tmp/compiled') },
+    // The AWS SDK would otherwise look for a metadata service.
+    env: { NODE_COMPILE_CACHE: join(import.meta.dirname, '.tmp/compiled'), AWS_EC2_METADATA_DISABLED: 'true' },
     sequence: { sequencer: Sequencer },
     // For two cores. In the full run, one worker is usually waiting for Docker or for a lock to expire.
     maxWorkers: fullRun ? 3 : 2,

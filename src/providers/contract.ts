@@ -41,6 +41,12 @@ export interface Timing {
   readonly marginSeconds?: number
 }
 
+export interface AccessPolicy {
+  name: 'report' | 'full'
+  description: string
+  document: Record<string, unknown>
+}
+
 export interface Provider extends Timing {
   readonly name: string
   /** The kind of the resource that is the box, such as `instance`. The other resources of an attempt are its companions. */
@@ -73,6 +79,8 @@ export interface Provider extends Timing {
   scope(config: Config, context: CallContext): Promise<ScopeOutcome>
   /** Checks the configuration and permissions without side effects. */
   doctor(config: Config, context: CallContext): Promise<DoctorCheck[]>
+  /** The least permissions that this backend needs, in the service's own format: `report` for listing only, and `full`. No request is made. */
+  policy?(config: Config): AccessPolicy[]
 
   /** What a lease may choose on this backend. Default: only the region. */
   machineChoices?(config: Config): MachineChoices

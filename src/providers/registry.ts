@@ -25,6 +25,13 @@ export const providerRegistry: readonly ProviderDescriptor[] = [
   },
   { name: 'docker', load: async ({ installation }) => (await import('./docker/index.ts')).createDockerProvider({ installation }) },
   { name: 'simulated', load: async ({ dataFolder }) => (await import('./simulated/index.ts')).createSimulatedProvider({ dataFolder }) },
+  {
+    name: 'aws',
+    cloud: true,
+    callsPerSecond: 20,
+    sweepIntervalSeconds: 3600,
+    load: async ({ installation }) => (await import('./aws/index.ts')).createAwsProvider({ installation }),
+  },
 ]
 
 export const providerNames: readonly string[] = providerRegistry.map(({ name }) => name)

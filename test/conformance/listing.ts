@@ -102,12 +102,13 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       expect(
         group.filter(
           (one) =>
-            one.fixedAttemptToken !== request.attemptToken ||
+            one.fixedAttemptToken !== (traits.tokenless?.includes(one.resource.kind) ? null : request.attemptToken) ||
             one.tags.installation !== request.installation ||
             one.tags.mac !== (provider.writesMac ? request.mac : null),
         ),
       ).toEqual([])
-      const byId = new Map(group.map((one) => [one.resource.nativeId, one]))
+      const attached = group.filter((one) => !traits.unattached?.includes(one.resource.kind))
+      const byId = new Map(attached.map((one) => [one.resource.nativeId, one]))
       const standsOn = (id: string, seen: string[] = []): boolean =>
         id === resource.nativeId || (!seen.includes(id) && (byId.get(id)?.attachedTo ?? []).some((next) => standsOn(next, [...seen, id])))
       expect([...byId.keys()].filter((id) => !standsOn(id))).toEqual([])

@@ -1,5 +1,7 @@
 /** What tests of providers ask with. */
+import { randomBytes } from 'node:crypto'
 import { hex, letterFirst } from '../../src/lib/ids.ts'
+import { sshKeyPair } from '../../src/lib/ssh-key.ts'
 import type { InstallationId, Ref } from '../../src/model/ids.ts'
 import type { CallContext, CreateOutcome, CreateRequest, Provider, RearmContext, ResourceIdentity } from '../../src/providers/contract.ts'
 
@@ -26,6 +28,7 @@ export const createRequest = (
   choice: {},
   labels: { leasehold: 'true' },
   secretEnvironment: {},
+  ...(provider.ssh ? { ssh: { hostKey: sshKeyPair(randomBytes(32)), authorizedKey: sshKeyPair(randomBytes(32)).publicKey } } : {}),
   maximumLifetimeSeconds: 600,
   config,
   ...changes,

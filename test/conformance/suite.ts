@@ -250,18 +250,22 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       expect(shape.members[0]?.one.resource).toEqual(resource)
       for (const { one } of shape.members) {
         expect(one.tags).toMatchObject({ ref: request.ref, installation: request.installation, attempt: request.attemptToken })
-        expect(one.fixedAttemptToken).toBe(request.attemptToken)
+        if (traits.tokenless?.includes(one.resource.kind)) expect(shape.members[0]?.takesAlong).toContain(one.resource.nativeId)
+        else expect(one.fixedAttemptToken).toBe(request.attemptToken)
         expect(await read(one.resource)).toMatchObject({ kind: 'present', found: { resource: one.resource } })
       }
       expect(await inspect([resource], AbortSignal.abort())).toMatchObject({ kind: 'incomplete' })
       // Taken back in that order nothing is in the way, and without its owner the rest is still found.
-      for (const [i, { one }] of shape.members.entries()) {
+      const cascaded = new Set<string>()
+      for (const [i, { one, takesAlong }] of shape.members.entries()) {
+        for (const id of takesAlong) cascaded.add(id)
         await removeForGood(one.resource)
         const left = await inspect([resource])
         expect(left?.kind === 'complete' && left.members.map((member) => member.resource.nativeId).toSorted()).toEqual(
           shape.members
             .slice(i + 1)
             .map((member) => member.nativeId)
+            .filter((id) => !cascaded.has(id))
             .toSorted(),
         )
       }

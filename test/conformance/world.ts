@@ -38,4 +38,8 @@ export interface ConformanceTraits {
   versions?: boolean
   /** The world has `leave`, and leftovers can be deleted with verification. */
   wipes?: boolean
+  /** Kinds without a `fixedAttemptToken`. The owner must take them along, which is how the engine comes to record them. */
+  tokenless?: readonly string[]
+  /** Kinds that are attached to nothing. */
+  unattached?: readonly string[]
 }

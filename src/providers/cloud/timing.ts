@@ -9,9 +9,9 @@ export const slowestTiming = <T extends Partial<Timing>>(defaults: Required<T>):
   const values = timing as Record<string, number>
   let first = true
   const include = (config: T): void => {
-    for (const [key, value] of Object.entries(values)) {
-      const configured = (config as Record<string, number | undefined>)[key] ?? (defaults as Record<string, number>)[key] ?? value
-      values[key] = first ? configured : Math.max(value, configured)
+    for (const [key, fallback] of Object.entries(defaults as Record<string, number>)) {
+      const configured = (config as Record<string, number | undefined>)[key] ?? fallback
+      values[key] = first ? configured : Math.max(values[key] ?? 0, configured)
     }
     first = false
   }

@@ -1,9 +1,11 @@
 /**
- * Global setup of the full run: one PostgreSQL server, and one Docker Engine that starts on demand. `LEASEHOLD_TEST_POSTGRES_URL` names
- * an existing server to use instead (14 or newer, with a role that may create databases).
+ * Global setup of the full run: one PostgreSQL server, and a Docker Engine and moto that start on demand.
+ * `LEASEHOLD_TEST_POSTGRES_URL` names an existing server to use instead (14 or newer, with a role that may create databases).
  */
 import type { TestProject } from 'vitest/node'
-import { type DockerService, offerDocker } from './docker-on-demand.ts'
+import { motoProblem, startMoto } from '../aws/moto.ts'
+import { dockerProblem, startDocker } from './docker.ts'
+import { type OnDemand, offer } from './on-demand.ts'
 import { postgresDatabase } from '../databases.ts'
 import { fullRun } from '../full-run.ts'
 import { type Postgres, postgresPrograms, startPostgres } from './postgres.ts'
@@ -19,7 +21,8 @@ export interface PostgresService {
 declare module 'vitest' {
   interface ProvidedContext {
     postgres: PostgresService
-    docker: DockerService
+    docker: OnDemand
+    moto: OnDemand
   }
 }
 
@@ -29,14 +32,18 @@ export default async function setup(project: TestProject): Promise<(() => Promis
   if (!fullRun) {
     const problem = 'services start only with CI=true'
     project.provide('docker', { socket: null, problem })
+    project.provide('moto', { socket: null, problem })
     project.provide('postgres', { url: null, problem, ready: null })
     return undefined
   }
-  const docker = await offerDocker()
+  const docker = await offer(dockerProblem(), startDocker)
+  const moto = await offer(motoProblem(), startMoto)
+  project.provide('moto', moto.service)
   project.provide('docker', docker.service)
   const stopPostgres = await setupPostgres(project)
   return async () => {
     await docker.stop()
+    await moto.stop()
     await stopPostgres?.()
   }
 }

@@ -1,0 +1,63 @@
+/** Classifies the errors of AWS requests, and rewrites the common ones with a next step. */
+import { errorText } from '../../lib/redact.ts'
+import type { Rated } from '../contract.ts'
+
+/** Only after `failed` may the request have had an effect. */
+export type Failure = 'throttled' | 'denied' | 'credentials' | 'capacity' | 'quota' | 'refused' | 'failed'
+
+export class AwsError extends Error {
+  readonly failure: Failure
+  /** The error code of the response, or a code of our own. */
+  readonly code: string
+  /** The IAM action of the request, if there was one. */
+  readonly action: string
+
+  constructor(failure: Failure, code: string, message: string, action = '') {
+    super(message)
+    this.failure = failure
+    this.code = code
+    this.action = action
+  }
+}
+
+const failures: readonly [RegExp, Failure][] = [
+  [/^(?:RequestLimitExceeded|Throttling(?:Exception)?|RequestThrottled|RequestResourceCountExceeded)$/, 'throttled'],
+  [/^(?:UnauthorizedOperation|AccessDenied(?:Exception)?)$/, 'denied'],
+  [/^(?:AuthFailure|InvalidClientTokenId|SignatureDoesNotMatch|ExpiredToken(?:Exception)?|RequestExpired)$/, 'credentials'],
+  [/^(?:Insufficient\w*Capacity|InsufficientFreeAddressesInSubnet|Unsupported|UnfulfillableCapacity|SpotMaxPriceTooLow)$/, 'capacity'],
+  [/LimitExceeded$|^Max\w+Exceeded$/, 'quota'],
+]
+
+export const signInAdvice =
+  'Run "aws login" or "aws sso login", or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, where the coordinator or the direct command runs'
+
+const explain = (failure: Failure, code: string, text: string, action: string, region: string): string => {
+  if (failure === 'denied') return `permission ${action} is missing in ${region}. Attach the policy from "leasehold backend policy"`
+  if (failure === 'credentials')
+    return code.includes('Expired')
+      ? `the AWS credentials have expired (${code}). ${signInAdvice}`
+      : `AWS rejected the credentials in ${region} (${code}). Check that the access key is active and that the region is enabled for the account`
+  if (failure === 'quota')
+    return `an EC2 quota is exhausted in ${region} (${code}): ${text}. Release machines, or request an increase in the Service Quotas console`
+  if (failure === 'capacity') return `EC2 has no capacity for this machine in ${region} (${code}): ${text}. Try another type or region`
+  if (code === 'ENOTFOUND') return `cannot reach AWS in ${region}: ${text}. Check the region's name and the network`
+  return `${action} failed in ${region} (${code}): ${text}`
+}
+
+export const awsError = (error: unknown, action: string, region: string): AwsError => {
+  if (error instanceof AwsError) return error
+  const { name = 'Error', code: system, $metadata } = error as { name?: string; code?: string; $metadata?: { httpStatusCode?: number } }
+  const status = $metadata?.httpStatusCode ?? 0
+  const code = (system ?? name).replace(/^(?:Client|Server)\./, '')
+  // A 4xx status proves a refusal only if AWS sent it. A proxy's error page has no AWS error code.
+  const isRefusal = status >= 400 && status < 500 && status !== 408 && !/^(?:\w*Error|Unknown)$/.test(code)
+  const failure = failures.find(([pattern]) => pattern.test(code))?.[1] ?? (isRefusal ? 'refused' : 'failed')
+  return new AwsError(failure, code, explain(failure, code, errorText(error).replace(/\.$/, ''), action, region), action)
+}
+
+export const hasCode = (error: unknown, pattern: RegExp): boolean => error instanceof AwsError && pattern.test(error.code)
+
+export const rated = (error: unknown): Rated =>
+  error instanceof AwsError && error.failure === 'throttled'
+    ? { rate: { throttled: true, retryAfterMs: null, limit: null, remaining: null, resetMs: null } }
+    : {}

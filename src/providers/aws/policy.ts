@@ -1,0 +1,78 @@
+/** Least-privilege IAM policies for one backend. */
+import { ownerTag } from '../cloud/tags.ts'
+import type { AccessPolicy } from '../contract.ts'
+import type { Action } from './client.ts'
+import type { AwsConfig } from './config.ts'
+import { sharedTag } from './network.ts'
+import { deletions } from './remove.ts'
+import { kinds, sources, type Kind } from './resources.ts'
+
+/** The kinds that this backend creates. */
+export const createdKinds = (config: AwsConfig): Kind[] => kinds.filter((kind) => kind !== 'elastic-ip' || config.elasticIp)
+
+const partitionOf = (region = ''): string => (region.startsWith('us-gov-') ? 'aws-us-gov' : region.startsWith('cn-') ? 'aws-cn' : 'aws')
+
+export const policiesOf = (config: AwsConfig): AccessPolicy[] => {
+  const allow = (Sid: string, actions: Action[], types: string[] | '*', condition: Record<string, object> = {}): object => ({
+    Sid,
+    Effect: 'Allow',
+    Action: actions.map((action) => `ec2:${action}`),
+    Resource: types === '*' ? '*' : types.map((type) => `arn:${partitionOf(config.regions[0])}:ec2:*:*:${type}/*`),
+    Condition: { ...condition, StringEquals: { 'aws:RequestedRegion': config.regions, ...condition['StringEquals'] } },
+  })
+  const has = (source: 'RequestTag' | 'ResourceTag', tag: string) => ({ Null: { [`aws:${source}/${tag}`]: 'false' } })
+  const ifAddress = <T>(...items: T[]): T[] => (config.elasticIp ? items : [])
+  const ifGroup = <T>(...items: T[]): T[] => (config.securityGroups.length === 0 ? items : [])
+  const creates: Action[] = ['RunInstances', 'ImportKeyPair', ...ifAddress<Action>('AllocateAddress')]
+  const owned = ['instance', 'volume', 'network-interface', 'spot-instances-request', ...ifAddress('elastic-ip')]
+
+  const list = allow('List', ['DescribeRegions', ...kinds.map((kind) => sources[kind].action)], '*')
+  const manage = [
+    allow(
+      'PrepareLaunch',
+      ['DescribeImages', 'DescribeInstanceTypes', ...ifGroup<Action>('DescribeVpcs', 'DescribeSubnets', 'DescribeSecurityGroups')],
+      '*',
+    ),
+    allow('CreateTagged', creates, [...owned, 'key-pair'], has('RequestTag', ownerTag.ref)),
+    allow('LaunchFrom', ['RunInstances'], ['image', 'snapshot', 'subnet', 'security-group', 'key-pair']),
+    allow('TagOnCreate', ['CreateTags'], '*', { StringEquals: { 'ec2:CreateAction': [...creates, ...ifGroup('CreateSecurityGroup')] } }),
+    allow(
+      'ChangeTagged',
+      ['CreateTags', 'DeleteTags', ...ifAddress<Action>('AssociateAddress'), ...ifGroup<Action>('ModifyNetworkInterfaceAttribute')],
+      ['instance', 'network-interface', ...ifAddress('elastic-ip')],
+      has('ResourceTag', ownerTag.ref),
+    ),
+    allow(
+      'DeleteTagged',
+      createdKinds(config).map((kind) => deletions[kind].action),
+      [...owned, 'key-pair'],
+      has('ResourceTag', ownerTag.ref),
+    ),
+    ...ifGroup(
+      allow('CreateSshGroup', ['CreateSecurityGroup'], ['security-group'], has('RequestTag', sharedTag)),
+      allow('CreateSshGroupInVpc', ['CreateSecurityGroup'], ['vpc']),
+      allow(
+        'UseSshGroup',
+        ['AuthorizeSecurityGroupIngress', 'ModifyNetworkInterfaceAttribute'],
+        ['security-group'],
+        has('ResourceTag', sharedTag),
+      ),
+    ),
+    {
+      Sid: 'FirstSpotLaunch',
+      Effect: 'Allow',
+      Action: ['iam:CreateServiceLinkedRole'],
+      Resource: '*',
+      Condition: { StringEquals: { 'iam:AWSServiceName': 'spot.amazonaws.com' } },
+    },
+  ]
+  const document = (...Statement: object[]): AccessPolicy['document'] => ({ Version: '2012-10-17', Statement })
+  return [
+    { name: 'report', description: 'Read-only: sweeps report orphans, and nothing can be created or deleted.', document: document(list) },
+    {
+      name: 'full',
+      description: 'Also creates machines, and deletes resources that have Leasehold tags.',
+      document: document(list, ...manage),
+    },
+  ]
+}

@@ -1,0 +1,118 @@
+/** Reads of one resource, of an attempt's group, and of a whole region. */
+import { errorText } from '../../lib/redact.ts'
+import { listCell } from '../cloud/pages.ts'
+import { ownerTag } from '../cloud/tags.ts'
+import type {
+  CallContext,
+  Coverage,
+  FoundResource,
+  InspectRequest,
+  ListedResource,
+  ListingItem,
+  ReadOutcome,
+  ResourceIdentity,
+} from '../contract.ts'
+import type { Account, Ec2 } from './client.ts'
+import { AwsError, rated } from './errors.ts'
+import { byId, byTag, byToken, describePages, eventually } from './lookup.ts'
+import { isKind, kinds, type Described, type Kind } from './resources.ts'
+
+export const idPrefixes: Record<Kind, string> = {
+  instance: 'i',
+  'spot-request': 'sir',
+  'network-interface': 'eni',
+  'elastic-ip': 'eipalloc',
+  'key-pair': 'key',
+  volume: 'vol',
+}
+const kindOfId = (id: string): Kind | undefined => kinds.find((kind) => new RegExp(`^${idPrefixes[kind]}-[0-9a-z]+$`).test(id))
+
+/** The region and kind of an identity. Throws for one of another account, in which a "not found" would prove nothing. */
+export const locate = (account: Account, { scope, location, kind, nativeId, immutableId }: ResourceIdentity): { ec2: Ec2; kind: Kind } => {
+  if (scope !== account.scope) throw new Error(`${nativeId} is in account ${scope}, but the credentials belong to ${account.scope}`)
+  if (!isKind(kind) || nativeId !== immutableId || kindOfId(immutableId) !== kind) throw new Error(`${nativeId} is not an EC2 ${kind}`)
+  return { ec2: account.in(location), kind }
+}
+
+const living = (items: readonly (Described | undefined)[]): ListedResource[] => {
+  const found = items.flatMap((item) => (item && item.found.existence !== 'gone' ? [item.found] : []))
+  return [...new Map(found.map((one) => [one.resource.immutableId, one])).values()]
+}
+
+export const readResource = async (account: Account, resource: ResourceIdentity, context: CallContext): Promise<ReadOutcome> => {
+  const { ec2, kind } = locate(account, resource)
+  const item = await byId(ec2, kind, resource.immutableId, context)
+  if (!item) return { kind: 'absent', proof: `EC2 has no ${kind} ${resource.immutableId} in ${ec2.region}`, contradictions: [] }
+  if (item.found.existence !== 'gone') return { kind: 'present', found: item.found, contradictions: [] }
+  const { Code = '', Message = Code } = item.instance?.StateReason ?? {}
+  return {
+    kind: 'absent',
+    proof: `EC2 reports ${kind} ${resource.immutableId} as ${item.found.providerState}`,
+    contradictions: [],
+    terminated: { reason: Code.startsWith('Server.') ? Message : null },
+  }
+}
+
+/** Instances with the ref's tag in every region, and the attempt's instance by its client token, which survives the loss of its tags. */
+export const findInstances = async (
+  account: Account,
+  regions: readonly string[],
+  ref: string,
+  attempt: Omit<InspectRequest, 'ref'> | undefined,
+  context: CallContext,
+): Promise<FoundResource[]> => {
+  const tagged = [...new Set([...regions, ...(attempt ? [attempt.location] : [])])].map((region) =>
+    byTag(account.in(region), 'instance', 'ref', ref, context),
+  )
+  const own = attempt ? [byToken(account.in(attempt.location), 'instance', attempt.attemptToken, context)] : []
+  return living((await Promise.all([...tagged, ...own])).flat())
+}
+
+const unsettled = (message: string): AwsError => new AwsError('failed', 'GroupUnsettled', message)
+
+const inspectOnce = async (account: Account, group: InspectRequest, context: CallContext): Promise<FoundResource[]> => {
+  const ec2 = account.in(group.location)
+  const known = group.known.map((one) => byId(ec2, locate(account, one).kind, one.immutableId, context))
+  const unrecorded = (['instance', 'key-pair'] as const)
+    .filter((kind) => !group.known.some((one) => one.kind === kind))
+    .map((kind) => byToken(ec2, kind, group.attemptToken, context))
+  const items = (await Promise.all([...known, ...unrecorded])).flat()
+  const members = living(items)
+  for (const owner of members.filter(({ resource }) => resource.kind === 'instance')) {
+    const id = owner.resource.nativeId
+    const along = owner.takesAlong ?? []
+    // A volume that appeared after the group was bound would stop its removal.
+    if (owner.providerState === 'pending' && !along.some((one) => kindOfId(one) === 'volume')) throw unsettled(`${id} has no volume yet`)
+    const rest = along.filter((one) => !members.some(({ resource }) => resource.nativeId === one))
+    const read = await Promise.all(rest.map((one) => byId(ec2, kindOfId(one) ?? 'volume', one, context)))
+    const unseen = rest.find((_, index) => read[index] === undefined)
+    if (unseen !== undefined && owner.existence === 'exists') throw unsettled(`${unseen} of ${id} is not visible yet`)
+    const there = living(read)
+    members.push(...there.filter(({ tags }) => tags.attempt === group.attemptToken))
+    const ended = rest.filter((one) => !there.some(({ resource }) => resource.nativeId === one))
+    if (owner.existence !== 'exists')
+      members[members.indexOf(owner)] = { ...owner, takesAlong: along.filter((one) => !ended.includes(one)) }
+  }
+  return members
+}
+
+/**
+ * The recorded members, the attempt's instance and key pair, and the tagged resources that the instance takes along. A resource that only
+ * has the same tags, such as a copy, is not a member.
+ */
+export const inspectGroup = (account: Account, group: InspectRequest, context: CallContext): Promise<FoundResource[]> =>
+  eventually(/^GroupUnsettled$/, context, () => inspectOnce(account, group, context))
+
+const cellFailure = (error: unknown): Pick<Coverage, 'state' | 'rate'> =>
+  error instanceof AwsError && error.failure === 'denied'
+    ? { state: { kind: 'denied', permission: error.action } }
+    : { state: { kind: 'partial', why: errorText(error) }, ...rated(error) }
+
+export async function* taggedPages(ec2: Ec2, kind: Kind, context: CallContext): AsyncGenerator<ListedResource[]> {
+  for await (const page of describePages(ec2, kind, 'tag-key', [ownerTag.ref], context)) yield living(page)
+}
+
+export async function* listRegions(account: Account, regions: readonly string[], context: CallContext): AsyncGenerator<ListingItem> {
+  for (const location of regions)
+    for (const kind of kinds) yield* listCell({ location, kind }, taggedPages(account.in(location), kind, context), cellFailure)
+}

@@ -1,0 +1,65 @@
+/** Deletes one resource by its id. EC2 never reuses an id. */
+import { errorText } from '../../lib/redact.ts'
+import type { CallContext, RemoveOutcome, ResourceIdentity } from '../contract.ts'
+import type { Account, Action, Ec2 } from './client.ts'
+import type { AwsConfig } from './config.ts'
+import { AwsError, hasCode, rated } from './errors.ts'
+import { byId } from './lookup.ts'
+import { locate } from './read.ts'
+import { isKind, type Kind } from './resources.ts'
+
+/** The request that deletes each kind, and the same as arguments of `aws ec2`. */
+export const deletions: Record<Kind, { action: Action; input: (id: string) => object; command: string }> = {
+  instance: { action: 'TerminateInstances', input: (id) => ({ InstanceIds: [id] }), command: 'terminate-instances --instance-ids' },
+  'spot-request': {
+    action: 'CancelSpotInstanceRequests',
+    input: (id) => ({ SpotInstanceRequestIds: [id] }),
+    command: 'cancel-spot-instance-requests --spot-instance-request-ids',
+  },
+  'network-interface': {
+    action: 'DeleteNetworkInterface',
+    input: (id) => ({ NetworkInterfaceId: id }),
+    command: 'delete-network-interface --network-interface-id',
+  },
+  'elastic-ip': { action: 'ReleaseAddress', input: (id) => ({ AllocationId: id }), command: 'release-address --allocation-id' },
+  'key-pair': { action: 'DeleteKeyPair', input: (id) => ({ KeyPairId: id }), command: 'delete-key-pair --key-pair-id' },
+  volume: { action: 'DeleteVolume', input: (id) => ({ VolumeId: id }), command: 'delete-volume --volume-id' },
+}
+
+export const manualRemoval = ({ kind, nativeId, location }: ResourceIdentity, { profile }: AwsConfig): string =>
+  `aws ec2 ${isKind(kind) ? deletions[kind].command : kind} ${nativeId} --region ${location}${profile === null ? '' : ` --profile ${profile}`}`
+
+export const removalFailure = (error: unknown): RemoveOutcome => {
+  if (!(error instanceof AwsError)) return { kind: 'unknown', error: errorText(error) }
+  if (error.failure === 'throttled') return { kind: 'retryLater', why: error.message, afterSeconds: null, ...rated(error) }
+  if (error.failure === 'denied') return { kind: 'denied', permission: error.action }
+  if (error.code === 'OperationNotPermitted') return { kind: 'blocked', by: `a protection setting (${error.message})` }
+  if (/InUse$|^Incorrect\w*State$/.test(error.code)) return { kind: 'retryLater', why: error.message, afterSeconds: 15 }
+  return { kind: 'unknown', error: error.message }
+}
+
+/** The outcome if there is no need, or no right, to call TerminateInstances. */
+const withoutTerminating = async (ec2: Ec2, resource: ResourceIdentity, context: CallContext): Promise<RemoveOutcome | null> => {
+  const found = (await byId(ec2, 'instance', resource.immutableId, context))?.found
+  // A terminated instance stays listed for about an hour, so a missing one is more likely a stale read.
+  if (!found) return { kind: 'retryLater', why: `${resource.nativeId} is not visible`, afterSeconds: 15 }
+  const expected = resource.facts['clientToken']
+  if (found.fixedAttemptToken === null || (expected !== undefined && found.resource.facts['clientToken'] !== expected))
+    return { kind: 'blocked', by: `the client token of ${resource.nativeId}, which is not the recorded one` }
+  return found.existence === 'gone' ? { kind: 'gone', requestId: null } : null
+}
+
+export const removeResource = async (account: Account, resource: ResourceIdentity, context: CallContext): Promise<RemoveOutcome> => {
+  const { ec2, kind } = locate(account, resource)
+  const settled = kind === 'instance' ? await withoutTerminating(ec2, resource, context) : null
+  if (settled) return settled
+  const { action, input } = deletions[kind]
+  try {
+    const { $metadata } = await ec2.send(action as 'DeleteKeyPair', input(resource.immutableId), context)
+    const isImmediate = kind === 'key-pair' || kind === 'elastic-ip' || kind === 'network-interface'
+    return { kind: isImmediate ? 'gone' : 'accepted', requestId: $metadata.requestId ?? null }
+  } catch (error) {
+    if (kind !== 'instance' && hasCode(error, /\.NotFound$/)) return { kind: 'gone', requestId: null }
+    throw error
+  }
+}

@@ -1,0 +1,46 @@
+/** Paged listings. */
+import type { Coverage, ListedResource, ListingItem } from '../contract.ts'
+
+export interface Page<T> {
+  items: T[]
+  /** The token of the next page; missing or empty on the last. */
+  next?: string | undefined
+}
+
+/** Follows page tokens to the end. An empty page is not the end, and a repeated token is an error. */
+export async function* pagesOf<T>(fetch: (token: string | undefined) => Promise<Page<T>>): AsyncGenerator<T[]> {
+  const seen = new Set<string>()
+  let token: string | undefined
+  do {
+    const { items, next } = await fetch(token)
+    yield items
+    if (next && seen.has(next)) throw new Error('the service repeated a page token')
+    if (next) seen.add(next)
+    token = next
+  } while (token)
+}
+
+export const allPages = async <T>(pages: AsyncIterable<T[]>): Promise<T[]> => {
+  const all: T[] = []
+  for await (const page of pages) all.push(...page)
+  return all
+}
+
+/** Yields the pages of one location and kind, then their coverage, which is `complete` only if the last page was reached. */
+export async function* listCell(
+  cell: Pick<Coverage, 'location' | 'kind'>,
+  pages: AsyncIterable<ListedResource[]>,
+  failure: (error: unknown) => Pick<Coverage, 'state' | 'rate'>,
+): AsyncGenerator<ListingItem> {
+  let count = 0
+  let outcome: Pick<Coverage, 'state' | 'rate'> = { state: { kind: 'complete' } }
+  try {
+    for await (const resources of pages) {
+      count++
+      yield { type: 'page', ...cell, resources }
+    }
+  } catch (error) {
+    outcome = failure(error)
+  }
+  yield { type: 'coverage', coverage: { ...cell, ...outcome, pages: count } }
+}

@@ -1,0 +1,17 @@
+import { ConfigError } from '../contract.ts'
+
+/**
+ * Imports a cloud's SDK on first use. The SDKs are optional peer dependencies, so a missing one gets an error with the command to install it.
+ * @param packages every package that `load` imports
+ */
+export const lazySdk = <T>(cloud: string, packages: readonly string[], load: () => Promise<T>): (() => Promise<T>) => {
+  let loaded: Promise<T> | undefined
+  return () =>
+    (loaded ??= load().catch((error: unknown) => {
+      loaded = undefined
+      if ((error as { code?: string }).code !== 'ERR_MODULE_NOT_FOUND') throw error
+      throw new ConfigError(
+        `the ${cloud} SDK is not installed. Run "npm install --global ${packages.join(' ')}" (without --global if Leasehold is installed in a project)`,
+      )
+    }))
+}

@@ -1,0 +1,61 @@
+/** Validates the settings of a cloud backend. Each reader throws a `ConfigError` that names the key. */
+import { ConfigError, engineConfigKeys, type Timing } from '../contract.ts'
+
+/** A pattern, and how an error describes it. */
+export type Format = readonly [pattern: RegExp, description: string]
+
+export interface SettingsReader {
+  text(key: string, format: Format): string | null
+  /** Accepts a list or a comma-separated string. */
+  list(key: string, format: Format): string[] | null
+  integer(key: string, minimum: number, maximum: number): number | null
+  flag(key: string): boolean | null
+  timing(defaults: Required<Timing>): Required<Timing>
+  /** Rejects any key that was not read. */
+  done(): void
+}
+
+export const readSettings = (provider: string, config: unknown): SettingsReader => {
+  if (config != null && (typeof config !== 'object' || Array.isArray(config)))
+    throw new ConfigError(`the configuration of a ${provider} backend must be a mapping`)
+  const given = (config ?? {}) as Record<string, unknown>
+  const keys = new Set<string>()
+  // Errors do not repeat the value: it may be a secret under the wrong key.
+  const take = <T>(key: string, expected: string, parse: (value: unknown) => T | undefined): T | null => {
+    keys.add(key)
+    if (given[key] == null) return null
+    const value = parse(given[key])
+    if (value === undefined) throw new ConfigError(`${key} must be ${expected}`)
+    return value
+  }
+  const matching = (value: unknown, pattern: RegExp): value is string => typeof value === 'string' && pattern.test(value)
+  const integer: SettingsReader['integer'] = (key, minimum, maximum) =>
+    take(key, `an integer from ${minimum} to ${maximum}`, (value) =>
+      typeof value === 'number' && Number.isInteger(value) && value >= minimum && value <= maximum ? value : undefined,
+    )
+  return {
+    integer,
+    text: (key, [pattern, description]) =>
+      take(key, description, (value) => {
+        const text = typeof value === 'number' ? String(value) : value
+        return matching(text, pattern) ? text : undefined
+      }),
+    list: (key, [pattern, description]) =>
+      take(key, `a list in which each entry is ${description}`, (value) => {
+        const entries: unknown = typeof value === 'string' ? value.split(',').map((entry) => entry.trim()) : value
+        return Array.isArray(entries) && entries.every((entry) => matching(entry, pattern)) ? [...new Set(entries)] : undefined
+      }),
+    flag: (key) => take(key, 'true or false', (value) => (typeof value === 'boolean' ? value : undefined)),
+    timing: (defaults) =>
+      Object.fromEntries(
+        Object.entries(defaults).map(([key, fallback]) => [key, integer(key, key.includes('Deadline') ? 1 : 0, 86_400) ?? fallback]),
+      ) as Required<Timing>,
+    done() {
+      const valid = [...keys, ...engineConfigKeys]
+      const unknown = Object.keys(given).find((key) => !valid.includes(key))
+      if (unknown === undefined) return
+      const hint = /secret|token|password|accesskey/i.test(unknown) ? 'Credentials are never stored, only references to them. ' : ''
+      throw new ConfigError(`unknown key '${unknown}'. ${hint}Valid keys for provider ${provider}: ${valid.join(', ')}`)
+    },
+  }
+}
