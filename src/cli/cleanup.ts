@@ -17,7 +17,11 @@ export const define = (command: Command, cli: Cli): void => {
     )
     .option('--provider <provider>', 'only this provider (default: all providers used from this machine)')
     .option('--dry-run', 'print the decisions without changing anything')
-    .option('--wait-timeout <duration>', 'how long to wait for each deletion to be verified (default 30s)', positiveDuration)
+    .option(
+      '--wait-timeout <duration>',
+      'how long to wait for each deletion to be verified (default 30s, or 10m on a cloud)',
+      positiveDuration,
+    )
   withJson(withConnection(command))
   examples(command, 'cleanup --dry-run', 'cleanup', 'cleanup --provider docker --json')
   command.addHelpText(

@@ -24,6 +24,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
   'Leases:': [
     { name: 'run', summary: 'Run a command in a new box, then delete the box', direct: true, load: () => import('./run.ts') },
     { name: 'warmup', summary: 'Create a lease for later use', direct: true, load: () => import('./warmup.ts') },
+    { name: 'ssh', summary: "Open a shell in a lease's box", direct: true, load: () => import('./ssh.ts') },
     { name: 'list', summary: 'List leases', direct: true, load: () => import('./list.ts') },
     { name: 'status', summary: 'Show a lease, or the state of the coordinator', direct: true, load: () => import('./status.ts') },
     { name: 'heartbeat', alias: 'touch', summary: 'Renew a lease', direct: true, load: () => import('./heartbeat.ts') },

@@ -1,24 +1,25 @@
-/** `leasehold run -- CMD`: a command in a box of its own, which is taken back when the command ends. */
-import type { ChildProcess } from 'node:child_process'
-import { existsSync } from 'node:fs'
+/** `leasehold run -- CMD`: runs a command in a new box, and deletes the box when the command ends. */
 import type { Command } from 'commander'
-import type { AccessAnswer, LeaseView } from '../model/wire/index.ts'
-import { beat, keepBeating } from './support/beat.ts'
+import { formatDuration } from '../lib/duration.ts'
+import type { LeaseView } from '../model/wire/index.ts'
+import { isCloud } from '../providers/registry.ts'
+import { beat } from './support/beat.ts'
 import { keepClaims, type ClaimKeeper } from './support/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { createLease } from './support/create-lease.ts'
 import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
-import { ApiError, NoAnswer } from './support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus, type Interrupts } from './support/interrupts.ts'
-import { explainEnd } from './support/lease-end.ts'
 import { hasEnded, named } from './support/lease-text.ts'
-import { getLease, leasePath } from './support/leases.ts'
-import { examples, withConnection } from './support/options.ts'
+import { getLease } from './support/leases.ts'
+import { examples, positiveDuration, withConnection } from './support/options.ts'
 import { releaseAfterRun } from './support/release-after-run.ts'
 import { idleSeconds, leaseRequest, withLeaseOptions } from './support/request.ts'
-import type { BoxDoor } from './support/io.ts'
 import type { Session } from './support/session.ts'
-import { superviseCommand } from './support/supervise.ts'
+import { visitBox, type Visited } from './support/visit.ts'
+import { readTransfer, withTransferOptions } from './transfer/options.ts'
+
+export const withConnectTimeout = (command: Command): Command =>
+  command.option('--connect-timeout <duration>', 'how long to wait for an SSH box to accept connections (default 5m)', positiveDuration)
 
 export const define = (command: Command, cli: Cli): void => {
   command
@@ -28,29 +29,32 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--id <id|slug>', 'run in an existing lease, which is not released afterwards')
     .option('--reclaim', "take over the lease's claim from another repository")
     .option('--keep', 'keep the lease and its box after the command exits; "leasehold stop" deletes it')
-    .option('--no-wait', 'do not wait (up to 30s) for the deletion to be verified')
+    .option('--keep-on-failure', 'if the command fails, leave the lease to expire instead of releasing it')
+    .option('--no-wait', 'do not wait for the deletion of the box')
     .option('-q, --quiet', 'print only warnings and errors')
-  withConnection(withLeaseOptions(command))
+  withConnection(withLeaseOptions(withTransferOptions(withConnectTimeout(command))))
   examples(
     command,
     'run -- make test',
     'run --ttl 2h --idle 10m -- sh -c "make && make check"',
     'run --id brave-otter -- make bench',
     'run --fleet ci -- make test',
+    'run --provider docker --sync --env CI=true --download coverage -- npm test',
   )
   command.addHelpText(
     'after',
-    "\nExits with the command's status, or:\n  2      invalid usage or input, or another repository has claimed the lease\n  125    run itself failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
+    "\nExits with the command's status, or:\n  2      invalid usage or input, or another repository has claimed the lease\n  125    run itself failed, or a download did\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
   )
   act(command, async (flags, ...words) => {
     cli.exitCode = await run(cli, flags, words)
   })
 }
 
-const run = async (cli: Cli, flags: Flags, words: string[]): Promise<number> => {
+export const run = async (cli: Cli, flags: Flags, words: string[]): Promise<number> => {
   if (words.length === 0) throw usageError('no command: leasehold run [options] -- COMMAND')
   if (words[0] === '') throw usageError('the command name is empty: leasehold run [options] -- COMMAND')
   refuseContradictions(flags)
+  const transfer = readTransfer(flags, cli.io)
   const session = await cli.session(flags).catch(ownFailure)
   if (session.direct) say(cli, flags, 'running in direct mode (no coordinator)')
   const keeper = keepClaims(cli, session)
@@ -58,21 +62,27 @@ const run = async (cli: Cli, flags: Flags, words: string[]): Promise<number> => 
   try {
     const reused = typeof flags['id'] === 'string'
     const lease = await (reused ? reuse(cli, session, keeper, flags) : create(cli, session, keeper, flags, interrupts)).catch(ownFailure)
-    let status: number
+    const name = named(flags, lease)
+    const release = { cli, session, keeper, lease, interrupts }
+    const visit = { ...release, claims: keeper.store, words, transfer, flags, say: (text: string) => say(cli, flags, text) }
+    let visited: Visited
     try {
       const unlock = await session.direct?.lockRun(lease.id)
-      status = await runInside(cli, session, lease, words, interrupts, flags).finally(unlock)
+      visited = await visitBox(visit).finally(unlock)
     } catch (error) {
-      if (!reused && !flags['keep']) await releaseAfterRun({ cli, session, keeper, lease, interrupts, wait: false, quiet: true })
-      return ownFailure(error)
-    } finally {
       if (reused || flags['keep']) await markReady(cli, session, lease)
+      else await releaseAfterRun({ ...release, wait: session.direct !== undefined && isCloud(lease.provider), quiet: true })
+      if (!reused && flags['keep']) cli.warn(`kept lease ${lease.id}; release it with "leasehold stop ${lease.id}"`)
+      return ownFailure(error)
     }
-    if (reused)
-      say(cli, flags, `lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${named(flags, lease)}"`)
-    else if (flags['keep']) say(cli, flags, keptText(session, lease, named(flags, lease)))
-    else await releaseAfterRun({ cli, session, keeper, lease, interrupts, wait: flags['wait'] !== false, quiet: flags['quiet'] === true })
-    return status
+    const { status, unasked, downloadFailed } = visited
+    const inspect = downloadFailed || (flags['keepOnFailure'] === true && status !== 0 && unasked)
+    if (reused || flags['keep'] || inspect) await markReady(cli, session, lease)
+    if (reused) say(cli, flags, `lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${name}"`)
+    else if (flags['keep']) say(cli, flags, keptText(session, lease, name))
+    else if (inspect) cli.say(notReleasedText(lease, name))
+    else await releaseAfterRun({ ...release, wait: flags['wait'] !== false, quiet: flags['quiet'] === true })
+    return downloadFailed && status === 0 ? exitCodes.runFailed : status
   } catch (error) {
     if (error instanceof Interrupted) return signalStatus(error.signal)
     throw error
@@ -88,6 +98,10 @@ const say = (cli: Cli, flags: Flags, text: string): void => {
 const keptText = ({ direct }: Session, lease: LeaseView, name: string): string =>
   `kept ${lease.id}: use it with "leasehold run --id ${name} -- COMMAND", release it with "leasehold stop ${name}"; ` +
   (direct ? 'it is not deleted automatically' : `without a heartbeat it expires at ${lease.expiresAt}`)
+
+const notReleasedText = (lease: LeaseView, name: string): string =>
+  `lease ${lease.id} was not released. It expires after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or at its TTL. ` +
+  `Inspect the box with "leasehold ssh ${name}", or delete it with "leasehold stop ${name}"`
 
 /** A direct box that stays is idle from now on (leases R98). Never throws: the command's status stands. */
 const markReady = async (cli: Cli, { direct }: Session, lease: LeaseView): Promise<void> => {
@@ -135,84 +149,4 @@ const reuse = async (cli: Cli, { client, direct }: Session, keeper: ClaimKeeper,
   const touched = await (direct ? direct.touch(lease.id, { ...body, intent }) : beat(client, lease.id, body))
   say(cli, flags, `reusing lease ${touched.id} (${touched.slug})`)
   return touched
-}
-
-const runInside = async (
-  cli: Cli,
-  { client, direct }: Session,
-  lease: LeaseView,
-  words: string[],
-  interrupts: Interrupts,
-  flags: Flags,
-): Promise<number> => {
-  if (lease.accessWarning !== null) cli.warn(lease.accessWarning)
-  const early = interrupts.abortOnNext()
-  const answer = await readAccess(client, lease, early)
-  const { access } = answer
-  if (access.kind === 'none')
-    throw new CliError(`cannot run commands in lease ${lease.id} (${lease.slug}): ${access.why}`, exitCodes.runFailed)
-  const door = await cli.io.door(access)
-  await direct?.touch(lease.id, { state: 'running' })
-  early.throwIfAborted()
-  const child = enter(cli, door, answer, lease, words, flags['id'] !== undefined)
-  let told: Promise<void> | null = null
-  const tell = async (command: 'ended' | 'running', otherwise: string | null): Promise<void> => {
-    const text = (await explainEnd(client, lease, command, Date.now())) ?? otherwise
-    if (text !== null) cli.warn(text)
-  }
-  const beats = keepBeating(
-    client,
-    lease,
-    (why) => {
-      told ??= tell('running', `lease ${lease.id} ended while the command was running: ${why}`)
-    },
-    (error, last) => cli.warn(`heartbeat failed, retrying; lease ${last.id} may expire at ${last.expiresAt}: ${messageOf(error)}`),
-  )
-  try {
-    const { status, unasked } = await superviseCommand(child, access, door, interrupts, (text) => say(cli, flags, text))
-    beats.stop()
-    // A command may catch what ends its box and exit with any status but, as a rule, 0.
-    if (unasked && status !== 0) told ??= tell('ended', null)
-    await told
-    return status
-  } catch (error) {
-    if (flags['keep']) cli.warn(`kept lease ${lease.id}; release it with "leasehold stop ${lease.id}"`)
-    throw error
-  } finally {
-    beats.stop()
-  }
-}
-
-const enter = (
-  cli: Cli,
-  door: BoxDoor,
-  { access, holder }: AccessAnswer,
-  lease: LeaseView,
-  words: string[],
-  reused: boolean,
-): ChildProcess => {
-  const cwd = cli.io.folder
-  if (!existsSync(cwd)) throw new CliError(`the working directory ${cwd} no longer exists: change to another one`, exitCodes.runFailed)
-  try {
-    const own = holder ? { LEASEHOLD_LEASE_TOKEN: holder.leaseToken } : {}
-    const env = { ...cli.io.environment, ...own }
-    return door.spawnInBox(access, words, { cwd, env, stdio: 'inherit', ...(holder ? { lease: holder.leaseID } : {}) })
-  } catch (error) {
-    // A lease of this command's own is released by it.
-    const advice = reused ? `; release the lease with "leasehold stop ${lease.slug}"` : ''
-    throw new CliError(`cannot enter the box of lease ${lease.id} (${lease.slug}): ${messageOf(error)}${advice}`, exitCodes.runFailed)
-  }
-}
-
-/** Tries again over a restart of the coordinator: the lease is there, and giving up would waste it. */
-const readAccess = async (client: Session['client'], lease: LeaseView, signal: AbortSignal): Promise<AccessAnswer> => {
-  for (let tries = 0; ; tries += 1) {
-    try {
-      return await client.get<AccessAnswer>(`${leasePath(lease.id)}/access`, { signal })
-    } catch (error) {
-      const mayWork = error instanceof NoAnswer || (error instanceof ApiError && error.status >= 500)
-      if (!mayWork || tries === 40) throw error
-      await new Promise((resolve) => setTimeout(resolve, 250))
-    }
-  }
 }

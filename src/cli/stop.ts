@@ -24,7 +24,7 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--delete', 'delete the box (default)')
     .option('--reclaim', 'release a direct lease even if another repository has claimed it')
     .option('--no-wait', 'do not wait for the deletion to be verified')
-    .option('--wait-timeout <duration>', 'how long to wait (default 30s)', positiveDuration)
+    .option('--wait-timeout <duration>', 'how long to wait (default 30s, or 10m on a cloud)', positiveDuration)
   withJson(withConnection(command))
   examples(command, 'stop brave-otter', 'stop lh_0123456789ab --wait-timeout 5m', 'stop brave-otter --retain')
   command.addHelpText(
@@ -54,7 +54,7 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
     await keeper.settle(released)
     return
   }
-  const limitMs = flags['wait'] === false ? 0 : ((flags['waitTimeout'] as number | undefined) ?? proofMs)
+  const limitMs = flags['wait'] === false ? 0 : ((flags['waitTimeout'] as number | undefined) ?? proofMs(released.provider))
   const { lease, final, held, over } = await cli.waiting(flags, `Deleting the box of ${id}`, waitForRemoval(client, released, limitMs))
   cli.show(flags, lease, () =>
     final ? `Lease ${lease.id} (${lease.slug}) ${lease.state}. Deletion verified.\n` : describeLease(cli, lease),

@@ -1,6 +1,6 @@
 /** Variables for a command, as shell text. */
 
-const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`
+export const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`
 
 /** Lines that set and export them, whatever their values hold. */
 export const exportLines = (variables: Readonly<Record<string, string>>): string =>

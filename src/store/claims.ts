@@ -2,21 +2,25 @@
  * Local claim files, one per lease: `<data>/claims/<lease>.json`. A write is a temporary file, fsync, rename, fsync of the
  * folder, all under the claim's lock, and only over the revision that the writer read (leases R107-R111, R114).
  */
+import { randomBytes } from 'node:crypto'
 import {
   closeSync,
   constants,
+  existsSync,
   fstatSync,
   fsyncSync,
   mkdirSync,
   openSync,
   readdirSync,
+  readFileSync,
   readSync,
   renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { hex } from '../lib/ids.ts'
+import { sshKeyPair } from '../lib/ssh-key.ts'
 import { checkClaim, sameClaim, type Claim, type ClaimRead } from '../model/direct/claim-file.ts'
 import { isLeaseId } from '../model/ids.ts'
 import { withClaimLock } from './claim-lock.ts'
@@ -48,6 +52,8 @@ export interface LockedClaim {
   read(): ClaimRead
   write(expected: Claim | null, next: Omit<Claim, 'revision'>): Claim
   remove(expected: Claim): boolean
+  /** The public half of the lease's SSH key pair, which is created on the first call. */
+  sshPublicKey(): string
   /** Counts this process as running a command in the box, until it calls the result or dies. */
   lockRun(): Promise<() => void>
   hasLiveRun(): Promise<boolean>
@@ -55,6 +61,8 @@ export interface LockedClaim {
 
 export interface ClaimStore {
   folder: string
+  /** The holder's own files for a lease. They are deleted with its claim. */
+  privateFiles(leaseID: string): { folder: string; sshKey: string; synced: string }
   /** Reads without a lock. */
   read(leaseID: string): ClaimRead
   /** Takes no lock and creates nothing; what is wrong with one file hides no other (leases R115). */
@@ -79,6 +87,10 @@ export const openClaims = (data: string): ClaimStore => {
   }
   const locks = join(data, 'claim-locks')
   const lockOf = (leaseID: string): string => join(locks, `${leaseID}.json.lock`)
+  const privateFiles: ClaimStore['privateFiles'] = (leaseID) => {
+    const own = join(data, 'claim-files', basename(fileOf(leaseID), '.json'))
+    return { folder: own, sshKey: join(own, 'id_ed25519'), synced: join(own, 'synced.json') }
+  }
   const read = (leaseID: string): ClaimRead => readClaimFile(fileOf(leaseID), leaseID)
   const expectUnchanged = (leaseID: string, expected: Claim | null): boolean => {
     const stored = read(leaseID)
@@ -117,11 +129,15 @@ export const openClaims = (data: string): ClaimStore => {
             read: () => read(leaseID),
             write,
             remove,
+            sshPublicKey: () => ensureKeyPair(privateFiles(leaseID).sshKey),
             lockRun: () => lockRun(locks, leaseID),
             hasLiveRun: () => hasLiveRun(locks, leaseID),
           })
         } finally {
-          if (read(leaseID).kind === 'none') lock.discard()
+          if (read(leaseID).kind === 'none') {
+            rmSync(privateFiles(leaseID).folder, { recursive: true, force: true })
+            lock.discard()
+          }
         }
       },
       timeoutMs,
@@ -129,6 +145,7 @@ export const openClaims = (data: string): ClaimStore => {
   }
   return {
     folder,
+    privateFiles,
     read,
     list: () => listFolder(folder),
     ids: () =>
@@ -139,6 +156,16 @@ export const openClaims = (data: string): ClaimStore => {
     write: (expected, next) => locked(next.leaseID, (file) => file.write(expected, next)),
     remove: (expected) => locked(expected.leaseID, (file) => file.remove(expected)),
   }
+}
+
+/** The public half is written last, so a pair that a crash left incomplete was never sent and can be replaced. */
+const ensureKeyPair = (file: string): string => {
+  if (!existsSync(`${file}.pub`)) {
+    const { publicKey, privateKey } = sshKeyPair(randomBytes(32))
+    replaceFile(file, privateKey)
+    replaceFile(`${file}.pub`, `${publicKey}\n`)
+  }
+  return readFileSync(`${file}.pub`, 'utf8').trim()
 }
 
 const readClaimFile = (file: string, leaseID: string): ClaimRead => {
@@ -220,7 +247,7 @@ const syncFolder = (folder: string): void => {
   }
 }
 
-const replaceFile = (file: string, text: string): void => {
+export const replaceFile = (file: string, text: string): void => {
   const folder = dirname(file)
   // A folder made just now is only durable once its parent is synced.
   const made = mkdirSync(folder, { recursive: true, mode: 0o700 })

@@ -1,4 +1,5 @@
 /** When the CLI writes, moves and drops claims. The files themselves are `store/claims.ts`, the decisions `model/direct/claim-file.ts`. */
+import { existsSync, renameSync } from 'node:fs'
 import { repositoryRoot } from '../../lib/git-root.ts'
 import { claimRefusal, claimTime, claimUse, isDirectClaim, type Claim } from '../../model/direct/claim-file.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
@@ -22,6 +23,8 @@ export interface ClaimKeeper {
   use(lease: LeaseView, intent: 'use' | 'reclaim'): Promise<Claim>
   /** Nothing came of it. A claim that changed meanwhile stays. */
   drop(claim: Claim): Promise<void>
+  /** Drops the claim of an ended lease whose deletion the coordinator completes. */
+  forget(lease: LeaseView): Promise<void>
   /** Drops the claim of a lease whose removal is proved final; answers whether it is (leases R39, R111). */
   settle(lease: LeaseView): Promise<boolean>
 }
@@ -71,10 +74,16 @@ export const keepClaims = (cli: Cli, { settings, client, direct }: Session): Cla
       cli.warn(`failed to remove the claim of ${claim.leaseID}: ${messageOf(error)}`)
     }
   }
+  const forget = async (lease: LeaseView): Promise<void> => {
+    const found = store.read(lease.id)
+    // Another coordinator may have a lease with the same id.
+    if (found.kind === 'claim' && found.claim.coordinator === client.url) await drop(found.claim)
+  }
 
   return {
     store,
     drop,
+    forget,
     async begin(leaseID, createAttemptID, request) {
       const existing = read(leaseID)
       if (existing) {
@@ -103,6 +112,8 @@ export const keepClaims = (cli: Cli, { settings, client, direct }: Session): Cla
       const next = { ...claim, ...factsOf(lease), lastUsedAt: now() }
       if (claim.leaseID === lease.id) return await write(claim, next)
       const moved = await write(null, next)
+      const own = store.privateFiles(claim.leaseID).folder
+      if (existsSync(own)) renameSync(own, store.privateFiles(lease.id).folder)
       await drop(claim)
       return moved
     },
@@ -117,10 +128,7 @@ export const keepClaims = (cli: Cli, { settings, client, direct }: Session): Cla
     async settle(lease) {
       if (!(await removalIsFinal(client, lease))) return false
       // The direct door removes its claims itself, under the lock of the removal.
-      if (direct) return true
-      const found = store.read(lease.id)
-      // A claim on another coordinator's lease is not this one's to drop.
-      if (found.kind === 'claim' && found.claim.coordinator === client.url) await drop(found.claim)
+      if (!direct) await forget(lease)
       return true
     },
   }

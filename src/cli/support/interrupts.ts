@@ -1,7 +1,12 @@
 import { constants } from 'node:os'
+import { passedSignals } from '../../lib/door/spawn.ts'
 
-export const forwardedSignals = ['SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGHUP'] as const
-export type ForwardedSignal = (typeof forwardedSignals)[number]
+/** The signals that the caller ignores, as under `nohup`. Node resets them when it starts, so `bin/leasehold` passes their mask. */
+const takeIgnored = (): NodeJS.Signals[] => {
+  const mask = Number.parseInt(process.env['_lh_ignored']?.slice(-8) ?? '0', 16)
+  delete process.env['_lh_ignored']
+  return [...passedSignals, 'SIGPIPE' as const].filter((signal) => (mask >>> (constants.signals[signal] - 1)) & 1)
+}
 
 /** The user, or whoever started this program, wants it to end. */
 export class Interrupted extends Error {
@@ -17,8 +22,11 @@ export class Interrupted extends Error {
 export const signalStatus = (signal: NodeJS.Signals): number => 128 + (constants.signals[signal] ?? 0)
 
 export interface Interrupts {
+  ignored: NodeJS.Signals[]
+  /** Listens for the signals that are no interrupts: SIGUSR1, SIGUSR2 and the ignored ones. @returns a function that stops it */
+  onOthers(listener: (signal: NodeJS.Signals) => void): () => void
   /** Replaces what a signal does from here on. `count`: how many came since this was set, the first is 1. */
-  handle(handler: (signal: ForwardedSignal, count: number) => void): void
+  handle(handler: (signal: NodeJS.Signals, count: number) => void): void
   /** An AbortSignal that the next signal ends, with `Interrupted` as its reason. */
   abortOnNext(): AbortSignal
   /** How many came in all: the phase that a signal is handed to need not be the one that it was sent in. */
@@ -45,12 +53,15 @@ export const inAMoment = (say: () => void): (() => void) => {
 
 /** While this is open, SIGINT, SIGQUIT, SIGTERM and SIGHUP don't end the program; they are handed to the phase that it is in. */
 export const catchInterrupts = (): Interrupts => {
-  let handler: (signal: ForwardedSignal, count: number) => void = () => {}
+  const ignored = takeIgnored()
+  let handler: (signal: NodeJS.Signals, count: number) => void = () => {}
+  let other: ((signal: NodeJS.Signals) => void) | null = null
   let count = 0
   let total = 0
   let last = Number.NEGATIVE_INFINITY
-  const listeners = forwardedSignals.map((signal) => {
+  const listeners = passedSignals.map((signal) => {
     const listener = (): void => {
+      if (signal.startsWith('SIGUSR') || ignored.includes(signal)) return other?.(signal)
       const now = performance.now()
       if (now - last < sameWishMs) return
       last = now
@@ -66,6 +77,11 @@ export const catchInterrupts = (): Interrupts => {
     count = 0
   }
   return {
+    ignored,
+    onOthers: (listener) => {
+      other = listener
+      return () => void (other = null)
+    },
     handle,
     abortOnNext: () => {
       const controller = new AbortController()

@@ -1,17 +1,26 @@
 import type { ChildProcess } from 'node:child_process'
 import { homedir } from 'node:os'
 import { isatty } from 'node:tty'
+import type { DoorOptions } from '../../lib/door/spawn.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { CliError } from './errors.ts'
 
-/** The way into a box: what the `enter.ts` of its provider offers, loaded when a command is run. */
+export interface EnterOptions extends DoorOptions {
+  /** The caller's folder. Only a process box runs the command there. */
+  cwd?: string
+  /** Set inside as `LEASEHOLD_LEASE_ID`, with the token in `env`, if the box was not created with them. */
+  lease?: string
+  /** The lease's private key, for an SSH box. */
+  keyFile?: string
+}
+
+/** How commands enter one kind of box: the exports of its `enter.ts`. */
 export interface BoxDoor {
-  spawnInBox: (
-    access: Access,
-    command: string[],
-    options: { cwd?: string; env?: Record<string, string | undefined>; stdio?: 'inherit'; lease?: string },
-  ) => ChildProcess
-  signalInBox: (access: Access, child: ChildProcess, signal: NodeJS.Signals) => boolean
+  /** For boxes that accept connections only some time after they are ready. Runs no command. Null means that it connected. */
+  probe?: (access: Access, options: EnterOptions, signal: AbortSignal) => Promise<{ why: string; retry: boolean } | null>
+  spawnInBox: (access: Access, command: string[], options: EnterOptions) => ChildProcess
+  /** `sentTo` is `group` if the caller's whole process group has received the signal. */
+  signalInBox: (access: Access, child: ChildProcess, signal: NodeJS.Signals, sentTo: 'run' | 'group') => boolean
 }
 
 /** The outside of a command, so that a test can stand in for a terminal. Data goes to `out`, everything said to people to `err`. */
@@ -66,7 +75,9 @@ export const processIo = (): Io => {
     terminal: process.stderr.isTTY === true && terminal !== 'dumb',
     ...(isatty(0) && isatty(2) ? { ask } : {}),
     now: Date.now,
-    door: async ({ kind }) =>
-      kind === 'docker' ? await import('../../providers/docker/enter.ts') : await import('../../providers/process/enter.ts'),
+    door: ({ kind }) => {
+      if (kind === 'ssh') return import('../../providers/ssh/enter.ts')
+      return kind === 'docker' ? import('../../providers/docker/enter.ts') : import('../../providers/process/enter.ts')
+    },
   }
 }

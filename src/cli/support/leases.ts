@@ -79,8 +79,14 @@ export const hasFailed = ({ cleanup }: LeaseView): boolean => cleanup.state === 
 /** What held a removal back and was just lifted shows until the coordinator has looked at it again. */
 const heldAfterMs = 1000
 
-/** Polls until the removal is final, held, or over, `limitMs` have passed, or the signal ends the wait; tolerates a coordinator that restarts. */
-export const waitForRemoval = async (client: Client, lease: LeaseView, limitMs: number, signal?: AbortSignal): Promise<RemovalWait> => {
+/** Polls until the removal is final, held, over or far `enough`, `limitMs` have passed, or the signal aborts. Tolerates a coordinator restart. */
+export const waitForRemoval = async (
+  client: Client,
+  lease: LeaseView,
+  limitMs: number,
+  signal?: AbortSignal,
+  enough?: (latest: LeaseView) => boolean,
+): Promise<RemovalWait> => {
   const start = performance.now()
   const deadline = start + limitMs
   let latest = lease
@@ -94,7 +100,7 @@ export const waitForRemoval = async (client: Client, lease: LeaseView, limitMs: 
     // Without a coordinator the next try is the next command's.
     if (client.url === directAddress && hasFailed(latest)) return { lease: latest, final: false, held, over: false }
     const left = deadline - performance.now()
-    if (left <= 0 || signal?.aborted) return { lease: latest, final: false, held, over: false }
+    if (left <= 0 || signal?.aborted || enough?.(latest)) return { lease: latest, final: false, held, over: false }
     await sleep(Math.min(pauseMs, left), undefined, signal ? { signal } : {}).catch(() => {})
     if (signal?.aborted) return { lease: latest, final: false, held, over: false }
     try {

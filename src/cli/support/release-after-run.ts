@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LeaseView } from '../../model/wire/index.ts'
+import { isCloud } from '../../providers/registry.ts'
 import type { ClaimKeeper } from './claim-keeper.ts'
 import type { Cli } from './cli.ts'
 import { messageOf } from './errors.ts'
@@ -9,8 +10,10 @@ import { blockedText, directRetry } from './lease-text.ts'
 import { leasePath, waitForRemoval } from './leases.ts'
 import type { Session } from './session.ts'
 
-/** How long `run` and `stop` wait for proof of a removal. */
-export const proofMs = 30_000
+/** How long `run`, `stop` and `cleanup` wait for a deletion to be verified. */
+export const proofMs = (provider: string): number => (isCloud(provider) ? 600_000 : 30_000)
+/** How long `run` waits for a cloud to accept the delete. */
+const acceptMs = 30_000
 /** How long a release is sent again while nobody answers; the lease ends by its idle clock then. */
 const resendMs = 20_000
 
@@ -38,7 +41,10 @@ const secondSignal = (interrupts: Interrupts, say: (text: string) => void): Abor
   return controller.signal
 }
 
-/** Releases without a word on deletion (leases R30), then waits for the proof. Never throws: the command's status stands. */
+/**
+ * Releases the lease and waits until the deletion is verified. On a cloud with a coordinator it waits only until the delete is accepted.
+ * Never throws, so that the command's status is kept.
+ */
 export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts, wait, quiet }: ReleaseAfterRun): Promise<void> => {
   let over = false
   const signal = secondSignal(interrupts, (text) => {
@@ -54,10 +60,18 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
       if (!session.direct && !quiet) cli.say(`released lease ${lease.id}; deletion continues in the background`)
       return
     }
-    const removal = waitForRemoval(session.client, released, proofMs, signal)
+    const handsOver = !session.direct && isCloud(released.provider)
+    const accepted = ({ cleanup }: LeaseView): boolean => handsOver && cleanup.state === 'verifying'
+    const limitMs = handsOver ? acceptMs : proofMs(released.provider)
+    const removal = waitForRemoval(session.client, released, limitMs, signal, accepted)
     const { lease: latest, final, held, over } = await cli.waiting({ quiet }, `Deleting the box of ${lease.id}`, removal)
     if (final) {
       await keeper.settle(latest)
+      return
+    }
+    if (accepted(latest)) {
+      await keeper.forget(latest)
+      if (!quiet) cli.say(`released lease ${lease.id}; its machine is shutting down, and the coordinator will verify the deletion`)
       return
     }
     if (held) {
@@ -71,7 +85,7 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
       return
     }
     const next = session.direct ? directRetry(lease) : `Deletion continues in the background; check with "leasehold status ${lease.id}"`
-    const why = latest.cleanup.error ?? (signal.aborted ? 'the wait was interrupted' : `timed out after ${proofMs / 1000} s`)
+    const why = latest.cleanup.error ?? (signal.aborted ? 'the wait was interrupted' : `timed out after ${limitMs / 1000} s`)
     cli.warn(`released lease ${lease.id}, but its deletion is not verified: ${why}. ${next}`)
   } catch (error) {
     // The box stays, and this may have been its last command. If the touch fails too, the warning below covers it.

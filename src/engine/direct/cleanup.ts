@@ -32,7 +32,7 @@ export interface CleanupInput {
   mode: 'report' | 'delete'
   provider?: string | undefined
   /** How long to wait for the proof of each removal. */
-  waitMs: number
+  waitMs: number | ((provider: string) => number)
 }
 
 interface Pass extends CleanupInput {
@@ -118,7 +118,8 @@ const cleanLocked = async (pass: Pass, file: LockedClaim): Promise<(CleanupVerdi
   if (pass.mode === 'report' || !changesSomething(verdict)) return verdict
   try {
     await order(door, record, claim, verdict, now)
-    return { ...verdict, ...outcomeOf(await finish(door, file, claim, pass.waitMs)) }
+    const waitMs = typeof pass.waitMs === 'number' ? pass.waitMs : pass.waitMs(record.lease.provider)
+    return { ...verdict, ...outcomeOf(await finish(door, file, claim, waitMs)) }
   } catch (error) {
     return { ...verdict, outcome: 'failed', error: errorText(error) }
   }

@@ -34,7 +34,7 @@ WantedBy=multi-user.target
 
 /** sshd uses the first value that it reads, so this file sorts before those of the image. */
 const sshdFile = '/etc/ssh/sshd_config.d/00-leasehold.conf'
-const sshdSettings = 'PasswordAuthentication no\nKbdInteractiveAuthentication no\nClientAliveInterval 60\n'
+const sshdSettings = 'PasswordAuthentication no\nKbdInteractiveAuthentication no\nClientAliveInterval 60\nAcceptEnv LC_LEASEHOLD\n'
 
 /** The result depends on neither the time nor the lifetime, so every call of an attempt sends the same text. */
 export const cloudInit = ({ ssh, direct, labels }: CreateRequest, { user, readTags, readId = '', selfDelete }: Guest): string => {

@@ -1,49 +1,35 @@
-/** The program that stands in the door of a box on an Engine; see `enter.ts`. Arguments: the access as JSON, the command. */
+/** The door program of a container; see `enter.ts`. */
+import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import type { Duplex } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
-import { AddressError, parseAddress } from '../../lib/docker/address.ts'
+import { parseAddress } from '../../lib/docker/address.ts'
 import { type EngineClient, createEngineClient } from '../../lib/docker/client.ts'
 import { isStatus } from '../../lib/docker/errors.ts'
 import { execBegun, exitStatus, runExec, startExec } from '../../lib/docker/exec.ts'
 import { frameReader } from '../../lib/docker/frames.ts'
+import { type Relay, runDoor } from '../../lib/door/relay.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { enterScript, signalScript } from './scripts.ts'
 
-const failedStatus = 125
-const forwarded = ['SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGHUP'] as const
-
-type DockerAccess = Access & { kind: 'docker' }
+type DockerRelay = Relay<Access & { kind: 'docker' }>
 
 const forever = new AbortController().signal
 
-const say = (text: string): void => void process.stderr.write(`leasehold: ${text}\n`)
-
-/** Whoever reads slowly slows the command down, and nothing is gathered here. */
-const write = (to: NodeJS.WriteStream, data: Buffer, from: Duplex): void => {
-  if (to.write(data)) return
-  from.pause()
-  to.once('drain', () => from.resume())
-}
-
-const carry = (stream: Duplex, tty: boolean, begun: () => Promise<void>): Promise<void> =>
+const carry = (stream: Duplex, { tty, write }: DockerRelay, begun: () => Promise<void>): Promise<void> =>
   new Promise((resolve) => {
-    const take = frameReader((name, data) => write(process[name], data, stream))
-    stream.on('data', (chunk: Buffer) => (tty ? write(process.stdout, chunk, stream) : take(chunk)))
-    // However it ends: what became of the command its status tells.
-    stream.on('error', () => resolve())
-    stream.on('end', () => resolve())
-    stream.on('close', () => resolve())
+    const take = frameReader((name, data) => write(name, data, stream))
+    stream.on('data', (chunk: Buffer) => (tty ? write('stdout', chunk, stream) : take(chunk)))
+    // However the stream ends, the exit status says what happened.
+    for (const end of ['error', 'end', 'close']) stream.on(end, () => resolve())
     const endInput = (): void => {
       void begun()
         .catch(() => undefined)
         .then(() => stream.end())
     }
-    // Of a terminal the Engine would take the end of its input for the end of everything.
+    // With a terminal, the Engine would close the output too when the input ends.
     for (const end of ['error', 'end'] as const) process.stdin.on(end, tty ? () => undefined : endInput)
     process.stdin.pipe(stream, { end: false })
-    // Whoever read the output has gone: the command is to learn of it.
-    for (const out of [process.stdout, process.stderr]) out.on('error', () => stream.destroy())
   })
 
 const sizeTries = 40
@@ -66,68 +52,57 @@ const keepSize = (client: EngineClient, exec: string): void => {
   void tell()
 }
 
-const environment = (): Record<string, string> => {
-  const { _lh_lease: lease, LEASEHOLD_LEASE_TOKEN: token, TERM: terminal } = process.env
-  return {
-    ...(lease && token ? { LEASEHOLD_LEASE_ID: lease, LEASEHOLD_LEASE_TOKEN: token } : {}),
-    ...(terminal ? { TERM: terminal } : {}),
-  }
-}
+/** How long a command may keep writing after SIGPIPE before it is killed. */
+const brokenPipeMs = 2000
 
-const enter = async (access: DockerAccess, command: string[]): Promise<number> => {
-  const client = createEngineClient(parseAddress(access.host, access.tls ?? null))
-  const { container, folder, user } = access
-  const tty = process.stdin.isTTY === true && process.stdout.isTTY === true
+const enter = async (relay: DockerRelay): Promise<number> => {
+  const { target, command, variables, tty } = relay
+  const { container, folder, user } = target
+  const client = createEngineClient(parseAddress(target.host, target.tls ?? null))
   const name = randomBytes(6).toString('hex')
-  // From here on: a signal that comes while the command is being started is not lost on it.
-  const waiting: NodeJS.Signals[] = []
-  let started = false
   const pass = async (signal: NodeJS.Signals): Promise<void> => {
     const words = ['/bin/sh', '-c', signalScript, 'leasehold', name, signal.slice(3)]
     await runExec(client, container, { command: words, user: '0:0', folder: '/' }, forever).catch(() => undefined)
   }
-  for (const signal of forwarded) process.on(signal, () => (started ? void pass(signal) : waiting.push(signal)))
-  const { id, stream } = await startExec(
-    client,
-    container,
-    {
-      command: ['/bin/sh', '-c', enterScript, 'leasehold', name, ...command],
-      folder,
-      // The container's own is root, for its clock.
-      user: user ?? '0:0',
-      env: environment(),
-      tty,
-      stdin: true,
-    },
-    forever,
-  )
-  started = true
-  for (const signal of waiting) void pass(signal)
+  const words = ['/bin/sh', '-c', enterScript, 'leasehold', name, ...command]
+  // The container's own user is root, which runs its timer.
+  const spec = { command: words, folder, user: user ?? '0:0', env: variables, tty, stdin: true }
+  const { id, stream } = await startExec(client, container, spec, forever)
+  relay.passSignals(pass)
+  // The Engine keeps reading a command's output after its client has left, so the command never sees a broken pipe by itself.
+  let brokenAt: number | null = null
+  let killed = false
+  relay.onLost((_output, readerLeft) => {
+    if (!readerLeft || killed) return
+    if (brokenAt === null) {
+      brokenAt = Infinity
+      void pass('SIGPIPE').then(() => (brokenAt = performance.now()))
+    } else if (performance.now() - brokenAt > brokenPipeMs) {
+      killed = true
+      void pass('SIGKILL')
+    }
+  })
   if (tty) {
     process.stdin.setRawMode(true)
+    // Node's raw mode still translates line ends, which the terminal in the box has already done.
+    spawnSync('stty', ['-opost'], { stdio: ['inherit', 'ignore', 'ignore'] })
     keepSize(client, id)
   }
   try {
-    await carry(stream, tty, () => execBegun(client, id, forever))
+    await carry(stream, relay, () => execBegun(client, id, forever))
   } finally {
     if (tty) process.stdin.setRawMode(false)
   }
-  return exitStatus(client, id, forever)
+  const status = await exitStatus(client, id, forever)
+  return killed ? 141 : status
 }
 
 const why = (error: unknown): string => {
   if (isStatus(error, 404)) return 'the box no longer exists'
   if (isStatus(error, 409)) return 'the box is no longer running'
-  if (error instanceof AddressError) return error.message
   return error instanceof Error ? error.message : String(error)
 }
 
-const [text = '', ...words] = process.argv.slice(2)
-let status = failedStatus
-try {
-  status = await enter(JSON.parse(text) as DockerAccess, words)
-} catch (error) {
-  say(`cannot enter the box: ${why(error)}`)
-}
-// What was said is written out first; input that nobody reads any more must not keep this waiting.
-process.stdout.write('', () => process.stderr.write('', () => process.exit(status)))
+await runDoor((relay: DockerRelay) =>
+  enter(relay).catch((error: unknown) => Promise.reject(new Error(`cannot enter the box: ${why(error)}`))),
+)

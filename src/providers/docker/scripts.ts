@@ -106,10 +106,18 @@ ${lookUpCommand}
 exec "$@"
 `
 
-/** Passes a signal on to all that the command's session holds. `$1`: its name, `$2`: the signal. */
+/**
+ * Sends the signal `$2` to the process group of the command named `$1`, which may still be starting. There is one `kill` and no fallback,
+ * because BusyBox can deliver a signal and still report a failure.
+ */
 export const signalScript = `
-read -r pid < "${privateFolder}/command-$1" || exit 1
-kill -s "$2" -- "-$pid" || kill -s "$2" "$pid"
+tries=0
+until read -r pid < "${privateFolder}/command-$1"; do
+  tries=$((tries + 1))
+  [ "$tries" -le 100 ] || exit 1
+  sleep 0.05 || sleep 1
+done
+kill "-$2" "-$pid"
 `
 
 /** Empties the folders that are given: what is in them, and not they themselves. */

@@ -4,11 +4,17 @@ import { bootId, findMachineId, isLinux, procIsOwn } from '../../lib/host.ts'
 import type { ProcessConfig } from './config.ts'
 import type { BoxMode } from './words.ts'
 
-export type Namespaces = { kind: 'possible'; userNamespace: boolean } | { kind: 'impossible'; why: string }
+export type Namespaces = { kind: 'possible'; userNamespace: boolean; noProc?: string } | { kind: 'impossible'; why: string }
 export type ModeChoice = { kind: 'mode'; mode: BoxMode; userNamespace: boolean } | { kind: 'unsupported'; why: string }
 
-/** Options of `unshare` and `nsenter` that an ordinary user needs: a PID namespace of theirs must belong to a user namespace. */
-export const userNamespaceOptions = ['--user', '--map-current-user']
+/**
+ * An ordinary user's PID namespace must belong to a user namespace. The user is root there, so that a command can be given its own `/proc`.
+ * The command then runs in a nested user namespace, under the user's own id.
+ */
+export const userNamespaceOptions = ['--user', '--map-root-user']
+
+/** Unchanged propagation keeps every mount but `/proc` shared with the host. */
+export const ownProcOptions = ['--mount-proc', '--propagation=unchanged']
 
 /** A new PID namespace dies with its first process, and that with its supervisor. */
 export const unshareOptions = (userNamespace: boolean): string[] => [
@@ -33,8 +39,12 @@ const probe = async (): Promise<Namespaces> => {
   if (door !== null) return { kind: 'impossible', why: `cannot run nsenter (util-linux): ${door}` }
   const reasons: string[] = []
   for (const userNamespace of process.getuid?.() === 0 ? [false, true] : [true]) {
-    const why = await run('unshare', [...unshareOptions(userNamespace), '--', 'true'])
-    if (why === null) return { kind: 'possible', userNamespace }
+    const nested = userNamespace ? ['unshare', '--map-user=1', '--map-group=1', 'true'] : ['true']
+    const attempt = (more: string[]): Promise<string | null> => run('unshare', [...unshareOptions(userNamespace), ...more, '--', ...nested])
+    const noProc = await attempt(ownProcOptions)
+    if (noProc === null) return { kind: 'possible', userNamespace }
+    const why = await attempt([])
+    if (why === null) return { kind: 'possible', userNamespace, noProc }
     reasons.push(why)
   }
   return { kind: 'impossible', why: reasons.join('; ') }

@@ -24,6 +24,13 @@ const checkNamespaces = (config: ProcessConfig, namespaces: Namespaces): DoctorC
       remedy: 'set mode to auto',
     }
   }
+  if (namespaces.kind === 'possible' && namespaces.noProc !== undefined)
+    return {
+      name,
+      level: 'warning',
+      message: `boxes are PID namespaces but cannot have their own /proc (${namespaces.noProc}), so ps and pgrep show the host's processes`,
+      remedy: 'in a container, unmask /proc (Docker: --security-opt systempaths=unconfined)',
+    }
   if (namespaces.kind === 'possible')
     return ok(
       name,

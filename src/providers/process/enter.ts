@@ -1,18 +1,20 @@
-/**
- * Runs a command in a box. Imports nothing else of this provider, so that a command line can use it by itself: no byte of a
- * command passes through the coordinator.
- */
+/** Runs a command in a process box. The CLI enters it by itself, so no byte of a command passes through the coordinator. */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { passedSignals } from '../../lib/door/spawn.ts'
 import { bootId, findMachineId, pidNamespaceInode, procIsOwn } from '../../lib/host.ts'
+import { exportLines } from '../../lib/shell-variables.ts'
 import type { Access } from '../../model/wire/index.ts'
+import { ownProcOptions } from './capability.ts'
 
 export interface EnterOptions {
   /** Default: the box's own folder, `home/`. */
   cwd?: string
   /** The command's environment; default: this process's own. The box's tags and secrets are added inside. */
   env?: Record<string, string | undefined>
+  /** Added to `env`. */
+  variables?: Record<string, string>
   /** For descriptors 0, 1 and 2; default: inherited. */
   stdio?: StdioOptions
   /** The lease that has a box which was made before it: set inside as `LEASEHOLD_LEASE_ID`. */
@@ -27,8 +29,9 @@ export class BoxUnreachableError extends Error {
 /** Tags are for what runs inside: the process that stands in the door must not look like a part of the box. */
 const tags = ['LEASEHOLD_REF', 'LEASEHOLD_INSTALLATION', 'LEASEHOLD_ATTEMPT', 'LEASEHOLD_LEASE_ID']
 
-const outside = (env: Record<string, string | undefined>, lease?: string): Record<string, string | undefined> => ({
+const outside = ({ env = process.env, variables, lease }: EnterOptions): Record<string, string | undefined> => ({
   ...Object.fromEntries(Object.entries(env).filter(([name]) => !tags.includes(name))),
+  ...variables,
   // Under a name of the door's own; what enters gives it the right one.
   _lh_lease: lease,
 })
@@ -77,14 +80,13 @@ const openDoor = (access: Access & { kind: 'namespace' }): number[] => {
   }
 }
 
-/** Runs any program in a box's namespace, without its tags and secrets. For the provider itself. */
-export const spawnInNamespace = (access: Access & { kind: 'namespace' }, command: string[], options: EnterOptions): ChildProcess => {
+const nsenter = (access: Access & { kind: 'namespace' }, words: string[], options: EnterOptions): ChildProcess => {
   const door = openDoor(access)
   const user = access.userNamespace ? ['--user=/proc/self/fd/4', '--preserve-credentials'] : []
   try {
-    return spawn('nsenter', [...user, '--pid=/proc/self/fd/3', '--', ...command], {
+    return spawn('nsenter', [...user, '--pid=/proc/self/fd/3', ...words], {
       cwd: options.cwd ?? join(access.folder, 'home'),
-      env: outside(options.env ?? process.env, options.lease),
+      env: outside(options),
       stdio: [...threeOf(options.stdio), ...door],
     })
   } finally {
@@ -92,9 +94,33 @@ export const spawnInNamespace = (access: Access & { kind: 'namespace' }, command
   }
 }
 
+/** Runs any program in a box's namespace, without its tags and secrets. For the provider itself. */
+export const spawnInNamespace = (access: Access & { kind: 'namespace' }, command: string[], options: EnterOptions): ChildProcess =>
+  nsenter(access, ['--', ...command], options)
+
+const ownProc = `unshare ${ownProcOptions.join(' ')}`
+
 /**
- * Runs a command in a box. Its exit status and the signal that ended it are the child's; not executable is 126, not found 127. In a
- * session box the command leads a session of its own, so it has no controlling terminal.
+ * Stays outside the namespace as the command's parent, and survives signals to the process group, so that the command's status is never
+ * lost. Its own stderr is closed to notices such as "Killed". `$1` and `$2` are the caller's user and group ids.
+ */
+const doorScript = `
+trap : ${passedSignals.map((signal) => signal.slice(3)).join(' ')}
+exec 5>&2 2> /dev/null
+(
+  _lh_user=$1 _lh_group=$2
+  shift 2
+  set -- /bin/sh -c 'eval "$_lh_exports"; unset _lh_exports; exec /bin/sh "$@"' leasehold "$@"
+  [ "$(id -u)" = "$_lh_user" ] || set -- unshare --map-user="$_lh_user" --map-group="$_lh_group" -- "$@"
+  ! ${ownProc} true || set -- ${ownProc} -- "$@"
+  exec "$@" 2>&5 5>&-
+)
+exit $?
+`
+
+/**
+ * Runs a command in a box. The exit status is the command's, 126 if it is not executable, or 127 if it is not found. In a session box the
+ * command leads a session of its own, so it has no controlling terminal.
  * Throws `BoxUnreachableError` when the box is not there; a later failure to start is the child's `error` event.
  */
 export const spawnInBox = (access: Access, command: string[], options: EnterOptions = {}): ChildProcess => {
@@ -102,28 +128,34 @@ export const spawnInBox = (access: Access, command: string[], options: EnterOpti
   if (access.kind === 'none') throw new BoxUnreachableError(access.why)
   if (access.kind === 'docker' || access.kind === 'ssh') throw new BoxUnreachableError('the box is not a local process')
   check(access)
-  const enter = ['sh', join(access.folder, 'enter.sh'), ...command]
-  if (access.kind === 'namespace') return spawnInNamespace(access, enter, options)
-  return spawn('sh', enter.slice(1), {
+  const enter = [join(access.folder, 'enter.sh'), ...command]
+  if (access.kind === 'namespace') {
+    const ids = [process.geteuid?.(), process.getegid?.()].map(String)
+    // Set last, so that a variable such as PATH does not affect the way in.
+    const variables = { _lh_exports: exportLines(options.variables ?? {}) }
+    return nsenter(access, ['--no-fork', '--', '/bin/sh', '-c', doorScript, 'leasehold', ...ids, ...enter], { ...options, variables })
+  }
+  return spawn('/bin/sh', enter, {
     cwd: options.cwd ?? join(access.folder, 'home'),
-    env: outside(options.env ?? process.env, options.lease),
+    env: outside(options),
     stdio: threeOf(options.stdio),
     detached: true,
   })
 }
 
+const groupOf = (pid: number): string | undefined => /\) \S+ \d+ (\d+) [^)]*$/.exec(readFileSync(`/proc/${pid}/stat`, 'utf8'))?.[1]
+
 /**
- * Passes a signal on to the command that `spawnInBox` started. In a namespace the child is the door, and the command its
- * only child: a signal to the door would end that alone, and the command would run on unseen. False when it has ended.
+ * Passes a signal on to the command that `spawnInBox` started. In a namespace the command is the child's only child, and has already
+ * received a signal that was sent to the process group, unless it has left that group. False when it has ended.
  */
-export const signalInBox = (access: Access, child: ChildProcess, signal: NodeJS.Signals): boolean => {
+export const signalInBox = (access: Access, child: ChildProcess, signal: NodeJS.Signals, sentTo: 'run' | 'group' = 'run'): boolean => {
   if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return false
   if (access.kind === 'session') return child.kill(signal)
   try {
     const inside = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8').trim().split(' ').filter(Boolean).map(Number)
-    // The door collects its child only when it ends itself, so the pid can't have been used again by others in between.
-    for (const pid of inside) process.kill(pid, signal)
-    return inside.length > 0
+    for (const pid of inside) if (sentTo === 'run' || groupOf(pid) !== groupOf(child.pid)) process.kill(pid, signal)
+    return inside.length > 0 || child.kill(signal)
   } catch {
     return false
   }

@@ -82,7 +82,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     expect(await Promise.race([withinGrace, removal])).toBe('still waiting')
     expect((await removal).kind).toBe('gone')
     expect(running('sleep', seconds)).toEqual([])
-    expect(await until('its door is closed', () => child.signalCode)).toBe('SIGKILL')
+    expect(await until('its door is closed', () => child.exitCode)).toBe(137)
   })
 
   it('ends at its maximum lifetime with nobody left to end it, and its folder is then taken back', async () => {
@@ -301,7 +301,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
   it('passes on status, signal, folder and environment of a command, and only three descriptors', async () => {
     const { resource, folder, request } = await boxes.make({ leaseId: 'lh_0123456789ab' as never })
     expect(await boxes.output(resource, ['sh', '-c', 'exit 42'])).toMatchObject({ code: 42 })
-    expect(await boxes.output(resource, ['sh', '-c', 'kill -9 $$'])).toMatchObject({ code: null, signal: 'SIGKILL' })
+    expect(await boxes.output(resource, ['sh', '-c', 'kill -9 $$'])).toMatchObject({ code: 137, errors: '' })
     expect(await boxes.output(resource, ['no-such-command-here'])).toMatchObject({ code: 127 })
     expect(await boxes.output(resource, [join(folder, 'box.json')])).toMatchObject({ code: 126 })
     expect(

@@ -34,7 +34,7 @@ describe('for an ordinary user', () => {
     const uid = root ? nobody : process.getuid?.()
     expect(JSON.parse(stdout)).toMatchObject({
       uid,
-      text: `${uid}\n`,
+      text: `${uid}\nsh\n`,
       code: 7,
       userNamespace: 'true',
       found: { kind: 'complete', found: [{ existence: 'exists' }], contradictions: [] },

@@ -12,7 +12,7 @@ if (outcome.kind !== 'created') throw new Error(JSON.stringify(outcome))
 const { resource } = outcome
 const child = spawnInBox(
   provider.access(resource, {}),
-  ['sh', '-c', `setsid sleep ${seconds} & env -i setsid sleep ${seconds} & id -u; exit 7`],
+  ['sh', '-c', `setsid sleep ${seconds} & env -i setsid sleep ${seconds} & id -u; cat /proc/$$/comm; exit 7`],
   {
     stdio: ['ignore', 'pipe', 'inherit'],
   },

@@ -110,6 +110,12 @@ const programs = [
   'stty',
   'false',
   'true',
+  'tar',
+  'stat',
+  'xargs',
+  'rmdir',
+  'ln',
+  'yes',
 ]
 
 /** Programs of this machine, with the libraries that they name. */

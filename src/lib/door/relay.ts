@@ -1,0 +1,78 @@
+/** What the door programs of remote boxes share: arguments, signals, output and the exit status. `spawn.ts` starts them. */
+import type { Readable } from 'node:stream'
+import { passedSignals } from './spawn.ts'
+
+export type Output = 'stdout' | 'stderr'
+
+export interface Relay<Target> {
+  target: Target
+  command: string[]
+  variables: Record<string, string>
+  /** The command needs a terminal. */
+  tty: boolean
+  /** Call this once the command runs. Signals that came earlier are passed first. */
+  passSignals: (pass: (signal: NodeJS.Signals) => Promise<unknown>) => void
+  /** Pauses `from` while the reader is slow. Data for an output that has failed is dropped, and `onLost` is called instead. */
+  write: (output: Output, data: Buffer, from: Readable) => void
+  onLost: (listener: (output: Output, readerLeft: boolean) => void) => void
+}
+
+const failedStatus = 125
+
+const say = (text: string): void => void process.stderr.write(`leasehold: ${text}\n`)
+
+const flushed = (output: Output): Promise<unknown> => new Promise((resolve) => process[output].write('', () => setImmediate(resolve)))
+
+/** Exits with the status that `enter` returns, or with 125 and the message of its error. Lost output is never status 0. */
+export const runDoor = async <Target>(enter: (relay: Relay<Target>) => Promise<number>): Promise<never> => {
+  const [target = '', ...command] = process.argv.slice(2)
+  const { _lh_variables: variables = '{}', TERM: terminal } = process.env
+  delete process.env['_lh_variables']
+
+  const started = Promise.withResolvers<(signal: NodeJS.Signals) => Promise<unknown>>()
+  let passing: Promise<unknown> = started.promise
+  const receive = (signal: NodeJS.Signals): void => {
+    passing = passing.then(async () => (await started.promise)(signal)).catch(() => {})
+  }
+  process.on('message', receive)
+  // `run` reports each signal once, whether it was sent to `run` or to the whole group. Without `run`, this process has to listen.
+  for (const signal of passedSignals) process.on(signal, () => process.connected || receive(signal))
+
+  const failures = new Map<Output, NodeJS.ErrnoException>()
+  const paused = new Set<Readable>()
+  let lost = (_output: Output, _readerLeft: boolean): void => {}
+  const resume = (): void => paused.forEach((from) => paused.delete(from) && from.resume())
+  for (const output of ['stdout', 'stderr'] as const) {
+    process[output].on('drain', resume).on('error', (error: NodeJS.ErrnoException) => {
+      if (failures.has(output)) return
+      failures.set(output, error)
+      lost(output, error.code === 'EPIPE')
+      resume()
+    })
+  }
+  const write: Relay<Target>['write'] = (output, data, from) => {
+    const failure = failures.get(output)
+    if (failure) lost(output, failure.code === 'EPIPE')
+    else if (data.length > 0 && !process[output].write(data)) paused.add(from.pause())
+  }
+
+  const status = await enter({
+    target: JSON.parse(target) as Target,
+    command,
+    variables: { ...(terminal ? { TERM: terminal } : {}), ...(JSON.parse(variables) as Record<string, string>) },
+    tty: process.stdin.isTTY === true && process.stdout.isTTY === true,
+    passSignals: started.resolve,
+    write,
+    onLost: (listener) => (lost = listener),
+  }).catch((error: unknown) => {
+    say(error instanceof Error ? error.message : String(error))
+    return failedStatus
+  })
+  if (process.stdout.writableLength > 0) await flushed('stdout')
+  await new Promise(setImmediate)
+  const unwritten = [...failures].find(([, error]) => error.code !== 'EPIPE')
+  if (unwritten) say(`cannot write the command's ${unwritten[0]}: ${unwritten[1].message}`)
+  if (process.stderr.writableLength > 0) await flushed('stderr')
+  // Input that the command never read must not keep this process alive.
+  process.exit(unwritten && status === 0 ? 1 : status)
+}

@@ -1,0 +1,43 @@
+/**
+ * Starts the local process that stands for a command in a remote box. `run` waits for it and signals it like any other command.
+ * `relay.ts` is the other side.
+ */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+
+type Stream = 'inherit' | 'pipe' | 'ignore'
+
+export interface DoorOptions {
+  /** The caller's environment. It configures the connection and does not reach the box. */
+  env?: Record<string, string | undefined>
+  /** Set for the command. They never appear in an argument list. */
+  variables?: Record<string, string>
+  /** For descriptors 0, 1 and 2; default: inherited. */
+  stdio?: Stream | [Stream, Stream, Stream]
+}
+
+/** The signals that are passed on to a command. */
+export const passedSignals = ['SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const
+
+/** The flags that an older Node needs to run TypeScript sources. */
+const runtimeFlags = (): string[] =>
+  process.execArgv.filter(
+    (flag) => flag === '--experimental-strip-types' || flag === '--no-warnings' || flag.startsWith('--disable-warning='),
+  )
+
+/** Runs `enter-main` from the folder of the module `beside`. */
+export const spawnDoor = (beside: string, target: object, command: string[], options: DoorOptions): ChildProcess => {
+  if (command.length === 0) throw new TypeError('no command')
+  const { env = process.env, variables = {}, stdio = 'inherit' } = options
+  const program = fileURLToPath(new URL(beside.endsWith('.ts') ? './enter-main.ts' : './enter-main.js', beside))
+  const child = spawn(process.execPath, [...runtimeFlags(), program, JSON.stringify(target), ...command], {
+    env: { ...env, _lh_variables: JSON.stringify(variables) },
+    stdio: [...(typeof stdio === 'string' ? [stdio, stdio, stdio] : stdio), 'ipc'],
+  })
+  child.channel?.unref()
+  return child
+}
+
+/** Sends the signal as a message, because the door ignores the copy that it gets as a member of the process group. */
+export const signalDoor = (_access: unknown, child: ChildProcess, signal: NodeJS.Signals): boolean =>
+  child.exitCode === null && child.signalCode === null && child.connected && child.send(signal, () => {})

@@ -1,0 +1,120 @@
+/** `--env`, `--download` and `--sync` against a real box. */
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+
+const oddNames = ['-rf', '@list', 'a b', "it's", '$(touch pwned)', 'two\nlines', 'back\\nslash', '*', 'ünï', `${'long/'.repeat(30)}name`]
+
+const tree = (folder) =>
+  readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((path) => !statSync(join(folder, path)).isDirectory())
+    .toSorted()
+
+export const passesVariablesAndDownloads = (box) => {
+  it('sets variables as data, and keeps their values out of every argument list', async () => {
+    const value = `s3cret-${process.pid} '"$(x)\nline=2`
+    const words = [...box().prefix.slice(0, -1), '--env', 'KEY', '-e', 'B=x=y', '-e', 'EMPTY=', '--']
+    const script = 'printf "%s|%s|%s|" "$KEY" "$B" "${EMPTY-unset}"; read line; env'
+    const { child, ended, printed } = box().start([...words, 'sh', '-c', script], { env: { KEY: value } })
+    await printed('|x=y|')
+    const commandLines = await box().start(['sh', '-c', 'cat /proc/[0-9]*/cmdline']).ended
+    child.stdin.end('\n')
+    const { out } = await ended
+    expect(out.startsWith(`${value}|x=y||`)).toBe(true)
+    expect(out).not.toMatch(/^(_lh_|LC_LEASEHOLD)/m)
+    expect(commandLines.out).toContain('"$KEY"')
+    expect(commandLines.out).not.toContain(`s3cret-${process.pid}`)
+  })
+
+  it('downloads into a new folder, also after a failure, without links or special modes', async () => {
+    const script = `mkdir -p out/deep; echo 1 > out/deep/a; echo 2 > 'back\\n *'; ln out/deep/a out/hard; ln -s /etc out/link; chmod 4755 out/hard; exit 3`
+    const { status, err } = await box().sh(script, ['--download', 'out/', '--download', 'out/deep', '--download', './back\\n *'])
+    const [, folder] = /downloaded 3 files to (.*\/leasehold-[\w-]+); skipped 1 link/.exec(err) ?? [err]
+    expect([status, tree(folder)]).toEqual([3, ['back\\n *', 'out/deep/a', 'out/hard']])
+    expect(statSync(join(folder, 'out/hard')).mode & 0o7100).toBe(0o100)
+    rmSync(folder, { recursive: true })
+  })
+
+  it('does not write through a link in the folder of --download-to', async () => {
+    const [to, outside] = ['to', 'outside'].map((name) => join(box().root, name))
+    for (const folder of [to, outside]) mkdirSync(folder)
+    symlinkSync(outside, join(to, 'out'))
+    await box().sh('true', ['--download', 'out/deep/a', '--download-to', to])
+    expect(readdirSync(outside)).toEqual([])
+    rmSync(join(to, 'out'), { recursive: true })
+    expect((await box().sh('true', ['--download', 'out/deep/a', '--download-to', to])).status).toBe(0)
+    expect(tree(to)).toEqual(['out/deep/a'])
+  })
+
+  it('fails when a download is missing', async () => {
+    const { status, err } = await box().sh('rm -rf out back*', ['--download', 'nothing', '--download-to', join(box().root, 'to')])
+    expect([status, err]).toEqual([125, expect.stringMatching(/--download failed: .*nothing.*No such file/)])
+  })
+}
+
+export const syncs = (box) => {
+  const sync = async (script, more) => {
+    const { status, out, err } = await box().sh(script, ['--sync'], more)
+    return { status, out, summary: /synced .*|--sync failed.*/.exec(err)?.[0] ?? err }
+  }
+  const here = (path) => join(box().folder, path)
+
+  it('sends tracked and unignored files under any name, and links as links', async () => {
+    box().write({ '.gitignore': '*.log\n', 'tracked.log': 't', 'ignored.log': 'i', 'src/a': 'a', 'old/b': 'b', tool: 'echo tool\n' })
+    box().write(Object.fromEntries(oddNames.map((name) => [`odd/${name}`, name])))
+    box().write({ '-top': '', '@top': '' })
+    box().git('add', '-f', 'tracked.log', 'src', 'old')
+    chmodSync(here('tool'), 0o755)
+    writeFileSync(join(box().root, 'secret'), 'secret')
+    symlinkSync('../secret', here('link'))
+    const to = join(box().root, 'odd')
+    const { out } = await box().sh('ls -A; ./tool; [ -h link ] && [ ! -e link ] && echo dangling', [
+      '--sync',
+      '--download',
+      'odd',
+      '--download-to',
+      to,
+    ])
+    expect(out.split('\n').toSorted()).toEqual([
+      '',
+      '-top',
+      '.gitignore',
+      '@top',
+      'dangling',
+      'link',
+      'odd',
+      'old',
+      'src',
+      'tool',
+      'tool',
+      'tracked.log',
+    ])
+    expect(tree(join(to, 'odd'))).toEqual(oddNames.toSorted())
+    for (const name of oddNames) expect(readFileSync(join(to, 'odd', name), 'utf8')).toBe(name)
+  })
+
+  it("sends nothing the second time, and runs in the caller's subfolder", async () => {
+    const again = await sync('ls; echo made > made; echo changed > ../tool', { cwd: here('src') })
+    expect(again).toEqual({ status: 0, out: 'a\n', summary: 'synced 0 files (0 B), 18 unchanged, 0 deleted' })
+  })
+
+  it('sends what changed on either side, and deletes only files that it sent', async () => {
+    box().write({ 'tracked.log': 'T' })
+    for (const folder of ['src', 'old']) rmSync(here(folder), { recursive: true })
+    expect(await sync('cat tracked.log tool; ls src; [ -e old ] || echo gone')).toEqual({
+      status: 0,
+      out: 'Techo tool\nmade\ngone\n',
+      summary: 'synced 2 files (11 B), 14 unchanged, 2 deleted',
+    })
+  })
+
+  it('neither writes nor deletes through a link on the box', async () => {
+    box().write({ 'moved/file': 'sent' })
+    await sync('mv moved elsewhere; ln -s elsewhere moved')
+    box().write({ 'moved/file': 'newer' })
+    expect(await sync('echo ran')).toEqual({ status: 125, out: '', summary: expect.stringContaining('moved is a folder here') })
+    rmSync(here('moved'), { recursive: true })
+    expect((await sync('cat elsewhere/file')).out).toBe('sent')
+    expect(existsSync(here('pwned'))).toBe(false)
+  })
+}
