@@ -18,6 +18,7 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
     { number: 1, cloudId: 'qk3v8xw2m1tz-1', verdict: 'adopt' },
     { number: 1, cloudId: 'qk3v8xw2m1tz-1', verdict: 'take-back' },
   ],
+  'attempt.failed': [{ number: 1, error: 'eu-west-1 (type m5.large): insufficient capacity' }],
   'attempt.absent': [{ number: 1 }],
   'attempt.late': [{ number: 1, cloudId: 'qk3v8xw2m1tz-1' }],
   'removal.opened': [{ cause: 'released' }],
@@ -110,6 +111,7 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
     { provider: 'process', scope: null },
     { provider: 'process', scope: 'machine:0f3a' },
   ],
+  'backend.updated': [{ settings: ['regions'] }],
   'backend.deleted': [{}],
   'applications.loaded': [
     { applications: 3, source: 'https://git.example.org/ops main applications.yaml', commit: '4f9c1d2e8a7b' },

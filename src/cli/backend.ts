@@ -1,4 +1,4 @@
-/** `leasehold backend add|list|remove`: a project's configuration of a provider. */
+/** `leasehold backend add|update|list|remove`: a project's configuration of a provider. */
 import type { Command } from 'commander'
 import type { BackendView } from '../model/wire/index.ts'
 import { providerNames } from '../providers/registry.ts'
@@ -10,6 +10,7 @@ import { relative } from './support/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   defineAdd(command.command('add'), cli)
+  defineUpdate(command.command('update'), cli)
 
   const list = command
     .command('list')
@@ -88,6 +89,29 @@ const jsonOrText = (text: string): unknown => {
   }
 }
 
+const settingsOf = (flags: Flags): (readonly [string, unknown])[] =>
+  Object.entries((flags['set'] ?? {}) as Record<string, string>).map(([key, value]) => [key, jsonOrText(value)] as const)
+
+const defineUpdate = (command: Command, cli: Cli): void => {
+  command
+    .summary("Change a backend's settings")
+    .description("Change a backend's settings or credentials. The account must stay the same, and existing boxes are not changed.")
+    .argument('<name>')
+    .option('--project <project>', 'project name')
+    .option('--set <key=value>', 'provider setting; repeatable. The value null restores the default', keyValue)
+    .option('--default', "make it the project's default")
+  withJson(withConnection(command))
+  examples(command, 'backend update lab --set graceSeconds=30', 'backend update lab --set graceSeconds=null --default')
+  act(command, async (flags, name = '') => {
+    if (!flags['set'] && !flags['default']) throw usageError('specify --set KEY=VALUE or --default')
+    const { client, settings } = await cli.session(flags)
+    const body = { config: Object.fromEntries(settingsOf(flags)), ...(flags['default'] ? { isDefault: true } : {}) }
+    const request = { body, query: { project: settings.project.value } }
+    const { backend } = (await client.call<{ backend: BackendView }>('PATCH', `/v1/backends/${segment(name)}`, request)).body
+    cli.show(flags, backend, () => `Updated backend ${backend.name}.\n`)
+  })
+}
+
 const defineAdd = (command: Command, cli: Cli): void => {
   command
     .summary('Add a backend')
@@ -109,7 +133,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
     if (!flags['provider']) throw usageError('--provider PROVIDER is required')
     // `--host` of other commands is where the coordinator listens.
     const { client, settings } = await cli.session(Object.fromEntries(Object.entries(flags).filter(([key]) => !isDockerFlag(key))))
-    const given = Object.entries((flags['set'] ?? {}) as Record<string, string>).map(([key, value]) => [key, jsonOrText(value)] as const)
+    const given = settingsOf(flags)
     const set = [...given, ...dockerSettings(flags, given)]
     const body = {
       name,

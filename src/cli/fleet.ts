@@ -9,6 +9,7 @@ import { asTyped } from './support/create-lease.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, keyValue, wholeNumber, wholeSeconds, withConnection, withJson } from './support/options.ts'
+import { machineRequest, withMachineOptions } from './support/request.ts'
 import { relative, stateStyle } from './support/text.ts'
 
 const size = wholeNumber(0, largestFleet)
@@ -30,7 +31,7 @@ const defineCreate = (command: Command, cli: Cli): void => {
     .option('--project <project>', 'project name')
     .option('--ttl <duration>', 'lease TTL that each ready box must support (default 90m, maximum 22h)', wholeSeconds)
     .option('--label <key=value>', 'label for the boxes; repeatable', keyValue)
-  withJson(withConnection(command))
+  withJson(withConnection(withMachineOptions(command)))
   examples(command, 'fleet create ci --size 5', 'fleet create nightly --size 2 --backend lab --ttl 4h')
   act(command, async (flags, name = '') => {
     if (flags['size'] === undefined) throw usageError('--size NUMBER is required')
@@ -42,6 +43,7 @@ const defineCreate = (command: Command, cli: Cli): void => {
       ...(settings.project.value === null ? {} : { project: settings.project.value }),
       ...(flags['ttl'] === undefined ? {} : { ttlSeconds: flags['ttl'] as number }),
       ...(flags['label'] === undefined ? {} : { labels: flags['label'] }),
+      ...machineRequest(flags),
     }
     const { fleet, warnings } = (await client.call<{ fleet: FleetView; warnings?: string[] }>('POST', '/v1/fleets', { body })).body
     for (const warning of warnings ?? []) cli.warn(asTyped(warning))

@@ -43,7 +43,9 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   let released: LeaseView
   try {
     id = (await getLease(client, identifier, keeper.store)).id
-    released = (await client.call<{ lease: LeaseView }>('POST', `${leasePath(id)}/release`, { body })).body.lease
+    const answer = await client.call<{ lease: LeaseView; warnings?: string[] }>('POST', `${leasePath(id)}/release`, { body })
+    for (const warning of answer.body.warnings ?? []) cli.warn(warning)
+    released = answer.body.lease
   } catch (error) {
     if (!session.direct && error instanceof ApiError && error.status === 404 && (await cancelUnborn(cli, client, keeper, identifier)))
       return

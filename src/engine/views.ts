@@ -7,7 +7,7 @@ import { rowsIn } from '../store/bulk.ts'
 import { waitsUntil } from '../store/due.ts'
 import { openUnderRefs } from '../store/findings.ts'
 import { leftByFork, readInstallation, type InstallationRow } from '../store/installation.ts'
-import { instancesByIds, type InstanceRow } from '../store/instances.ts'
+import { instancesByIds, machineOf, type InstanceRow } from '../store/instances.ts'
 import type { LeaseRow } from '../store/leases.ts'
 import { removalsOfLeases, type RemovalRow } from '../store/removals.ts'
 import type { Session } from '../store/store.ts'
@@ -150,6 +150,7 @@ export const leaseView = (
     provisioningResourceMayExist: lease.may_exist === 1,
     accessWarning: lease.access_warning,
     fleet: lease.fleet,
+    ...(instance?.machine ? { machine: machineOf(instance) } : {}),
     cleanup,
     ...flat(cleanup),
     ...(waits === null ? {} : { waitsUntil: iso(waits) }),

@@ -58,6 +58,7 @@ export const eventCodes = {
     'warning',
     (p) => `Attempt ${p.number} found by its ref as ${p.cloudId}: ${p.verdict === 'adopt' ? 'adopted' : 'to be deleted'}`,
   ),
+  'attempt.failed': entry<{ number: number; error: string }>('warning', (p) => `Attempt ${p.number} failed: ${p.error}`),
   'attempt.absent': entry<{ number: number }>(
     'info',
     (p) => `Attempt ${p.number} ended: no resource appeared within the provider's consistency window`,
@@ -208,6 +209,7 @@ export const eventCodes = {
     'info',
     (p) => `Backend created for ${p.provider}${p.scope ? `, account ${p.scope}` : ''}`,
   ),
+  'backend.updated': entry<{ settings: string[] }>('info', (p) => `Backend updated: ${p.settings.join(', ')}`),
   'backend.deleted': entry<Record<never, never>>('info', () => 'Backend deleted and draining'),
   'applications.loaded': entry<{ applications: number; source: string; commit: string | null }>(
     'info',

@@ -41,7 +41,7 @@ export const decideHeartbeat = (
 ): HeartbeatDecision => {
   if (removalOpen && isLive(lease.state)) return refused('cleanup_in_progress', 'its box is being deleted; create a new lease')
   if (!isLive(lease.state)) return refused('lease_ended', `its state is ${lease.state}; create a new lease`)
-  if (isExpired(lease.expiresAt, now))
+  if (isExpired(lease.state === 'provisioning' ? hardEnd(lease) : lease.expiresAt, now))
     return refused('lease_expired', 'it has expired, and a heartbeat cannot renew it; create a new lease')
   const override = typeof idleTimeoutSeconds === 'number' && Number.isFinite(idleTimeoutSeconds) && idleTimeoutSeconds > 0
   const idleSeconds = override ? Math.min(capSeconds, Math.max(1, Math.trunc(idleTimeoutSeconds))) : lease.idleSeconds
@@ -98,6 +98,8 @@ export const idleWarningAt = (
     : lease.expiresAt - Math.round((1 - warnedAfter) * lease.idleSeconds * 1000)
 
 export type DueDecision =
+  /** Still provisioning at its idle deadline, which moves to `at`. */
+  | { kind: 'extend'; at: number }
   | { kind: 'nothing' }
   /** The end was moved later meanwhile: look again then. */
   | { kind: 'later'; at: number }
@@ -117,9 +119,14 @@ export const decideDue = (lease: LeaseFacts, now: number): DueDecision => {
       const warnAt = idleWarningAt(lease)
       if (warnAt === null) return { kind: 'later', at }
       if (now < warnAt) return { kind: 'later', at: warnAt }
+      if (lease.state === 'provisioning') return { kind: 'later', at }
       return { kind: 'warn-idle', at, leftSeconds: Math.ceil((lease.expiresAt - now) / 1000) }
     }
-    return { kind: lease.state === 'active' ? 'expire' : 'expire-provisioning' }
+    if (lease.state === 'active') return { kind: 'expire' }
+    // The idle timeout starts when the lease becomes active.
+    return isExpired(hardEnd(lease), now)
+      ? { kind: 'expire-provisioning' }
+      : { kind: 'extend', at: expiresAt({ ...lease, lastTouchedAt: now }) }
   }
   if (lease.state === 'released' && lease.releaseDeletes === false && lease.retainUntil !== null)
     return { kind: 'retained', overdue: lease.retainUntil <= now }

@@ -25,3 +25,81 @@ export interface Placement {
   /** The provider's own details, such as a type and a zone. They are shown to users. */
   choice: Record<string, string>
 }
+
+const optionNames = { type: 'type', image: 'image', region: 'region', diskGB: 'disk size', spot: 'spot' } as const
+
+/** Without nulls and `spot: false`, and with its keys in a fixed order, so that equal requests serialise equally. */
+export const normaliseMachine = (given: { [Key in keyof MachineSpec]?: MachineSpec[Key] | null } | null | undefined): MachineSpec =>
+  Object.fromEntries(
+    (Object.keys(optionNames) as (keyof MachineSpec)[]).flatMap((key) => {
+      const value = given?.[key] ?? false
+      return value === false ? [] : [[key, value]]
+    }),
+  )
+
+export interface MachineRefusal {
+  code: 'bad_request' | 'forbidden'
+  message: string
+}
+
+/** Why the backend does not allow this machine; null if it does. Admins too are limited to its locations, because only those are swept. */
+export const machineRefusal = (
+  machine: MachineSpec,
+  backend: { name: string; locations: readonly string[]; choices: MachineChoices },
+  isAdmin: boolean,
+): MachineRefusal | null => {
+  const { types, images, maxDiskGB, spot } = backend.choices
+  const refusal = (code: MachineRefusal['code'], text: string): MachineRefusal => ({ code, message: `backend "${backend.name}" ${text}` })
+  const offered = { type: types, image: images, diskGB: maxDiskGB, spot }
+  for (const key of Object.keys(offered) as (keyof typeof offered)[])
+    if (machine[key] !== undefined && offered[key] === undefined)
+      return refusal('bad_request', `has no ${optionNames[key]} option; omit it or choose another backend`)
+  if (machine.region !== undefined && !backend.locations.includes(machine.region))
+    return refusal(
+      'bad_request',
+      `has no region "${machine.region}"; choose one of ${backend.locations.join(', ')}, or add it to the backend`,
+    )
+  if (isAdmin) return null
+  for (const [key, listed = []] of [['type', types] as const, ['image', images] as const]) {
+    const value = machine[key]
+    if (value === undefined || listed.includes(value)) continue
+    const instead = listed.length === 0 ? 'omit it' : `choose one of ${listed.join(', ')}`
+    return refusal('forbidden', `does not list ${key} "${value}"; ${instead}, or ask an admin to add it`)
+  }
+  if ((machine.diskGB ?? 0) > (maxDiskGB ?? 0))
+    return refusal('forbidden', `allows disks of up to ${maxDiskGB} GB; choose a smaller one, or ask an admin to raise the limit`)
+  return null
+}
+
+/** How long a placement that was rejected for capacity is tried last. */
+export const capacityMemoryMs = 300_000
+
+/** As users see it, such as `eu-west-1 (type m5.large)`. Equal placements have equal texts. */
+export const placementText = ({ location, choice }: Placement): string => {
+  const details = Object.entries(choice).map(([key, value]) => `${key} ${value}`)
+  return details.length === 0 ? location : `${location} (${details.toSorted().join(', ')})`
+}
+
+/**
+ * The placement for the next attempt; undefined once every one has been rejected.
+ * @param rejected for this instance, and never tried again
+ * @param lacking rejected recently for any instance of the account, and tried last
+ */
+export const nextPlacement = (
+  placements: readonly Placement[],
+  rejected: readonly Placement[],
+  lacking: readonly Placement[],
+): Placement | undefined => {
+  const without = (some: readonly Placement[], others: readonly Placement[]): Placement[] => {
+    const texts = new Set(others.map(placementText))
+    return some.filter((one) => !texts.has(placementText(one)))
+  }
+  const untried = without(placements, rejected)
+  return without(untried, lacking)[0] ?? untried[0]
+}
+
+export const publicKeyFormat = 'an Ed25519 public key in OpenSSH format ("ssh-ed25519 AAAA...")'
+
+/** The key without its comment; null if it is malformed. Only Ed25519 keys are short enough for a cloud's tags. */
+export const parsePublicKey = (text: string): string | null =>
+  /^(ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI[A-Za-z0-9+/]{43})(?: [^\r\n]*)?$/.exec(text.trim())?.[1] ?? null

@@ -36,10 +36,31 @@ export type NextStep =
   | { kind: 'next-attempt' }
   | { kind: 'give-up' }
 
+/** Attempts that were rejected for capacity do not count. */
 export const mostAttempts = 3
+export const mostRepeats = 5
+/** Providers forget a token some time after its first use, and would then create a second machine. */
+const repeatWindowMs = 3_600_000
 
-/** @param attempt the newest one */
-export const nextStep = (attempt: AttemptFacts | undefined, wanted: Wanted): NextStep => {
+/** Whether to settle an ambiguous create by calling again with the same token, on a provider that declares this safe. */
+export const mayRepeat = (
+  attempt: Pick<AttemptFacts, 'calledAt'> & { repeats: number; answered: boolean },
+  wanted: Wanted,
+  now: number,
+): boolean =>
+  wanted.kind === 'wanted' &&
+  (wanted.replayable || attempt.answered) &&
+  attempt.calledAt !== null &&
+  attempt.repeats < mostRepeats &&
+  now - attempt.calledAt < repeatWindowMs
+
+export const repeatDelayMs = (repeats: number): number => 1000 * 2 ** repeats
+
+/**
+ * @param attempt the newest one
+ * @param rejected how many attempts were rejected for capacity
+ */
+export const nextStep = (attempt: AttemptFacts | undefined, wanted: Wanted, rejected = 0): NextStep => {
   if (!attempt) return { kind: 'close-unmade' }
   if (attempt.outcome === 'bound') return wanted.kind === 'wanted' ? { kind: 'poll' } : { kind: 'take-back' }
   if (attempt.outcome === 'open') {
@@ -47,7 +68,7 @@ export const nextStep = (attempt: AttemptFacts | undefined, wanted: Wanted): Nex
     return wanted.kind === 'wanted' ? { kind: 'call' } : { kind: 'close-unmade' }
   }
   if (wanted.kind !== 'wanted') return { kind: 'close-unmade' }
-  return wanted.replayable && attempt.number < mostAttempts ? { kind: 'next-attempt' } : { kind: 'give-up' }
+  return wanted.replayable && attempt.number - rejected < mostAttempts ? { kind: 'next-attempt' } : { kind: 'give-up' }
 }
 
 export interface Candidate {

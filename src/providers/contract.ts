@@ -84,7 +84,7 @@ export interface Provider extends Timing {
 
   /** What a lease may choose on this backend. Default: only the region. */
   machineChoices?(config: Config): MachineChoices
-  /** Where to try to create this machine, in order; each attempt uses one. Default: `machine.region`, or else each location. */
+  /** Where to try to create this machine, in order; each attempt uses one. Default: `machine.region`, or else the first location. */
   placements?(machine: MachineSpec, config: Config): Placement[]
   /** Why the service would refuse these user labels; null if it accepts them. Checked before a lease is reserved. */
   labelProblem?(labels: Readonly<Record<string, string>>): string | null

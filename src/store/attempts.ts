@@ -1,7 +1,9 @@
 /** One try to create for a ref. What a call taught is written here, also by a worker that has lost its lock (I3). */
+import type { Placement } from '../model/machine.ts'
 import { sql } from 'kysely'
 import { hex, uuidv7Hex } from '../lib/ids.ts'
-import { rowsIn } from './bulk.ts'
+import { wholeKey } from '../model/removal/member-key.ts'
+import { forUpdate, rowsIn } from './bulk.ts'
 import type { Selectable, Updateable } from 'kysely'
 import type { AttemptId, ScopeId } from '../model/ids.ts'
 import type { AttemptsTable } from './schema/index.ts'
@@ -109,3 +111,37 @@ export const adoptedFact = 'adoptedFromInstallation'
 /** Null: this installation made it. The keyed tag of an adopted box can't be checked here; a person answered for it instead. */
 export const adoptedFrom = (attempt: AttemptRow): string | null =>
   attempt.called_at === null ? (identityOf(attempt)?.facts[adoptedFact] ?? null) : null
+
+export const placementOf = ({ location, choice }: Pick<AttemptRow, 'location' | 'choice'>): Placement => ({
+  location,
+  choice: JSON.parse(choice ?? '{}') as Placement['choice'],
+})
+
+/** The placements in an account that were rejected for capacity since this time. */
+export const rejectedSince = async ({ db }: Session, scope: ScopeId, since: number): Promise<Placement[]> => {
+  const query = db.selectFrom('attempts').select(['location', 'choice']).distinct()
+  return (await query.where('scope', '=', scope).where('rejection', 'is not', null).where('ended_at', '>', since).execute()).map(
+    placementOf,
+  )
+}
+
+type Identity = NonNullable<ReturnType<typeof identityOf>>
+
+/** A companion whose id was recorded at creation. `cascade`: the provider deletes it with the box. */
+export interface RecordedMember {
+  resource: Identity
+  cascade: boolean
+}
+
+export const recordedMembers = ({ members }: Pick<AttemptRow, 'members'>): RecordedMember[] =>
+  JSON.parse(members ?? '[]') as RecordedMember[]
+
+export const companionsOf = (attempt: Pick<AttemptRow, 'members'>): Identity[] => recordedMembers(attempt).map((one) => one.resource)
+
+/** Adds companions to an attempt. It needs no fence: the ids are true whoever holds the instance's lock. */
+export const recordMembers = async (tx: Tx, id: AttemptId, resources: readonly Identity[], cascade: boolean): Promise<void> => {
+  if (resources.length === 0) return
+  const row = await forUpdate(tx, tx.db.selectFrom('attempts').select('members').where('id', '=', id)).executeTakeFirstOrThrow()
+  const all = [...recordedMembers(row), ...resources.map((resource) => ({ resource, cascade }))]
+  await updateAttempt(tx, id, { members: JSON.stringify([...new Map(all.map((one) => [wholeKey(one.resource), one])).values()]) })
+}

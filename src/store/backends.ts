@@ -48,3 +48,16 @@ export const markBackendDeleted = async (tx: Tx, project: string, name: string):
 export const setBackendScope = async (tx: Tx, project: string, name: string, scope: ScopeId): Promise<void> => {
   await tx.db.updateTable('backends').set({ scope }).where('project', '=', project).where('name', '=', name).execute()
 }
+
+/** @returns false if the configuration is no longer that of `before` */
+export const updateBackend = async (tx: Tx, before: BackendRow, config: string, isDefault: boolean): Promise<boolean> => {
+  if (isDefault) await clearDefault(tx, before.project)
+  const result = await tx.db
+    .updateTable('backends')
+    .set({ config, is_default: isDefault ? 1 : 0 })
+    .where('project', '=', before.project)
+    .where('name', '=', before.name)
+    .where('config', '=', before.config)
+    .executeTakeFirst()
+  return result.numUpdatedRows > 0n
+}

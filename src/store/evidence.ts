@@ -2,6 +2,7 @@
  * What we know of many refs, in one statement (orphans R46, R47): owner and ledger row commit together, so no ref can look ownerless while
  * its instance is being committed.
  */
+import { companionsOf } from './attempts.ts'
 import { CompiledQuery } from 'kysely'
 import type { AttemptEvidence, RefEvidence, RemovalEvidence } from '../model/sweep/evidence.ts'
 import { keepOfLease } from '../model/keep.ts'
@@ -38,6 +39,7 @@ interface Joined {
   native_id: string | null
   immutable_id: string | null
   mac_key: string | null
+  members: string | null
   lease_id: string | null
   lease_state: LeaseState | null
   release_deletes: number | null
@@ -60,7 +62,7 @@ interface Joined {
 
 const text = (among: string): string => `select l.ref, l.project, l.owner_id, l.owner_name, l.issued_at, l.owner_closed_at,
   i.id as instance_id, i.state as instance_state, i.changed_at, i.terminated_at, i.gave_up_at, i.attempt_id as bound_attempt_id,
-  a.id as attempt_id, a.number, a.token, a.scope, a.location, a.outcome, a.opened_at, a.deadline_at, a.ended_at, a.kind, a.native_id, a.immutable_id, a.mac_key,
+  a.id as attempt_id, a.number, a.token, a.scope, a.location, a.outcome, a.opened_at, a.deadline_at, a.ended_at, a.kind, a.native_id, a.immutable_id, a.mac_key, a.members,
   s.id as lease_id, s.state as lease_state, s.release_deletes, i.fleet, s.keep as lease_keep, s.labels as lease_labels,
   r.id as removal_id, r.state as removal_state, r.cause as removal_cause, r.held_by, r.version, r.identity, r.planned, r.progress, r.baseline,
   r.closed_at, r.closed_by, r.closed_reason
@@ -90,6 +92,7 @@ const attemptOf = (row: Joined, id: string): AttemptEvidence => ({
   nativeId: row.native_id,
   immutableId: row.immutable_id,
   macKey: row.mac_key,
+  ...(row.members === null ? {} : { companions: companionsOf(row) }),
 })
 
 /** Only what was begun: of the rest everything stands, and is told by its orphan. */

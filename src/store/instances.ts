@@ -1,4 +1,5 @@
 /** The records that provision. A row is never deleted (decisions 5). */
+import type { MachineSpec } from '../model/machine.ts'
 import type { Selectable } from 'kysely'
 import { rowsIn } from './bulk.ts'
 import { instanceCondition, type ReportConditions } from './report-conditions.ts'
@@ -54,3 +55,8 @@ export const listInstances = (session: Session, filter: InstanceFilter): Promise
     .limit(filter.limit)
     .execute()
 }
+
+/** Of an instance or a fleet. */
+export const machineOf = ({ machine }: { machine: string | null }): MachineSpec => JSON.parse(machine ?? '{}') as MachineSpec
+
+export const machineColumn = (machine: MachineSpec): string | null => (Object.keys(machine).length === 0 ? null : JSON.stringify(machine))

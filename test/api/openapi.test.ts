@@ -67,6 +67,7 @@ describe('/openapi.json', () => {
         'DELETE /v1/projects/{name}',
         'GET /v1/backends',
         'POST /v1/backends',
+        'PATCH /v1/backends/{name}',
         'DELETE /v1/backends/{name}',
         'GET /v1/fleets',
         'POST /v1/fleets',

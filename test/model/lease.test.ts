@@ -29,7 +29,7 @@ describe('a heartbeat', () => {
   ])('%d ms from the end: %s (leases R20, case G13)', (offset, answer) => {
     for (const state of live) {
       const own = lease({ state })
-      const decision = decideHeartbeat(own, false, own.expiresAt + offset)
+      const decision = decideHeartbeat(own, false, (state === 'active' ? own.expiresAt : hardEnd(own)) + offset)
       expect(decision.kind === 'refused' ? decision.code : decision.kind).toBe(answer)
     }
   })
@@ -158,8 +158,9 @@ describe('what the due time of a lease means', () => {
     ['active', -360_001, { kind: 'later', at: t0 + 1_440_000 }],
     ['active', -1, { kind: 'warn-idle', at: t0 + 1_800_000, leftSeconds: 1 }],
     ['active', 0, { kind: 'expire' }],
-    ['provisioning', -1, { kind: 'warn-idle', at: t0 + 1_800_000, leftSeconds: 1 }],
-    ['provisioning', 0, { kind: 'expire-provisioning' }],
+    ['provisioning', -1, { kind: 'later', at: t0 + 1_800_000 }],
+    ['provisioning', 0, { kind: 'extend', at: t0 + 3_600_000 }],
+    ['provisioning', 3_600_000, { kind: 'expire-provisioning' }],
     ['released', 0, { kind: 'nothing' }],
     ['expired', 0, { kind: 'nothing' }],
     ['failed', 0, { kind: 'nothing' }],
@@ -253,7 +254,7 @@ describe('an end is an end (I9)', () => {
           own = take(own, at, now)
           if (terminal.includes(before.state)) expect(own.state).toBe(before.state)
           if (over && at.do === 'beat') expect(own).toEqual(before)
-          over ||= before.expiresAt <= now || terminal.includes(own.state)
+          over ||= (before.state === 'provisioning' ? hardEnd(before) : before.expiresAt) <= now || terminal.includes(own.state)
           expect(own.expiresAt).toBeLessThanOrEqual(hardEnd(own))
         }
       }),

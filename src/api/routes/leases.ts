@@ -1,4 +1,5 @@
 /** Leases as their holders see them (leases 2.1). */
+import { postponeForRetention } from '../../engine/backstop.ts'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { Type } from 'typebox'
 import {
@@ -195,10 +196,14 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
         params: leaseKey,
         querystring: nothing,
         body: releaseBody,
-        response: answers({ 200: oneLease('The released lease.') }),
+        response: answers({ 200: answer('The released lease.', { lease: ref(Lease), warnings: may(Type.Array(text())) }) }),
       },
     },
-    async (request) => ({ lease: await releaseLease(context, request.actor, request.params.id, withoutNulls(request.body)) }),
+    async (request) => {
+      const lease = await releaseLease(context, request.actor, request.params.id, withoutNulls(request.body))
+      const warning = await postponeForRetention(context, lease)
+      return { lease, ...(warning === null ? {} : { warnings: [warning] }) }
+    },
   )
 
   app.post(

@@ -1,8 +1,16 @@
 /** Projects and their backends. */
 import { Type } from 'typebox'
-import { addBackend, createProject, deleteBackend, deleteProject, listBackends, listProjects } from '../../engine/admin/index.ts'
+import {
+  addBackend,
+  createProject,
+  deleteBackend,
+  deleteProject,
+  listBackends,
+  listProjects,
+  updateBackend,
+} from '../../engine/admin/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
-import { backendBody, byName, ofProject, projectBody } from '../schemas/admin.ts'
+import { backendBody, backendChangeBody, byName, ofProject, projectBody } from '../schemas/admin.ts'
 import { answer, nothing, ref, withoutNulls } from '../schemas/kinds.ts'
 import { Backend, Project } from '../schemas/views.ts'
 
@@ -91,6 +99,24 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
       reply.code(201)
       return { backend }
     },
+  )
+  app.patch(
+    '/v1/backends/:name',
+    {
+      schema: {
+        operationId: 'updateBackend',
+        summary: "Change a backend's settings",
+        description: '`config` is merged into the stored settings, and null restores a default. The account must stay the same.',
+        tags,
+        params: byName,
+        querystring: ofProject,
+        body: backendChangeBody,
+        response: answers({ 200: answer('The backend.', { backend: ref(Backend) }) }),
+      },
+    },
+    async ({ actor, params, body, query }) => ({
+      backend: await updateBackend(context, actor, params.name, withoutNulls(body), query.project),
+    }),
   )
   app.delete(
     '/v1/backends/:name',

@@ -1,4 +1,5 @@
 /** What operators and administrators ask for. */
+import { Machine } from './leases.ts'
 import { roles } from '../../model/wire/index.ts'
 import { largestFleet, longestFleetTtlSeconds } from '../../model/fleet.ts'
 import {
@@ -43,6 +44,7 @@ export const backendBody = closed({
   config: may(anythingOrNull()),
   isDefault: may(flagOrNull({ description: "Default: true for a project's first backend." })),
 })
+export const backendChangeBody = closed({ config: may(anythingOrNull()), isDefault: may(flagOrNull()) })
 export const fleetBody = closed({
   name: text(name),
   project: projectName(),
@@ -56,6 +58,7 @@ export const fleetBody = closed({
     }),
   ),
   labels: may(textsOrNull({ description: 'Labels for the boxes. Leases have their own labels.' })),
+  machine: may(Machine),
 })
 export const fleetChangeBody = closed({
   size: may(wholeOrNull({ minimum: 0, maximum: largestFleet })),

@@ -53,6 +53,18 @@ export const Cleanup = closed({
   }),
 })
 
+const choice = (description: string) =>
+  may(text({ description, pattern: '^[A-Za-z0-9/][A-Za-z0-9._:/@+=-]{0,254}$', [expected]: 'a name of letters, digits and ._:/@+=-' }))
+
+/** A missing field selects the backend's default. */
+export const Machine = closed({
+  type: choice('The instance type. Users other than admins can choose only those that the backend lists.'),
+  image: choice('The image. Users other than admins can choose only those that the backend lists.'),
+  region: choice("One of the backend's regions. Without it, the others are tried when capacity is lacking."),
+  diskGB: may(whole({ description: 'The size of the boot disk.', minimum: 1, maximum: 65_536 })),
+  spot: may(flag({ description: 'Use spot capacity, which the provider can terminate at any time.' })),
+})
+
 export const Lease = component(
   'Lease',
   {
@@ -88,6 +100,7 @@ export const Lease = component(
     provisioningResourceMayExist: flag(),
     accessWarning: textOrNull(),
     fleet: textOrNull({ description: 'The fleet that the lease was requested from.' }),
+    machine: may(Machine),
     cleanup: Cleanup,
     waitsUntil: may(time()),
     unknown: unknowns(),
@@ -165,6 +178,13 @@ const createFields = {
   ),
   keep: may(flagOrNull({ description: 'Retain the box on a release without `delete`. The TTL and the idle timeout still apply.' })),
   labels: may(textsOrNull({ description: 'User labels. Keys that start with `leasehold` are reserved.' })),
+  machine: may(Machine),
+  sshPublicKey: may(
+    textOrNull({
+      maxLength: 1000,
+      description: "The holder's Ed25519 public key in OpenSSH format. Required for boxes that are entered over SSH.",
+    }),
+  ),
 }
 const requestKey = { pattern: '^cat_[0-9a-f]{32}$', [expected]: 'cat_ and 32 lower-case hex digits' }
 

@@ -1,4 +1,5 @@
 /** What is read besides leases: the other views of `model/wire/index.ts`. */
+import { Machine } from './leases.ts'
 import { Type } from 'typebox'
 import { leaseStates, roles, type ErrorAnswer as ErrorView, type FindingView, type QuarantineView } from '../../model/wire/index.ts'
 import { errorCodes } from '../../model/errors.ts'
@@ -180,6 +181,7 @@ export const Fleet = component(
     setAsideWhy: textOrNull(),
     ttlSeconds: whole({ description: 'The lease TTL that each ready box must still support. A box with less lifetime left is replaced.' }),
     labels: texts(),
+    machine: Machine,
     createdBy: text(),
     createdAt: time(),
     changedAt: time(),

@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../../lib/ids.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
+import type { MachineSpec } from '../../model/machine.ts'
 import { slugify } from '../../model/slug.ts'
 import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import type { ClaimKeeper } from './claim-keeper.ts'
@@ -25,6 +26,8 @@ export interface LeaseRequest {
   idleTimeoutSeconds?: number
   keep?: boolean
   labels?: Record<string, string>
+  machine?: MachineSpec
+  sshPublicKey?: string
 }
 export interface Created {
   lease: LeaseView

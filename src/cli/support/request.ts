@@ -1,10 +1,11 @@
 /** The options that describe a new lease, shared by `run`, `warmup` and `lease create`. */
 import type { Command } from 'commander'
+import { normaliseMachine, type MachineSpec } from '../../model/machine.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { Flags } from './cli.ts'
 import type { LeaseRequest } from './create-lease.ts'
 import { usageError } from './errors.ts'
-import { alsoKnownAs, keyValue, wholeSeconds } from './options.ts'
+import { alsoKnownAs, keyValue, wholeNumber, wholeSeconds } from './options.ts'
 
 export const withLeaseOptions = (command: Command): Command => {
   command
@@ -17,7 +18,24 @@ export const withLeaseOptions = (command: Command): Command => {
     .option('--fleet <fleet>', 'take a ready box from this fleet, or create one if none is ready')
     .option('--project <project>', 'project that owns the lease')
     .option('--label <key=value>', 'label; repeatable', keyValue)
-  return alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds)
+  return withMachineOptions(alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds))
+}
+
+const gigabytes = (text: string): number => wholeNumber(1, 65_536)(text.replace(/\s*g(i?b)?$/i, ''))
+
+export const withMachineOptions = (command: Command): Command =>
+  command
+    .optionsGroup("Machine (default: the backend's settings):")
+    .option('--type <type>', 'instance type')
+    .option('--image <image>', 'machine or container image')
+    .option('--region <region>', "one of the backend's regions")
+    .option('--disk <size>', 'boot disk size in GB', gigabytes)
+    .option('--spot', 'use spot capacity, which the provider can terminate at any time')
+
+/** Empty without machine options, so that older coordinators accept the request. */
+export const machineRequest = (flags: Flags): { machine?: MachineSpec } => {
+  const machine = normaliseMachine({ ...flags, diskGB: flags['disk'] } as MachineSpec)
+  return Object.keys(machine).length === 0 ? {} : { machine }
 }
 
 export const idleSeconds = (flags: Flags): number | undefined => (flags['idle'] ?? flags['idleTimeout']) as number | undefined
@@ -37,5 +55,6 @@ export const leaseRequest = (flags: Flags, settings: Settings): LeaseRequest => 
     ...(idle === undefined ? {} : { idleTimeoutSeconds: idle }),
     ...(flags['keep'] ? { keep: true } : {}),
     ...(flags['label'] === undefined ? {} : { labels: flags['label'] as Record<string, string> }),
+    ...machineRequest(flags),
   }
 }

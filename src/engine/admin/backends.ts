@@ -4,7 +4,7 @@ import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { missingMemberPolicies } from '../../model/removal/missing-member.ts'
 import type { BackendView } from '../../model/wire/index.ts'
-import type { Provider, ScopeOutcome } from '../../providers/contract.ts'
+import type { Config, Provider, ScopeOutcome } from '../../providers/contract.ts'
 import { findBackend, insertBackend, listBackends as list, markBackendDeleted, type BackendRow } from '../../store/backends.ts'
 import { forUpdate } from '../../store/bulk.ts'
 import { listFleets } from '../../store/fleets.ts'
@@ -13,12 +13,12 @@ import { rememberScope } from '../../store/scopes.ts'
 import type { Tx } from '../../store/store.ts'
 import { projectFor, requireAdmin, requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { event } from '../record.ts'
+import { event, type Target } from '../record.ts'
 import { requireKnown, requireLiving } from '../known.ts'
 import { iso, isoOrNull } from '../views.ts'
 import { checkName } from './projects.ts'
 
-const secretKey = /secret|token|password|key/i
+const secretKey = /secret|token|password|key|credential/i
 
 /** Values under keys that name a secret are replaced, at any depth. */
 export const masked = (value: unknown): unknown => {
@@ -40,7 +40,11 @@ export const backendView = (row: BackendRow): BackendView => ({
   deletedAt: isoOrNull(row.deleted_at),
 })
 
-const target = (row: { project: string; name: string }) => ({ type: 'backend', id: `${row.project}/${row.name}`, name: row.name })
+export const backendTarget = (row: { project: string; name: string }): Target => ({
+  type: 'backend',
+  id: `${row.project}/${row.name}`,
+  name: row.name,
+})
 
 export interface BackendInput {
   name: string
@@ -58,13 +62,15 @@ export const providerNamed = (context: EngineContext, name: string): Provider =>
   return provider
 }
 
-/** `onMissingMember` is stored only when it is set, because older versions reject the key. */
-const parsedConfig = (provider: Provider, config: Record<string, unknown>): Record<string, unknown> => {
+/** Validates a configuration and fills in its defaults. `onMissingMember` is stored only when it is set, because older versions reject the key. */
+export const storedConfig = async (provider: Provider, config: Config): Promise<Config> => {
   const { onMissingMember } = config
   if (onMissingMember != null && !missingMemberPolicies.some((policy) => policy === onMissingMember))
     throw new LeaseholdError('bad_request', `config: onMissingMember must be continue or stop, not ${JSON.stringify(onMissingMember)}`)
   try {
-    return { ...provider.parseConfig(config), ...(onMissingMember == null ? {} : { onMissingMember }) }
+    const parsed = provider.parseConfig(config)
+    const completed = await provider.completeConfig?.(parsed, { signal: AbortSignal.timeout(provider.callDeadlineSeconds * 1000) })
+    return { ...(completed ?? parsed), ...(onMissingMember == null ? {} : { onMissingMember }) }
   } catch (error) {
     throw new LeaseholdError('bad_request', `config: ${errorText(error)}`)
   }
@@ -84,7 +90,7 @@ export const addBackend = async (context: EngineContext, actor: Actor, input: Ba
   checkName('backend', input.name)
   const project = projectFor(actor, input.project)
   const provider = providerNamed(context, input.provider)
-  const config = parsedConfig(provider, input.config ?? {})
+  const config = await storedConfig(provider, input.config ?? {})
   const answer = await scopeOf(provider, config)
   if (answer.kind === 'unknown')
     throw new LeaseholdError(
@@ -112,7 +118,7 @@ export const addBackend = async (context: EngineContext, actor: Actor, input: Ba
       throw new LeaseholdError('already_exists', `project "${project}" already has a backend "${input.name}"; choose another name`)
     await rememberScope(tx, { name: answer.scope, provider: provider.name, description: answer.description })
     const payload = { provider: provider.name, scope: answer.scope }
-    await appendEvents(tx, [event(tx, 'backend.created', payload, { project, actor: actor.name, targets: [target(values)] })])
+    await appendEvents(tx, [event(tx, 'backend.created', payload, { project, actor: actor.name, targets: [backendTarget(values)] })])
     return (await findBackend(tx, project, input.name)) as BackendRow
   })
   return backendView(row)
@@ -164,7 +170,7 @@ export const deleteBackend = async (context: EngineContext, actor: Actor, name: 
       )
     await refuseForFleets(tx, project, name)
     await markBackendDeleted(tx, project, name)
-    await appendEvents(tx, [event(tx, 'backend.deleted', {}, { project, actor: actor.name, targets: [target(known)] })])
+    await appendEvents(tx, [event(tx, 'backend.deleted', {}, { project, actor: actor.name, targets: [backendTarget(known)] })])
     return (await findBackend(tx, project, name)) as BackendRow
   })
   return backendView(row)

@@ -14,7 +14,7 @@ import { scopesOfProject } from './scopes.ts'
 export const visibleBudgets = async (session: Session, context: EngineContext, { project }: Actor, now: number): Promise<BudgetView[]> => {
   const own = project === null ? null : await scopesOfProject(session, project)
   return (await listBudgets(session))
-    .filter((row) => own === null || own.has(row.scope))
+    .filter((row) => own === null || own.has(row.scope) || own.has(row.scope.replace(/\/[^/]*$/, '')))
     .flatMap((row): BudgetView[] => {
       const bucket = refilled(bucketOf(row), now)
       // A setting that was taken back since limits nothing.

@@ -3,16 +3,18 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { isReady, largestFleet, longestFleetTtlSeconds } from '../../model/fleet.ts'
 import { capSeconds, defaultTtlSeconds, normaliseSeconds } from '../../model/clocks.ts'
 import { checkUserLabels } from '../../model/labels.ts'
+import { normaliseMachine, type MachineSpec } from '../../model/machine.ts'
 import type { FleetView } from '../../model/wire/index.ts'
 import { forUpdate } from '../../store/bulk.ts'
 import { appendEvents } from '../../store/events.ts'
 import { fleetById, fleetId, listFleets as list, livingMembers, type FleetRow } from '../../store/fleets.ts'
+import { machineColumn, machineOf } from '../../store/instances.ts'
 import { findProject } from '../../store/projects.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { projectFor, requireFull, requireOperator, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { readObstaclesOfBoxes, setAside } from '../fleet/aside.ts'
-import { choosePlace } from '../leases/backend.ts'
+import { choosePlace, requireAllowed } from '../leases/backend.ts'
 import { requireKnown } from '../known.ts'
 import { event, fleetTarget, resolveAbout } from '../record.ts'
 import { iso, isoOrNull } from '../views.ts'
@@ -26,6 +28,7 @@ export interface FleetInput {
   size: number
   ttlSeconds?: number | null
   labels?: Record<string, string>
+  machine?: MachineSpec
 }
 
 export interface FleetChange {
@@ -62,6 +65,7 @@ const viewOf = async (session: Session, row: FleetRow, now: number): Promise<Fle
     setAsideWhy: aside.size === 0 ? null : [...new Set(aside.values())].join('; '),
     ttlSeconds: row.ttl_seconds,
     labels: JSON.parse(row.labels) as Record<string, string>,
+    machine: machineOf(row),
     createdBy: row.created_by,
     createdAt: iso(row.created_at),
     changedAt: iso(row.changed_at),
@@ -106,6 +110,8 @@ export const createFleet = async (context: EngineContext, actor: Actor, input: F
       ? [`ttlSeconds ${input.ttlSeconds ?? capSeconds} is above the cap and was set to ${longestFleetTtlSeconds}`]
       : []
   const { backend } = await choosePlace(context, actor, project, input.backend === undefined ? {} : { backend: input.backend })
+  const machine = normaliseMachine(input.machine)
+  requireAllowed(context, actor, backend, machine, labels)
   const fleet = await context.store.write(async (tx) => {
     const before = await requireRoom(tx, project, input.name)
     const values = {
@@ -113,6 +119,7 @@ export const createFleet = async (context: EngineContext, actor: Actor, input: F
       size: input.size,
       ttl_seconds: ttlSeconds,
       labels: JSON.stringify(labels),
+      machine: machineColumn(machine),
       created_by: actor.name,
       created_at: tx.now,
       changed_at: tx.now,

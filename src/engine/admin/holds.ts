@@ -10,6 +10,7 @@ import { findProject } from '../../store/projects.ts'
 import { wakeHeldRemovals } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
 import { requireFull, requireOperator, seesProject, type Actor } from '../actor.ts'
+import { postponeForHold } from '../backstop.ts'
 import type { EngineContext } from '../context.ts'
 import { resolveLease } from '../leases/index.ts'
 import { event, type Target } from '../record.ts'
@@ -92,7 +93,7 @@ const notSeenYet = (target: string): string =>
   `${target} has never been seen: the hold will apply if it appears, but protects nothing if the name is wrong`
 
 /**
- * What was never seen can be held by name, where it may still come; the answer then says so.
+ * A resource that was never seen can be held by name. The answer warns of that, and of a backstop that could not be postponed.
  * @throws LeaseholdError forbidden, not_found, bad_request
  */
 export const addHold = async (context: EngineContext, actor: Actor, input: HoldInput): Promise<HoldView> => {
@@ -132,7 +133,8 @@ export const addHold = async (context: EngineContext, actor: Actor, input: HoldI
     )
     return { row: hold, seen: name === null || there || owners.length > 0 || (await wasSeen(tx, input.targetID, name)) }
   })
-  return { ...holdView(row), ...(seen ? {} : { warning: notSeenYet(row.target_id) }) }
+  const warning = seen ? await postponeForHold(context, holdView(row)) : notSeenYet(row.target_id)
+  return { ...holdView(row), ...(warning === null ? {} : { warning }) }
 }
 
 /** @param all removed and ended ones too */

@@ -27,3 +27,4 @@ export { dryRunSweep, getSweep, listSweeps, requestSweep, type SweepInput } from
 export { createToken, hashOfToken, listTokens, revokeToken, tokenPrefix, type TokenInput } from './tokens.ts'
 export { dropPlan } from './plan-drop.ts'
 export { approvePlan, getPlan, listPlans, makePlans } from './plans.ts'
+export { updateBackend } from './backend-update.ts'

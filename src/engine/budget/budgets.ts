@@ -40,8 +40,12 @@ export interface Budgets {
    * @throws WaitsForBudget while the provider wants to be left alone
    */
   charge(account: Account, operation: OperationClass): void
-  /** One more call of a step that goes on in any case. @returns ms to pause before it; 0: it is within its rate */
-  pace(account: Account, operation: OperationClass): Promise<number>
+  /**
+   * Counts one more request of a step that continues in any case.
+   * @param isAdmitted the request may use a call that `admit` took
+   * @returns ms to pause before it; 0: it is within its rate
+   */
+  pace(account: Account, operation: OperationClass, isAdmitted?: boolean): Promise<number>
   /** @returns the database's time in ms when calls of this class go on; null: they go on now */
   heard(account: Account, operation: OperationClass, report: RateReport): Promise<number | null>
 }
@@ -170,9 +174,13 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
       if (blocked > local.now + (performance.now() - local.readAt)) throw new WaitsForBudget(blocked)
       if (limits(local, account, operation)) local.left[operation]--
     },
-    async pace(account, operation) {
+    async pace(account, operation, isAdmitted = false) {
       const local = localOf(account)
       count(local, operation)
+      if (local.taken[operation] >= 1 && isAdmitted) {
+        local.taken[operation]--
+        return 0
+      }
       if (isFresh(local) && !limits(local, account, operation)) return 0
       try {
         await inTurn(local, () => take(local, account, operation))

@@ -1,70 +1,86 @@
-/**
- * Every call of the engine to a provider goes through here: it is counted to its account's budget, what its answer says of the rate is learned, and a read
- * that was refused for its rate waits rather than fails.
- */
+/** Wraps a provider so that every call is measured and counted against its account's budget, and a throttled read waits instead of failing. */
 import { setTimeout as pause } from 'node:timers/promises'
 import type { OperationClass } from '../../model/budget.ts'
-import type { ListingItem, Provider, Rated, Wipe } from '../../providers/contract.ts'
+import type { CallContext, Config, ListingItem, Provider, Rated, ResourceIdentity, Wipe } from '../../providers/contract.ts'
 import { measured, type Meter } from '../meter.ts'
+import { accountOf } from './admit.ts'
 import type { Account, Budgets } from './budgets.ts'
 import { WaitsForBudget } from './waits.ts'
 
-/** A listing under way is slowed down page by page rather than begun anew; its worker goes on renewing its lock. */
+/** A call in progress is slowed down by at most this much for each request, rather than restarted. */
 const longestPaceMs = 5_000
 
-type Config = Record<string, unknown>
-
-/** What an answer counts as in the metrics. */
+/** The label of an answer in the metrics. */
 const outcomeOf = (answer: unknown): string => {
   const { kind, rate } = (answer ?? {}) as { kind?: string } & Rated
   return rate?.throttled === true ? 'throttled' : (kind ?? 'done')
 }
 
-/** A listing is metered by what it yields: pages, and how complete each of its cells was. */
 const pageOutcome = ({ done, value }: IteratorResult<ListingItem>): string =>
   done === true ? 'done' : value.type === 'coverage' ? value.coverage.state.kind : value.type
 
-export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Provider => {
-  /** The account behind a configuration, once it was read; what is asked before counts for none. */
-  const scopes = new Map<string, string>()
-  const behind = (config: Config): Account | null => {
-    const scope = scopes.get(JSON.stringify(config))
-    return scope === undefined ? null : { provider: provider.name, scope }
-  }
-  const inScope = (scope: string): Account => ({ provider: provider.name, scope })
+/** Where a call goes. The scope is unknown until the account behind a configuration has been read, and such calls are not counted. */
+interface Target {
+  scope: string | undefined
+  location?: string | undefined
+}
 
-  const hear = async (account: Account | null, operation: OperationClass, answer: Rated | undefined): Promise<number | null> =>
-    account === null || answer?.rate === undefined ? null : budgets.heard(account, operation, answer.rate)
+type Optional = 'inspect' | 'list' | 'mayList' | 'poll' | 'rearm' | 'grant' | 'relabel' | 'refreshAccess'
+
+export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Provider => {
+  const scopes = new Map<string, string>()
+  const behind = (config: Config, location?: string): Target => ({ scope: scopes.get(JSON.stringify(config)), location })
+  const account = ({ scope, location }: Target): Account | null => (scope === undefined ? null : accountOf(provider, { scope, location }))
+
+  const hear = async (target: Target, operation: OperationClass, answer: unknown): Promise<number | null> => {
+    const [known, { rate }] = [account(target), (answer ?? {}) as Rated]
+    return known === null || rate === undefined ? null : budgets.heard(known, operation, rate)
+  }
+  const pace = async (target: Target, operation: OperationClass, signal: AbortSignal | undefined): Promise<void> => {
+    const known = account(target)
+    const ahead = known === null ? 0 : await budgets.pace(known, operation, operation !== 'read')
+    if (ahead > 0) await pause(Math.min(longestPaceMs, ahead), undefined, { signal })
+  }
+  /** The pause ignores the caller's signal, because other callers may share the request. */
+  const charging = <C extends CallContext>({ scope }: Target, context: C): C =>
+    provider.countsRequests ? { ...context, charge: (operation, location) => pace({ scope, location }, operation, undefined) } : context
 
   /** @throws WaitsForBudget */
-  const call = async <T>(account: Account | null, operation: OperationClass, name: string, work: () => Promise<T>): Promise<T> => {
-    if (account !== null) budgets.charge(account, operation)
-    return measured((outcome, seconds) => meter.called(provider.name, name, outcome, seconds), outcomeOf, work)
+  const call = async <C extends CallContext, T>(
+    target: Target,
+    operation: OperationClass,
+    name: string,
+    context: C,
+    work: (context: C) => Promise<T>,
+  ): Promise<{ answer: T; until: number | null }> => {
+    const known = provider.countsRequests ? null : account(target)
+    if (known !== null) budgets.charge(known, operation)
+    const record = (outcome: string, seconds: number): void => meter.called(provider.name, name, outcome, seconds)
+    const answer = await measured(record, outcomeOf, () => work(charging(target, context)))
+    return { answer, until: await hear(target, operation, answer) }
   }
-  /** What was refused for its rate says nothing, so nothing may be made of it. */
-  const ask = async <T extends Rated>(account: Account | null, name: string, work: () => Promise<T>): Promise<T> => {
-    const answer = await call(account, 'read', name, work)
-    const until = await hear(account, 'read', answer)
+  /** Returns the answer, even a throttled one. */
+  const change = async <C extends CallContext, T>(...given: Parameters<typeof call<C, T>>): Promise<T> => (await call(...given)).answer
+  /** A throttled read proves nothing, so its step waits for the budget. */
+  const ask = async <T extends Rated>(
+    target: Target,
+    name: string,
+    context: CallContext,
+    work: (context: CallContext) => Promise<T>,
+  ): Promise<T> => {
+    const { answer, until } = await call(target, 'read', name, context, work)
     if (answer.rate?.throttled === true && until !== null) throw new WaitsForBudget(until)
     return answer
   }
-  /** Its answer is on record, whatever it is. */
-  const change = async <T extends Rated>(
-    account: Account | null,
-    operation: OperationClass,
-    name: string,
-    work: () => Promise<T>,
-  ): Promise<T> => {
-    const answer = await call(account, operation, name, work)
-    await hear(account, operation, answer)
-    return answer
-  }
 
-  async function* paced(list: NonNullable<Provider['list']>, ...given: Parameters<typeof list>): AsyncGenerator<ListingItem> {
-    const [, config, { signal }] = given
-    const account = behind(config)
-    if (account !== null) budgets.charge(account, 'read')
-    const pages = list(...given)[Symbol.asyncIterator]()
+  async function* paced(
+    list: NonNullable<Provider['list']>,
+    ...[locations, config, context]: Parameters<typeof list>
+  ): AsyncGenerator<ListingItem> {
+    const target = behind(config)
+    const known = provider.countsRequests ? null : account(target)
+    if (known !== null) budgets.charge(known, 'read')
+    const pages = list(locations, config, charging(target, context))[Symbol.asyncIterator]()
     const next = () =>
       measured<IteratorResult<ListingItem>>(
         (outcome, seconds) => meter.called(provider.name, 'list', outcome, seconds),
@@ -75,11 +91,8 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
       for (let one = await next(); one.done !== true; one = await next()) {
         const item = one.value
         yield item
-        if (account === null) continue
-        if (item.type === 'coverage') await hear(account, 'read', item.coverage)
-        if (item.type !== 'page') continue
-        const ahead = await budgets.pace(account, 'read')
-        if (ahead > 0) await pause(Math.min(longestPaceMs, ahead), undefined, { signal })
+        if (item.type === 'coverage') await hear({ ...target, location: item.coverage.location }, 'read', item.coverage)
+        if (item.type === 'page' && known !== null) await pace(target, 'read', context.signal)
       }
     } finally {
       await pages.return?.(undefined)
@@ -87,54 +100,51 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
   }
 
   const counted: Partial<Provider> = {
-    /** Which account it is comes before everything, creates too, and is asked about once a minute: it waits for no other call. */
+    /** Every step begins by checking the account, so this call needs no admission. */
     async scope(config, context) {
-      const answer = await provider.scope(config, context)
+      const answer = await provider.scope(config, charging(behind(config), context))
       const until = await hear(behind(config), 'read', answer)
       if (answer.rate?.throttled === true && until !== null) throw new WaitsForBudget(until)
       if (answer.kind === 'known') scopes.set(JSON.stringify(config), answer.scope)
       return answer
     },
-    create: (request, ...rest) => change(behind(request.config), 'create', 'create', () => provider.create(request, ...rest)),
-    // Whatever else is given is handed on: without its precondition a deletion would take what changed since its fresh read (leases R91).
-    find: (ref, config, ...rest) => ask(behind(config), 'find', () => provider.find(ref, config, ...rest)),
-    read: (resource, ...rest) => ask(inScope(resource.scope), 'read', () => provider.read(resource, ...rest)),
-    remove: (resource, ...rest) => change(inScope(resource.scope), 'delete', 'remove', () => provider.remove(resource, ...rest)),
-    doctor: (config, ...rest) => call(behind(config), 'read', 'doctor', () => provider.doctor(config, ...rest)),
+    create: (request, context) =>
+      change(behind(request.config, request.location), 'create', 'create', context, (inner) => provider.create(request, inner)),
+    find: (ref, config, context, attempt) =>
+      ask(behind(config, attempt?.location), 'find', context, (inner) => provider.find(ref, config, inner, attempt)),
+    read: (resource, config, context) => ask(resource, 'read', context, (inner) => provider.read(resource, config, inner)),
+    remove: (resource, config, context, precondition) =>
+      change(resource, 'delete', 'remove', context, (inner) => provider.remove(resource, config, inner, precondition)),
+    doctor: (config, context) => change(behind(config), 'read', 'doctor', context, (inner) => provider.doctor(config, inner)),
   }
-  /** Only where the provider has it, and as it has it now. */
-  const optional = {
-    inspect:
-      (inspect): NonNullable<Provider['inspect']> =>
-      (group, config, ...rest) =>
-        ask(behind(config), 'inspect', () => inspect(group, config, ...rest)),
+  /** Wraps a method that takes a resource, one more argument, the configuration and the context. */
+  const updating =
+    (name: string) =>
+    <A, C extends CallContext, T>(own: (resource: ResourceIdentity, argument: A, config: Config, context: C) => Promise<T>): typeof own =>
+    (resource, argument, config, context) =>
+      change(resource, 'read', name, context, (inner) => own(resource, argument, config, inner))
+  /** These are wrapped on each access, and only if the provider has them. */
+  const optional: { [Name in Optional]: (own: NonNullable<Provider[Name]>) => NonNullable<Provider[Name]> } = {
+    inspect: (own) => (group, config, context) =>
+      ask(behind(config, group.location), 'inspect', context, (inner) => own(group, config, inner)),
     list:
-      (list): NonNullable<Provider['list']> =>
+      (own) =>
       (...given) =>
-        paced(list, ...given),
-    mayList:
-      (mayList): NonNullable<Provider['mayList']> =>
-      (location, kind, config, ...rest) =>
-        call(behind(config), 'read', 'mayList', () => mayList(location, kind, config, ...rest)),
-    rearm:
-      (rearm): NonNullable<Provider['rearm']> =>
-      (resource, ...rest) =>
-        call(inScope(resource.scope), 'read', 'rearm', () => rearm(resource, ...rest)),
-    relabel:
-      (relabel): NonNullable<Provider['relabel']> =>
-      (resource, ...rest) =>
-        change(inScope(resource.scope), 'read', 'relabel', () => relabel(resource, ...rest)),
-    refreshAccess:
-      (refresh): NonNullable<Provider['refreshAccess']> =>
-      (resource, ...rest) =>
-        call(inScope(resource.scope), 'read', 'refreshAccess', () => refresh(resource, ...rest)),
-  } satisfies {
-    [Name in 'inspect' | 'list' | 'mayList' | 'rearm' | 'relabel' | 'refreshAccess']: (own: NonNullable<Provider[Name]>) => Provider[Name]
+        paced(own, ...given),
+    mayList: (own) => (location, kind, config, context) =>
+      change(behind(config, location), 'read', 'mayList', context, (inner) => own(location, kind, config, inner)),
+    poll: updating('poll'),
+    rearm: updating('rearm'),
+    grant: updating('grant'),
+    relabel: updating('relabel'),
+    refreshAccess: (own) => (resource, config, context) =>
+      change(resource, 'read', 'refreshAccess', context, (inner) => own(resource, config, inner)),
   }
 
   const wiping = (wipe: Wipe): Wipe => ({
-    clear: (resource, ...rest) => call(inScope(resource.scope), 'read', 'wipe', () => wipe.clear(resource, ...rest)),
-    leftovers: (resource, ...rest) => call(inScope(resource.scope), 'read', 'leftovers', () => wipe.leftovers(resource, ...rest)),
+    clear: (resource, config, context) => change(resource, 'read', 'wipe', context, (inner) => wipe.clear(resource, config, inner)),
+    leftovers: (resource, config, context) =>
+      change(resource, 'read', 'leftovers', context, (inner) => wipe.leftovers(resource, config, inner)),
   })
 
   return new Proxy(provider, {
@@ -144,7 +154,7 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
       if (key === 'wipe' && target.wipe) return wiping(target.wipe)
       if (typeof own !== 'function') return own
       const bound = own.bind(target) as never
-      return Object.hasOwn(optional, key) ? optional[key as keyof typeof optional](bound) : bound
+      return Object.hasOwn(optional, key) ? optional[key as Optional](bound) : bound
     },
   })
 }

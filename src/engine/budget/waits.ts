@@ -16,3 +16,9 @@ export class WaitsForBudget extends Error {
 export const passWaits = (error: unknown): void => {
   if (error instanceof WaitsForBudget) throw error
 }
+
+/** For `catch`: a failed call has no result, and a call that waits for the budget is rethrown. */
+export const undefinedUnlessWaiting = (error: unknown): undefined => {
+  passWaits(error)
+  return undefined
+}

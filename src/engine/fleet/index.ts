@@ -11,7 +11,7 @@ import { findBackend } from '../../store/backends.ts'
 import { stillHeld, unlocked, wakeRow } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { endedMembers, fleetById, livingMembers, type FleetRow } from '../../store/fleets.ts'
-import { lockInstances, type InstanceRow } from '../../store/instances.ts'
+import { lockInstances, machineOf, type InstanceRow } from '../../store/instances.ts'
 import { findProject } from '../../store/projects.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
@@ -127,11 +127,13 @@ export const fleetPipeline = (context: EngineContext): PipelineSpec => ({
     const place =
       !fleet || fleet.deleted_at !== null
         ? null
-        : await choosePlace(context, { project: null }, fleet.project, { backend: fleet.backend }).catch((error: unknown) => {
-            if (!(error instanceof LeaseholdError)) throw error
-            context.log.warn({ fleet: held.id, error: errorText(error) }, 'cannot create fleet boxes')
-            return null
-          })
+        : await choosePlace(context, { project: null }, fleet.project, { backend: fleet.backend, machine: machineOf(fleet) }).catch(
+            (error: unknown) => {
+              if (!(error instanceof LeaseholdError)) throw error
+              context.log.warn({ fleet: held.id, error: errorText(error) }, 'cannot create fleet boxes')
+              return null
+            },
+          )
     const decision = await context.store.write((tx) => apply(tx, held, place))
     if (decision === null) return
     if (decision.create > 0 || decision.settle.length > 0) context.signals.wake('provision')

@@ -1,4 +1,5 @@
 /** A fresh look at a fleet's box, with the judgement that a removal makes before its call: is it, by identity, tags and keyed tag, what was made? */
+import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
@@ -26,7 +27,7 @@ export const lookAt = async (
   resource: ResourceIdentity,
   signal: AbortSignal,
 ): Promise<Look> => {
-  await budgets.admit({ provider: provider.name, scope: resource.scope }, 'read')
+  await admit({ budgets }, provider, resource, 'read')
   const until = await youngUntil(store, absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, provider.visibilitySeconds))
   try {
     const seen = await withDeadline('reading a fleet box', provider.callDeadlineSeconds * 1000, signal, (inner) =>

@@ -2,12 +2,15 @@
  * Looking after a fleet's box that is made: one that waits is read and its dead-man clock moved, one that a lease has just taken gets the clock of that
  * lease, and one that was given back is wiped.
  */
+import { withDeadline } from '../../lib/deadline.ts'
+import { errorText } from '../../lib/redact.ts'
 import { retainSeconds } from '../../model/clocks.ts'
 import { idleLifeMs, upkeepMs } from '../../model/fleet.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityOf, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
 import type { InstanceRow } from '../../store/instances.ts'
+import { passWaits } from '../budget/waits.ts'
 import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { Held } from '../pipeline.ts'
@@ -20,6 +23,7 @@ import { recountFleet } from './wake.ts'
 import { wipeBox } from './wipe.ts'
 
 const retryMs = 30_000
+const grantRetryMs = 3000
 
 /** Made already, so that the provision pipeline has nothing to make. */
 export const isFleetUpkeep = (instance: Pick<InstanceRow, 'fleet' | 'state'>): boolean =>
@@ -60,7 +64,32 @@ const tendIdle = async (
   return settle(context, held, work, { dueIn: upkeepMs, checked_at: now, ...(moved === 'moved' ? { dead_at: now + idleLifeMs } : {}) })
 }
 
-/** Its clock ends with its lease from here on; until that is done it lives longer, and the coordinator ends it all the same. */
+/** Authorizes the holder's SSH key. @returns false if it must be retried */
+const grant = async (
+  context: EngineContext,
+  held: Held,
+  { lease, config }: ProvisionWork,
+  provider: Provider,
+  identity: ResourceIdentity,
+): Promise<boolean> => {
+  const key = lease?.ssh_key ?? null
+  if (key === null) return true
+  try {
+    const outcome = await withDeadline(
+      `authorizing a key on ${identity.nativeId}`,
+      provider.callDeadlineSeconds * 1000,
+      held.signal,
+      async (signal) => provider.grant?.(identity, key, config, { signal }),
+    )
+    return outcome?.rate?.throttled !== true
+  } catch (error) {
+    passWaits(error)
+    context.log.warn({ box: identity.nativeId, error: errorText(error) }, "could not authorize the holder's SSH key")
+    return false
+  }
+}
+
+/** Prepares a box that a lease has just taken: authorizes the holder's key, and moves the backstop to the end of the lease. */
 const arm = async (
   context: EngineContext,
   held: Held,
@@ -69,10 +98,12 @@ const arm = async (
   identity: ResourceIdentity,
 ): Promise<void> => {
   const { lease } = work
-  if (lease?.state !== 'active' || provider.rearm === undefined) return settle(context, held, work, { dueIn: null })
+  if (lease?.state !== 'active') return settle(context, held, work, { dueIn: null })
+  if (!(await grant(context, held, work, provider, identity))) return settle(context, held, work, { dueIn: grantRetryMs })
+  if (provider.rearm === undefined) return settle(context, held, work, { dueIn: null })
   const now = await context.store.now()
   const leftMs = lifetimeMs(lease, now)
-  // Its clock has it: it is taken back.
+  // The lease has expired, so its removal follows.
   if (leftMs <= 0) return settle(context, held, work, { dueIn: null })
   const seconds = Math.max(1, Math.ceil(leftMs / 1000)) + backstopSeconds(provider)
   const moved = await rearm(context, clockOf(held, work, provider, identity), seconds)

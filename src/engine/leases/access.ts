@@ -5,24 +5,24 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { isOverRemoval } from '../../model/removal/index.ts'
-import { identityOf, type AttemptRow } from '../../store/attempts.ts'
+import { identityOf, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { removalsOfLeases } from '../../store/removals.ts'
 import type { LeaseRow } from '../../store/leases.ts'
-import type { ResourceIdentity } from '../../providers/contract.ts'
+import type { RefreshOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { WaitsForBudget } from '../budget/waits.ts'
 import { providerOf, type EngineContext } from '../context.ts'
+import { sshAccess } from '../ssh.ts'
 
 /** A holder that beats faster than this asks no more of the provider. */
 const everyMs = 60_000
 const atOnce = 16
 const remembered = 20_000
 
-const ask = async (context: EngineContext, lease: LeaseRow, identity: ResourceIdentity): Promise<string | null | undefined> => {
+const ask = async (context: EngineContext, lease: LeaseRow, identity: ResourceIdentity): Promise<RefreshOutcome | undefined> => {
   const provider = providerOf(context, lease.provider)
   const refresh = provider.refreshAccess?.bind(provider)
   const backend = await context.store.read((session) => findBackend(session, lease.project, lease.backend))
-  // Nobody can be asked: what was known stays.
   if (!refresh || !backend) return undefined
   try {
     const answer = await withDeadline(
@@ -31,10 +31,10 @@ const ask = async (context: EngineContext, lease: LeaseRow, identity: ResourceId
       new AbortController().signal,
       (signal) => refresh(identity, JSON.parse(backend.config) as Record<string, unknown>, { signal }),
     )
-    return answer.warning
+    return answer.rate?.throttled === true ? undefined : answer
   } catch (error) {
     if (error instanceof WaitsForBudget) return undefined
-    return `failed to refresh access to the box: ${errorText(error)}`
+    return { warning: `failed to refresh access to the box: ${errorText(error)}` }
   }
 }
 
@@ -58,14 +58,17 @@ export const createAccessRefresh = (context: EngineContext): ((lease: LeaseRow, 
     if (lease.state !== 'active' || context.providers.get(lease.provider)?.refreshAccess === undefined) return
     const identity = attempt ? identityOf(attempt) : null
     const now = performance.now()
-    if (!identity || working >= atOnce || now - (lastAsked.get(lease.id) ?? -Infinity) < everyMs) return
+    if (!attempt || !identity || working >= atOnce || now - (lastAsked.get(lease.id) ?? -Infinity) < everyMs) return
     lastAsked.delete(lease.id)
     lastAsked.set(lease.id, now)
     if (lastAsked.size > remembered) lastAsked.delete(lastAsked.keys().next().value as string)
     working++
     void ask(context, lease, identity)
-      .then(async (warning) => {
-        if (warning !== undefined && warning !== lease.access_warning) await merge(context, lease, warning)
+      .then(async (answer) => {
+        if (answer === undefined) return
+        const access = answer.address ? JSON.stringify(sshAccess(context, attempt, answer.address)) : attempt.access
+        if (access !== attempt.access) await context.store.write((tx) => updateAttempt(tx, attempt.id, { access }))
+        if (answer.warning !== lease.access_warning) await merge(context, lease, answer.warning)
       })
       .catch((error: unknown) => context.log.debug({ lease: lease.id, error: errorText(error) }, 'failed to record an access warning'))
       .finally(() => {

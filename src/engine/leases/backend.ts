@@ -3,10 +3,12 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { ScopeId } from '../../model/ids.ts'
+import { machineRefusal, type MachineSpec } from '../../model/machine.ts'
+import type { Config, Provider } from '../../providers/contract.ts'
 import { listBackends, setBackendScope, type BackendRow } from '../../store/backends.ts'
 import { rememberScope } from '../../store/scopes.ts'
-import type { Actor } from '../actor.ts'
-import type { EngineContext } from '../context.ts'
+import { isAdmin, type Actor } from '../actor.ts'
+import { providerOf, type EngineContext } from '../context.ts'
 import { refuseBackend, requireLiving } from '../known.ts'
 import type { Place } from '../provision/placeholder.ts'
 
@@ -59,12 +61,38 @@ export const ensureScope = async (context: EngineContext, backend: BackendRow): 
   return answer.scope
 }
 
+const configOf = (backend: BackendRow): Config => JSON.parse(backend.config) as Config
+
+const locationsOf = (provider: Provider, backend: BackendRow): readonly string[] =>
+  provider.locationsOf?.(configOf(backend)) ?? provider.locations
+
+/** @throws LeaseholdError bad_request or forbidden, if the backend does not allow the machine or its provider would refuse the labels */
+export const requireAllowed = (
+  context: EngineContext,
+  actor: Actor,
+  backend: BackendRow,
+  machine: MachineSpec,
+  labels: Record<string, string>,
+): void => {
+  const provider = providerOf(context, backend.provider)
+  const problem = provider.labelProblem?.(labels) ?? null
+  if (problem !== null) throw new LeaseholdError('bad_request', `labels: ${problem}`)
+  if (Object.keys(machine).length === 0) return
+  const offer = {
+    name: backend.name,
+    locations: locationsOf(provider, backend),
+    choices: provider.machineChoices?.(configOf(backend)) ?? {},
+  }
+  const refusal = machineRefusal(machine, offer, isAdmin(actor))
+  if (refusal !== null) throw new LeaseholdError(refusal.code, refusal.message)
+}
+
 /** @throws LeaseholdError bad_request for a project or backend that is not there, backend_unavailable */
 export const choosePlace = async (
   context: EngineContext,
   actor: Pick<Actor, 'project'>,
   project: string,
-  wanted: { backend?: string; provider?: string },
+  wanted: { backend?: string; provider?: string; machine?: MachineSpec },
 ): Promise<Place> => {
   const rows = await context.store.read(async (session) => {
     await requireLiving(session, actor, project)
@@ -72,12 +100,12 @@ export const choosePlace = async (
   })
   const backend = pick(rows, project, wanted)
   const provider = context.providers.get(backend.provider) ?? unavailable(`this coordinator has no provider "${backend.provider}"`)
-  // Where the backend itself says: a lost create is looked for, and its leftover proved ours, in the location of its attempt.
-  const locations = provider.locationsOf?.(JSON.parse(backend.config) as Record<string, unknown>) ?? provider.locations
+  const { machine = {} } = wanted
   return {
     backend,
     scope: await ensureScope(context, backend),
-    location: locations[0] ?? 'default',
+    location: machine.region ?? locationsOf(provider, backend)[0] ?? 'default',
+    machine,
     deadlineMs: provider.createDeadlineSeconds * 1000,
   }
 }

@@ -1,4 +1,5 @@
 /** Reads the machines of active leases by id, and fails the leases whose machine is gone. */
+import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
 import { absenceCountsFrom } from '../../model/absence.ts'
@@ -52,7 +53,7 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
   const identity = attempt && identityOf(attempt)
   if (!known?.lease_id || !attempt || !identity) return
   const leaseId = known.lease_id
-  await context.budgets.admit({ provider: provider.name, scope: identity.scope }, 'read')
+  await admit(context, provider, identity, 'read')
   const askedAt = await store.now()
   const { read, reason } = await readMachine(checked, identity, signal)
   const { visibilitySeconds } = provider

@@ -2,6 +2,7 @@
  * The periodic check of active leases, independent of sweeps. One listing per location clears most machines; only those that it does not show are
  * read by id. A listing therefore never fails a lease, and a failed one only costs more reads.
  */
+import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { giveWay } from '../../lib/turns.ts'
@@ -71,7 +72,7 @@ export const createLeaseChecks = (context: EngineContext, intervalMs: number): L
     const checked = { backend, provider, config: JSON.parse(backend.config) as Record<string, unknown> }
     // A replica that cannot reach the account leaves the check to one that can.
     if ((await reach({ ...checked, project, backend: name }, scope, signal)) !== null) return
-    await context.budgets.admit({ provider: provider.name, scope }, 'read')
+    await admit(context, provider, { scope }, 'read')
     if (await store.write((tx) => claimCheck(tx, backend, intervalMs)))
       await checkMachines(context, checked, await machinesToRead(context, checked, signal), signal)
   }

@@ -7,13 +7,15 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRequestKey, type LeaseId, type Ref } from '../../model/ids.ts'
 import { checkUserLabels } from '../../model/labels.ts'
 import { idleWarningAt, isLive } from '../../model/lease.ts'
+import { normaliseMachine, parsePublicKey, publicKeyFormat, type MachineSpec } from '../../model/machine.ts'
+import { machineOf } from '../../store/instances.ts'
 import { inventSlug, slugify, withSuffix } from '../../model/slug.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { compactedByLease } from '../../store/compacted.ts'
 import { appendEvents } from '../../store/events.ts'
 import { createRequest, leaseById, claimCreateRequest, liveLeases, slugIsLive, type LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
-import type { EngineContext } from '../context.ts'
+import { providerOf, type EngineContext } from '../context.ts'
 import { requireFleet, takeFromFleet } from '../fleet/take.ts'
 import { wakeFleet } from '../fleet/wake.ts'
 import { leaseToken } from './token.ts'
@@ -22,7 +24,7 @@ import { requireLiving } from '../known.ts'
 import { event, instanceTarget, leaseTarget } from '../record.ts'
 import { leaseViews } from '../views.ts'
 import { insertPlaceholder, type Place } from '../provision/placeholder.ts'
-import { choosePlace } from './backend.ts'
+import { choosePlace, requireAllowed } from './backend.ts'
 
 export interface CreateInput {
   leaseID?: string
@@ -37,6 +39,9 @@ export interface CreateInput {
   idleTimeoutSeconds?: number | null
   keep?: boolean
   labels?: Record<string, string>
+  machine?: MachineSpec
+  /** Required by providers whose boxes are entered over SSH, and ignored by others. */
+  sshPublicKey?: string
 }
 
 export interface Created {
@@ -55,6 +60,8 @@ export interface Normalised {
   idleSeconds: number
   keep: boolean
   labels: Record<string, string>
+  machine: MachineSpec
+  sshKey: string | null
   hash: string
   warnings: string[]
 }
@@ -70,15 +77,21 @@ export const normalise = (project: string, input: CreateInput): Normalised => {
   const labels = checkUserLabels(input.labels ?? {})
   const keep = input.keep ?? false
   const sorted = Object.entries(labels).toSorted(([a], [b]) => (a < b ? -1 : 1))
-  // leases R11: what the request means, not how it was spelt.
+  // A replay is compared by meaning, not by spelling.
   const plain = [project, slug, input.provider ?? null, input.backend ?? null, ttl.seconds, idle.seconds, keep, sorted]
-  // Only where it is given: a create from before there were fleets is still the same.
-  const meaning = JSON.stringify(input.fleet === undefined ? plain : [...plain, input.fleet])
+  const machine = normaliseMachine(input.machine)
+  const sshKey =
+    input.sshPublicKey === undefined ? null : (parsePublicKey(input.sshPublicKey) ?? bad(`sshPublicKey: must be ${publicKeyFormat}`))
+  // Newer fields count only when they are given, so that a request stored by an older version still matches.
+  const newer = [input.fleet, Object.keys(machine).length > 0 ? machine : undefined, sshKey === null ? undefined : { sshKey }]
+  const meaning = JSON.stringify([...plain, ...newer.filter((one) => one !== undefined)])
   return {
     project,
     slug,
     keep,
     labels,
+    machine,
+    sshKey,
     fleet: input.fleet ?? null,
     ttlSeconds: ttl.seconds,
     idleSeconds: idle.seconds,
@@ -148,6 +161,7 @@ export const reserve = async (tx: Tx, reservation: Reservation): Promise<{ row: 
     idle_warned_for: null,
     fleet: request.fleet,
     returned_at: null,
+    ssh_key: request.sshKey,
     due_at: idleWarningAt({ ...clocks, expiresAt: end, idleWarnedFor: null }) ?? end,
     lock_fence: 0,
     lock_owner: null,
@@ -240,12 +254,15 @@ const replayOrClaim = async (
   return (await claimCreateRequest(tx, row)) ? null : replayOf(tx, request, wantedId, requestKey, fixed)
 }
 
-/** A fleet says where its boxes are. */
+/** A fleet determines the backend and the machine. */
 const placeFor = async (context: EngineContext, actor: Actor, request: Normalised, input: CreateInput): Promise<Place> => {
   const fleet = request.fleet === null ? null : await requireFleet(context, request.project, request.fleet)
   if (fleet !== null && input.backend !== undefined && input.backend !== fleet.backend)
     bad(`backend: fleet "${fleet.name}" is on backend "${fleet.backend}", not on "${input.backend}"`)
-  return choosePlace(context, actor, request.project, fleet === null ? input : { ...input, backend: fleet.backend })
+  if (fleet !== null && Object.keys(request.machine).length > 0)
+    bad(`machine: fleet "${fleet.name}" determines its machines; omit the machine options or the fleet`)
+  const where = fleet === null ? { machine: request.machine } : { backend: fleet.backend, machine: machineOf(fleet) }
+  return choosePlace(context, actor, request.project, { ...input, ...where })
 }
 
 const create = async (context: EngineContext, actor: Actor, input: CreateInput, fixed: boolean): Promise<Created> => {
@@ -256,10 +273,15 @@ const create = async (context: EngineContext, actor: Actor, input: CreateInput, 
     bad(`leaseID: must be lh_ and 12 lower-case hex digits, not "${input.leaseID}"`)
   if (input.createAttemptID !== undefined && !isRequestKey(input.createAttemptID))
     bad('createAttemptID: must be cat_ and 32 lower-case hex digits')
-  const request = normalise(projectFor(actor, input.project), input)
+  const asked = normalise(projectFor(actor, input.project), input)
   const requestKey = input.createAttemptID ?? null
   const wantedId = (input.leaseID as LeaseId | undefined) ?? null
-  const place = await placeFor(context, actor, request, input)
+  const place = await placeFor(context, actor, asked, input)
+  requireAllowed(context, actor, place.backend, asked.machine, asked.labels)
+  const { sshPublicKey: _unused, ...keyless } = input
+  const usesSsh = providerOf(context, place.backend.provider).ssh === true
+  if (usesSsh && asked.sshKey === null) bad(`sshPublicKey: backend "${place.backend.name}" is entered over SSH; send ${publicKeyFormat}`)
+  const request = usesSsh || asked.sshKey === null ? asked : normalise(asked.project, keyless)
   const { lease, replayed, view, warning } = await context.store.write(async (tx) => {
     const capped = anyCap(context.caps)
     await lockLivingProject(tx, actor, request.project, capped)

@@ -43,6 +43,7 @@ const columns = [
 const nextDue = (decision: DueDecision, lease: LeaseRow, now: number): number | null => {
   switch (decision.kind) {
     case 'later':
+    case 'extend':
     case 'warn-idle':
       return decision.at
     case 'expire-provisioning':
@@ -111,6 +112,9 @@ const applyDue = async (tx: Tx, rows: readonly Locked[], mine: Iterable<string>)
   })
   await openRemovals(tx, ended)
   await warnIdle(tx, decided)
+  for (const { decision, lease } of decided)
+    if (decision.kind === 'extend' && lease)
+      await tx.db.updateTable('leases').set({ expires_at: decision.at }).where('id', '=', lease.id).execute()
   const settled = new Set(ended.map((one) => one.lease?.id))
   for (const lease of of('expire-provisioning')) await wakeRow(tx, 'instances', lease.instance_id)
   await updateEach(

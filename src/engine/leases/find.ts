@@ -3,7 +3,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease.ts'
 import { shownBy, type ReportFilter } from '../../model/report-filter.ts'
-import { leaseStates, type AccessAnswer, type LeaseState, type LeaseView } from '../../model/wire/index.ts'
+import { leaseStates, type Access, type AccessAnswer, type LeaseState, type LeaseView } from '../../model/wire/index.ts'
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { boundKinds, instancesByIds } from '../../store/instances.ts'
@@ -155,7 +155,11 @@ export const accessTo = async (context: EngineContext, actor: Actor, key: string
       'lease_not_ready',
       `${lease.id} is ${lease.state} and has no box to connect to: ${lease.state === 'provisioning' ? 'wait until it is active' : 'create a new lease'}`,
     )
-  const access = providerOf(context, lease.provider).access?.(identity, config) ?? { kind: 'none', why: 'the box has no address yet' }
-  if (!ofFleet) return { access }
+  const provider = providerOf(context, lease.provider)
+  const access = provider.access?.(identity, config) ?? (JSON.parse(attempt?.access ?? 'null') as Access | null)
+  if (access === null)
+    throw new LeaseholdError('lease_not_ready', `the box of ${lease.id} has no address yet: wait until the lease is active`)
+  // These boxes were created without the lease's token.
+  if (!ofFleet && !provider.ssh) return { access }
   return { access, holder: { leaseID: lease.id, leaseToken: leaseToken(context.installation.secret, lease.id) } }
 }

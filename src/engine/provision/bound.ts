@@ -1,22 +1,18 @@
 /** An attempt whose resource is known: made ready for its lease, kept for a release that said so, or taken back. */
-import { retainSeconds } from '../../model/clocks.ts'
+import { bootPollMs } from '../../model/boot.ts'
+import { expiresAt, retainSeconds } from '../../model/clocks.ts'
 import { upkeepMs } from '../../model/fleet.ts'
-import { withDeadline } from '../../lib/deadline.ts'
-import { errorText } from '../../lib/redact.ts'
 import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
-import { identityOf, type AttemptRow } from '../../store/attempts.ts'
+import type { AttemptRow } from '../../store/attempts.ts'
 import type { Tx } from '../../store/store.ts'
-import type { Provider } from '../../providers/contract.ts'
-import { passWaits } from '../budget/waits.ts'
-import type { EngineContext } from '../context.ts'
+import { leaseFacts } from '../facts.ts'
 import type { RemovalCause } from '../remove/ended.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { Held } from '../pipeline.ts'
 import { lifetimeMs, reload, type ProvisionWork } from './load.ts'
 import { event, fleetTarget, instanceTarget, leaseTarget, resolveAbout } from '../record.ts'
 
-const readyPollMs = 2_000
 const endedCause = {
   cancelled: 'cancelled',
   released: 'released',
@@ -46,7 +42,7 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
     .set({
       ...set,
       state: !done ? 'provisioning' : waits ? 'idle' : 'busy',
-      ...unlocked(!done ? tx.now + readyPollMs : waits ? tx.now + upkeepMs : null),
+      ...unlocked(!done ? tx.now + bootPollMs(tx.now - (attempt.called_at ?? tx.now)) : waits ? tx.now + upkeepMs : null),
       // Counted from before the call, so that the box outlives it.
       ...(fleet === null
         ? {}
@@ -69,7 +65,13 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
       .execute()
     return
   }
-  await tx.db.updateTable('leases').set({ state: 'active', may_exist: 0, updated_at: tx.now }).where('id', '=', lease.id).execute()
+  // The idle timeout starts now.
+  const end = Math.max(lease.expires_at, expiresAt({ ...leaseFacts(lease), lastTouchedAt: tx.now }))
+  await tx.db
+    .updateTable('leases')
+    .set({ state: 'active', may_exist: 0, updated_at: tx.now, last_touched_at: tx.now, expires_at: end })
+    .where('id', '=', lease.id)
+    .execute()
   const targets = [leaseTarget(lease), instanceTarget(instance)]
   await appendEvents(tx, [event(tx, 'lease.active', { cloudId, adopted }, { project: instance.project, targets })])
 }
@@ -77,21 +79,4 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
 export const takeBackBound = async (tx: Tx, held: Held, work: ProvisionWork): Promise<void> => {
   const fresh = await reload(tx, held, work)
   if (fresh?.attempt?.outcome === 'bound') await bind(tx, { ...fresh, attempt: fresh.attempt }, false)
-}
-
-/** Is what was made ready by now? Read, never created again. */
-export const pollReadiness = async (context: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
-  const identity = work.attempt ? identityOf(work.attempt) : null
-  if (!identity) return
-  const read = await withDeadline('reading readiness', provider.callDeadlineSeconds * 1000, held.signal, (signal) =>
-    provider.read(identity, work.config, { signal }),
-  ).catch((error: unknown) => {
-    passWaits(error)
-    return { kind: 'unknown', error: errorText(error) } as const
-  })
-  await context.store.write(async (tx) => {
-    const fresh = await reload(tx, held, work)
-    if (!fresh?.attempt) return
-    await bind(tx, { ...fresh, attempt: fresh.attempt }, read.kind === 'present' && read.found.existence === 'exists')
-  })
 }

@@ -1,11 +1,12 @@
 /** Before and after the call that creates. */
 import { isLive } from '../../model/lease.ts'
-import { nextLookMs } from '../../model/provision.ts'
+import { nextPlacement, placementText, type Placement } from '../../model/machine.ts'
+import { mostRepeats, nextLookMs, repeatDelayMs } from '../../model/provision.ts'
 import { redact } from '../../lib/redact.ts'
-import type { CreateOutcome, Provider, ResourceIdentity } from '../../providers/contract.ts'
+import type { CreateOutcome, Provider } from '../../providers/contract.ts'
 import { pinInstallation } from '../../store/installation.ts'
-import { currentKey } from '../../store/keys.ts'
-import { attemptById, identityColumns, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
+import { currentKey, listKeys } from '../../store/keys.ts'
+import { attemptById, companionsOf, identityColumns, placementOf, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { stillHeld, unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { instancesByIds } from '../../store/instances.ts'
@@ -15,12 +16,15 @@ import { makeMac } from '../keyring.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { Held } from '../pipeline.ts'
 import { bind } from './bound.ts'
-import { giveUp } from './end.ts'
+import { attemptEvent, giveUp, insertNextAttempt } from './end.ts'
+import { placementsOf, rejectedPlacements } from './place.ts'
 import { reload, type ProvisionWork } from './load.ts'
-import { event, instanceTarget, leaseTarget, resolveAbout } from '../record.ts'
+import { event, instanceTarget, resolveAbout } from '../record.ts'
 
 /** How long a process takes to begin anew after a fork. */
 const beginsAnewMs = 2_000
+
+type Created = Extract<CreateOutcome, { kind: 'created' }>
 
 export interface Caller {
   replicaId: string
@@ -31,11 +35,17 @@ export interface Caller {
 }
 
 /**
- * Marks the attempt as called, under the fence and only while the lease still wants it: from here on something may exist. What it makes bears the current
- * key's tag, where there is room for it.
+ * Marks the attempt as called, under the fence and only while its box is wanted. From here on a resource may exist. A repeated call keeps
+ * the first call's time, placement and signing key, and restarts the wait for absence.
  * @returns null: do not call
  */
-export const beginCall = async (tx: Tx, held: Held, work: ProvisionWork, caller: Caller): Promise<{ mac: string | null } | null> => {
+export const beginCall = async (
+  tx: Tx,
+  held: Held,
+  work: ProvisionWork,
+  caller: Caller,
+  { location, choice }: Placement,
+): Promise<{ attempt: AttemptRow; mac: string | null } | null> => {
   const own = await pinInstallation(tx)
   if (own?.installation_id !== caller.installation) {
     if ((await stillHeld(tx, 'instances', [held])).size > 0)
@@ -47,38 +57,48 @@ export const beginCall = async (tx: Tx, held: Held, work: ProvisionWork, caller:
     return null
   }
   const fresh = await reload(tx, held, work)
-  if (!fresh?.attempt || fresh.attempt.id !== work.attempt?.id || fresh.attempt.outcome !== 'open' || fresh.attempt.called_at !== null)
-    return null
+  if (!fresh?.attempt || fresh.attempt.id !== work.attempt?.id || fresh.attempt.outcome !== 'open') return null
+  if (fresh.attempt.called_at !== work.attempt.called_at) return null
   if (fresh.wanted.kind !== 'wanted') {
     await tx.db.updateTable('instances').set(unlocked(tx.now)).where('id', '=', fresh.instance.id).execute()
     return null
   }
-  const key = caller.writesMac ? await currentKey(tx) : undefined
-  await updateAttempt(tx, fresh.attempt.id, {
-    called_at: tx.now,
+  const { id, scope, ref, token, called_at: calledAt, mac_key: firstKey, repeats } = fresh.attempt
+  const key =
+    calledAt !== null ? (await listKeys(tx)).find((one) => one.id === firstKey) : caller.writesMac ? await currentKey(tx) : undefined
+  const values = {
     called_by: caller.replicaId,
     deadline_at: tx.now + caller.deadlineMs,
-    mac_key: key?.id ?? null,
-  })
-  if (!key) return { mac: null }
-  const { scope, ref, token } = fresh.attempt
-  return { mac: makeMac(key, { installation: own.installation_id, scope, ref, attempt: token, epoch: own.epoch }) }
+    ...(calledAt === null
+      ? { called_at: tx.now, mac_key: key?.id ?? null, location, choice: JSON.stringify(choice) }
+      : { repeats: repeats + 1, absent_since: null, absent_count: 0 }),
+  }
+  await updateAttempt(tx, id, values)
+  const mac = key ? makeMac(key, { installation: own.installation_id, scope, ref, attempt: token, epoch: own.epoch }) : null
+  return { attempt: { ...fresh.attempt, ...values }, mac }
 }
 
 /**
  * The answer of a call that was begun is written on its own attempt whoever holds the lock now (I3); and it wins over an absence that
  * was concluded meanwhile: what surfaced late is taken back (leases R44, orphans R10).
  */
-const learn = async (tx: Tx, attempt: AttemptRow, resource: ResourceIdentity): Promise<AttemptRow> => {
-  await updateAttempt(tx, attempt.id, { ...identityColumns(resource), outcome: 'bound', ended_at: null, error: null })
+const learn = async (tx: Tx, attempt: AttemptRow, { resource, operation }: Created): Promise<AttemptRow> => {
+  await updateAttempt(tx, attempt.id, {
+    ...identityColumns(resource),
+    outcome: 'bound',
+    ended_at: null,
+    error: null,
+    operation: operation ?? null,
+  })
   return (await attemptById(tx, attempt.id)) as AttemptRow
 }
 
-export const applyCreated = async (tx: Tx, held: Held, work: ProvisionWork, resource: ResourceIdentity, ready: boolean): Promise<void> => {
+export const applyCreated = async (tx: Tx, held: Held, work: ProvisionWork, created: Created): Promise<void> => {
+  const { resource, ready } = created
   const before = work.attempt as AttemptRow
   const fresh = await reload(tx, held, work)
   const stored = (await attemptById(tx, before.id)) as AttemptRow
-  const attempt = await learn(tx, stored, resource)
+  const attempt = await learn(tx, stored, created)
   // A late answer: what could not be looked up needs no look any more.
   if (stored.error !== null) await resolveAbout(tx, 'instance', [work.instance.id], 'stuck')
   if (fresh) return bind(tx, { ...fresh, attempt }, ready)
@@ -98,15 +118,33 @@ export const applyCreated = async (tx: Tx, held: Held, work: ProvisionWork, reso
   await openRemovals(tx, [{ instance, lease: lease && !isLive(lease.state) ? lease : null, attempt, cause: 'leftover' }])
 }
 
+/** The first call of an attempt created no box. Its companions are deleted, and the next placement is tried if the rejection allows that. */
 export const applyRejected = async (
   tx: Tx,
   held: Held,
   work: ProvisionWork,
+  provider: Provider,
   outcome: Extract<CreateOutcome, { kind: 'rejected' }>,
 ): Promise<void> => {
-  const message = redact(outcome.message)
-  await updateAttempt(tx, (work.attempt as AttemptRow).id, { outcome: 'absent', ended_at: tx.now, error: message })
-  await giveUp(tx, held, work, outcome.code, message)
+  const error = redact(outcome.message)
+  const fresh = await reload(tx, held, work)
+  const attempt = (await attemptById(tx, (work.attempt as AttemptRow).id)) as AttemptRow
+  const members = companionsOf(attempt)
+  // Another worker has taken over, and may have repeated the call. Its lookup settles the attempt.
+  if (!fresh && (members.length > 0 || provider.createIsRepeatable)) return
+  const rejection = outcome.tryElsewhere ? outcome.code : null
+  await updateAttempt(tx, attempt.id, { outcome: members.length > 0 ? 'bound' : 'absent', ended_at: tx.now, error, rejection })
+  if (!fresh) return
+  if (members.length > 0) await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt, cause: 'leftover', members }])
+  const rejected = [...rejectedPlacements(fresh), placementOf(attempt)]
+  const next = rejection === null ? undefined : nextPlacement(placementsOf(provider, fresh, attempt), rejected, [])
+  if (next === undefined || fresh.wanted.kind !== 'wanted') {
+    const tried = rejected.length > 1 ? ` (tried ${rejected.map(placementText).join('; ')})` : ''
+    return giveUp(tx, held, work, outcome.code, error + tried)
+  }
+  const payload = { number: attempt.number, error: `${placementText(placementOf(attempt))}: ${error}` }
+  await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.failed', payload)])
+  await insertNextAttempt(tx, { ...fresh, attempt })
 }
 
 /** Refused for the account's rate, which proves that nothing was made: the same attempt is called again once there is room. */
@@ -117,7 +155,7 @@ export const applyThrottled = async (tx: Tx, held: Held, work: ProvisionWork): P
   await tx.db.updateTable('instances').set(unlocked(tx.now)).where('id', '=', fresh.instance.id).execute()
 }
 
-/** leases R7: every identity known so far is kept, and the attempt is looked up before anything else happens. */
+/** Keeps any identity known so far. The call is then repeated, or the attempt looked up. */
 export const applyUncertain = async (
   tx: Tx,
   held: Held,
@@ -130,12 +168,13 @@ export const applyUncertain = async (
   await updateAttempt(tx, attempt.id, { error, ...(outcome.resource ? identityColumns(outcome.resource) : {}) })
   if (work.lease) await tx.db.updateTable('leases').set({ may_exist: 1, updated_at: tx.now }).where('id', '=', work.lease.id).execute()
   const fresh = await reload(tx, held, work)
-  if (!fresh) return
+  if (!fresh?.attempt) return
+  const { repeats } = fresh.attempt
+  const waitMs = provider.createIsRepeatable && repeats < mostRepeats ? repeatDelayMs(repeats) : nextLookMs(provider.visibilitySeconds)
   await tx.db
     .updateTable('instances')
-    .set({ ...unlocked(tx.now + nextLookMs(provider.visibilitySeconds)), changed_at: tx.now })
+    .set({ ...unlocked(tx.now + waitMs), changed_at: tx.now })
     .where('id', '=', fresh.instance.id)
     .execute()
-  const targets = [...(fresh.lease ? [leaseTarget(fresh.lease)] : []), instanceTarget(fresh.instance)]
-  await appendEvents(tx, [event(tx, 'attempt.uncertain', { number: attempt.number, error }, { project: fresh.instance.project, targets })])
+  await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.uncertain', { number: attempt.number, error })])
 }

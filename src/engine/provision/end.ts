@@ -1,5 +1,8 @@
 /** Ends of a create that made nothing. */
+import type { EventCode, EventPayload } from '../../model/codes.ts'
 import { isLive } from '../../model/lease.ts'
+import { mostAttempts } from '../../model/provision.ts'
+import type { NewEvent } from '../../store/event-rows.ts'
 import { attemptsOf, insertOpenAttempt, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -10,6 +13,17 @@ import type { Held } from '../pipeline.ts'
 import { outOfReachMs } from '../reach.ts'
 import { reload, type ProvisionWork } from './load.ts'
 import { event, leaseTarget, instanceTarget } from '../record.ts'
+import { openRemovals } from '../remove/open.ts'
+import { rejectedPlacements } from './place.ts'
+
+/** An event about an instance and its lease. */
+export const attemptEvent = <Code extends EventCode>(
+  tx: Tx,
+  { instance, lease }: ProvisionWork,
+  code: Code,
+  payload: EventPayload<Code>,
+): NewEvent =>
+  event(tx, code, payload, { project: instance.project, targets: [...(lease ? [leaseTarget(lease)] : []), instanceTarget(instance)] })
 
 /** orphans R93: `terminated` only where every attempt of its ref ended absent. What is left of an earlier one is being taken back, and that proof ends it. */
 const terminate = async (tx: Tx, work: ProvisionWork): Promise<void> => {
@@ -105,4 +119,26 @@ export const insertNextAttempt = async (tx: Tx, fresh: ProvisionWork & { attempt
   const last = fresh.attempt
   await insertOpenAttempt(tx, { ...last, number: last.number + 1 }, last.deadline_at - last.opened_at)
   await tx.db.updateTable('instances').set(unlocked(tx.now)).where('id', '=', fresh.instance.id).execute()
+}
+
+/** Deletes a box that cannot be used. If `retry` is set and attempts remain, another is created under the same ref; otherwise the lease fails. */
+export const replaceBox = async (
+  tx: Tx,
+  fresh: ProvisionWork & { attempt: AttemptRow },
+  retry: boolean,
+  code: string,
+  error: string,
+): Promise<void> => {
+  const { instance, lease, attempt } = fresh
+  const update = tx.db.updateTable('instances').where('id', '=', instance.id)
+  if (retry && attempt.number - rejectedPlacements(fresh).length < mostAttempts) {
+    if (instance.attempt_id !== null) await update.set({ state: 'pending', attempt_id: null, changed_at: tx.now }).execute()
+    await openRemovals(tx, [{ instance, lease: null, attempt, cause: 'leftover' }])
+    return insertNextAttempt(tx, fresh)
+  }
+  await update
+    .set({ ...unlocked(null), attempt_id: attempt.id, scope: attempt.scope, location: attempt.location, changed_at: tx.now })
+    .execute()
+  await failLease(tx, fresh, code, error)
+  await openRemovals(tx, [{ instance, lease, attempt, cause: 'create-interrupted' }])
 }

@@ -4,69 +4,31 @@
  */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import { brokeredLabels, fleetLabels } from '../../model/labels.ts'
-import { judgeLookUp, nextStep } from '../../model/provision.ts'
-import type { CreateOutcome, CreateRequest, FindOutcome, Provider } from '../../providers/contract.ts'
-import type { AttemptRow } from '../../store/attempts.ts'
+import type { Placement } from '../../model/machine.ts'
+import { judgeLookUp, mayRepeat, nextStep, type NextStep } from '../../model/provision.ts'
+import type { CreateOutcome, CreateRequest, FindOutcome, Provider, ResourceIdentity } from '../../providers/contract.ts'
+import { recordMembers, type AttemptRow } from '../../store/attempts.ts'
 import { isKnownDead } from '../../store/replicas.ts'
-import type { OperationClass } from '../../model/budget.ts'
+import type { OperationClass, RateReport } from '../../model/budget.ts'
 import { passWaits, WaitsForBudget } from '../budget/waits.ts'
-import { leaseToken } from '../leases/token.ts'
+import { admit } from '../budget/admit.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { attemptFacts } from '../facts.ts'
 import { isFleetUpkeep, tendFleetBox } from '../fleet/upkeep.ts'
 import { wakeFleet } from '../fleet/wake.ts'
 import { stillStands, type Held, type PipelineSpec } from '../pipeline.ts'
-import { backstopSeconds } from '../rearm.ts'
 import { createReach, type Reach, type Unreached } from '../reach.ts'
 import { applyOutOfReach, closeUnmade, giveUp, openNextAttempt } from './end.ts'
 import { applyCreated, applyRejected, applyThrottled, applyUncertain, beginCall } from './call.ts'
 import { applyContradiction, applyFound, applyNotFound, applyUnclear, closesAttempt, putOff, type Asked } from './lookup.ts'
-import { lifetimeMs, loadProvision, type ProvisionWork } from './load.ts'
+import { loadProvision, type ProvisionWork } from './load.ts'
 import { remainsOf } from './remains.ts'
-import { pollReadiness, takeBackBound } from './bound.ts'
+import { takeBackBound } from './bound.ts'
+import { bootRead, pollBoot } from './boot.ts'
+import { choosePlacement, rejectedPlacements } from './place.ts'
+import { requestOf } from './request.ts'
 
-const requestOf = (context: EngineContext, work: ProvisionWork, attempt: AttemptRow, mac: string | null, now: number): CreateRequest => {
-  const { instance, lease, fleet } = work
-  return {
-    ref: instance.ref,
-    installation: context.installation.installation_id,
-    attemptNumber: attempt.number,
-    attemptToken: attempt.token,
-    mac,
-    // A fleet's box has one holder after another, so nothing of one is written on it.
-    leaseId: fleet ? null : (lease?.id ?? null),
-    name: instance.name,
-    project: instance.project,
-    location: attempt.location,
-    machine: {},
-    choice: {},
-    labels: fleet
-      ? fleetLabels(
-          { fleet: fleet.name, provider: instance.provider, createdAtMs: instance.created_at },
-          JSON.parse(fleet.labels) as Record<string, string>,
-        )
-      : lease
-        ? brokeredLabels(
-            {
-              leaseId: lease.id,
-              slug: lease.slug,
-              owner: lease.owner,
-              provider: lease.provider,
-              keep: lease.keep === 1,
-              createdAtMs: lease.created_at,
-              expiresAtMs: lease.expires_at,
-              ttlSeconds: lease.ttl_seconds,
-              idleSeconds: lease.idle_seconds,
-            },
-            JSON.parse(lease.labels) as Record<string, string>,
-          )
-        : {},
-    secretEnvironment: lease && !fleet ? { LEASEHOLD_LEASE_TOKEN: leaseToken(context.installation.secret, lease.id) } : {},
-    maximumLifetimeSeconds: Math.max(1, Math.ceil(lifetimeMs(lease, now) / 1000)) + backstopSeconds(providerOf(context, instance.provider)),
-    config: work.config,
-  }
-}
+const throttled: RateReport = { throttled: true, retryAfterMs: null, limit: null, remaining: null, resetMs: null }
 
 const callCreate = async (
   context: EngineContext,
@@ -75,24 +37,26 @@ const callCreate = async (
   request: CreateRequest,
   deadlineMs: number,
   held: Held,
-): Promise<CreateOutcome | { kind: 'not-called' }> => {
+): Promise<CreateOutcome> => {
   const { instance } = work
+  const attempt = work.attempt as AttemptRow
+  const record = (member: ResourceIdentity): Promise<void> => context.store.write((tx) => recordMembers(tx, attempt.id, [member], false))
+  // An SSH box is polled even if it is ready, because only a read reports its address.
+  const create = async (signal: AbortSignal): Promise<CreateOutcome> => {
+    const outcome = await provider.create(request, { signal, record })
+    return outcome.kind === 'created' && provider.ssh ? { ...outcome, ready: false } : outcome
+  }
   let creating: Promise<CreateOutcome> | undefined
   try {
-    return await withDeadline(
-      `creating ${instance.name}`,
-      deadlineMs,
-      held.signal,
-      (signal) => (creating = provider.create(request, { signal })),
-    )
+    return await withDeadline(`creating ${instance.name}`, deadlineMs, held.signal, (signal) => (creating = create(signal)))
   } catch (error) {
-    // Another create was refused for its rate since this one was let in.
-    if (error instanceof WaitsForBudget) return { kind: 'not-called' }
-    // We go on without the answer, but should it still come, what it says is kept: it wins over whatever was concluded meanwhile.
+    // Another create was throttled after this one was admitted, so no request was sent.
+    if (error instanceof WaitsForBudget) return { kind: 'rejected', code: 'throttled', message: error.message, rate: throttled }
+    // A late response is still recorded, and overrides any conclusion drawn meanwhile.
     creating
       ?.then(
         async (late) => {
-          if (late.kind === 'created') await context.store.write((tx) => applyCreated(tx, held, work, late.resource, late.ready))
+          if (late.kind === 'created') await context.store.write((tx) => applyCreated(tx, held, work, late))
         },
         () => {},
       )
@@ -103,10 +67,11 @@ const callCreate = async (
   }
 }
 
-const lookUp = async (provider: Provider, work: ProvisionWork, held: Held): Promise<FindOutcome> => {
+const lookUp = async (provider: Provider, work: ProvisionWork, attempt: AttemptRow, held: Held): Promise<FindOutcome> => {
+  const group = { location: attempt.location, attemptToken: attempt.token, known: [] }
   try {
     return await withDeadline('looking up the create attempt', provider.callDeadlineSeconds * 1000, held.signal, (signal) =>
-      provider.find(work.instance.ref, work.config, { signal }),
+      provider.find(work.instance.ref, work.config, { signal }, group),
     )
   } catch (error) {
     passWaits(error)
@@ -114,8 +79,23 @@ const lookUp = async (provider: Provider, work: ProvisionWork, held: Held): Prom
   }
 }
 
+const noPlacement = {
+  kind: 'rejected',
+  code: 'no_placement',
+  message: 'the backend has no region, zone or type for this machine; check its settings',
+} as const
+
+const stepOf = (provider: Provider, work: ProvisionWork, now: number): NextStep => {
+  const { attempt, wanted } = work
+  const step = nextStep(attempt && attemptFacts(attempt), wanted, rejectedPlacements(work).length)
+  if (step.kind !== 'look-up' || !provider.createIsRepeatable || !attempt) return step
+  return mayRepeat({ calledAt: attempt.called_at, repeats: attempt.repeats, answered: attempt.error !== null }, wanted, now)
+    ? { kind: 'call' }
+    : step
+}
+
 /** What a step asks of the provider, where it asks anything. */
-const callOf: Partial<Record<ReturnType<typeof nextStep>['kind'], OperationClass>> = { call: 'create', 'look-up': 'read', poll: 'read' }
+const callOf: Partial<Record<NextStep['kind'], OperationClass>> = { call: 'create', 'look-up': 'read', poll: 'read' }
 
 /** Changes what is asked of the provider: a direct box gets other labels and a guard. */
 export type Furnish = (request: CreateRequest, work: ProvisionWork, now: number) => CreateRequest
@@ -130,7 +110,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     return reach({ project: instance.project, backend: instance.backend, provider, config }, attempt.scope, held.signal, as)
   }
 
-  const create = async (held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
+  const create = async (held: Held, work: ProvisionWork, provider: Provider, placement: Placement): Promise<void> => {
     const deadlineMs = provider.createDeadlineSeconds * 1000
     const caller = {
       replicaId: context.replicaId,
@@ -138,24 +118,21 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
       deadlineMs,
       writesMac: provider.writesMac === true,
     }
-    const begun = await store.write((tx) => beginCall(tx, held, work, caller))
+    const begun = await store.write((tx) => beginCall(tx, held, work, caller, placement))
     const now = await store.now()
-    // Not ours any more, or no longer wanted: the provider is not called. Nothing is waited for between this and the call: whoever stood still there would call for an
-    // attempt that somebody else has closed meanwhile.
+    // Await nothing between this check and the call: another worker could close the attempt meanwhile.
     if (begun === null || !work.attempt || !stillStands(held)) return
-    const request = furnish(requestOf(context, work, work.attempt, begun.mac, now), work, now)
+    const firstCall = work.attempt.called_at
+    const request = furnish(requestOf(context, work, begun.attempt, begun.mac, begun.attempt.called_at ?? now), work, now)
     const outcome = await callCreate(context, provider, work, request, deadlineMs, held)
-    switch (outcome.kind) {
-      case 'created':
-        return store.write((tx) => applyCreated(tx, held, work, outcome.resource, outcome.ready))
-      case 'not-called':
-        return store.write((tx) => applyThrottled(tx, held, work))
-      case 'rejected':
-        if (outcome.rate?.throttled === true) return store.write((tx) => applyThrottled(tx, held, work))
-        return store.write((tx) => applyRejected(tx, held, work, outcome))
-      case 'uncertain':
-        return store.write((tx) => applyUncertain(tx, held, work, provider, outcome))
-    }
+    await store.write((tx) => {
+      if (outcome.kind === 'created') return applyCreated(tx, held, work, outcome)
+      if (outcome.kind === 'uncertain') return applyUncertain(tx, held, work, provider, outcome)
+      // A rejected repeat proves nothing about the first call.
+      if (firstCall !== null)
+        return applyUncertain(tx, held, work, provider, { kind: 'uncertain', message: outcome.message, resource: null })
+      return outcome.rate?.throttled === true ? applyThrottled(tx, held, work) : applyRejected(tx, held, work, provider, outcome)
+    })
   }
 
   /** A not-found counts only in the attempt's own account. */
@@ -173,9 +150,10 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     if (!work.attempt) return
     const caller = provider.createEndsWithCaller ? work.attempt.called_by : null
     const asked = { callEnded: caller !== null && (await store.read((session) => isKnownDead(session, caller))), at: await store.now() }
-    const found = await lookUp(provider, work, held)
+    const found = await lookUp(provider, work, work.attempt, held)
     const unclear = found.kind === 'incomplete' ? found : null
-    const verdict = judgeLookUp(found.found ?? [], work.attempt.token, work.instance.ref, context.installation.installation_id)
+    const owners = (found.found ?? []).filter((one) => one.resource.kind === provider.ownerKind)
+    const verdict = judgeLookUp(owners, work.attempt.token, work.instance.ref, context.installation.installation_id)
     // What is found by ref and token is what it is, whatever else can't be read; where nothing is, nobody knows (I5).
     if (unclear !== null && verdict.kind !== 'one')
       return store.write((tx) => applyUnclear(tx, held, work, unclear.why, unclear.unreadable ?? []))
@@ -192,7 +170,8 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
       case 'one': {
         const why = await context.keyring.whyNotOurs(verdict.candidate, work.attempt.mac_key)
         if (why !== null) return store.write((tx) => applyContradiction(tx, held, work, why))
-        return store.write((tx) => applyFound(tx, held, work, verdict.candidate, verdict.adoptable))
+        const ready = !provider.ssh && bootRead(provider, verdict.candidate).kind === 'ready'
+        return store.write((tx) => applyFound(tx, held, work, verdict.candidate, verdict.adoptable, ready))
       }
     }
   }
@@ -205,7 +184,8 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     if (work.instance.state === 'terminated') return store.write((tx) => putOff(tx, held, work, null))
     const provider = providerOf(context, work.instance.provider)
     const upkeep = isFleetUpkeep(work.instance)
-    const step = nextStep(work.attempt && attemptFacts(work.attempt), work.wanted)
+    const { attempt } = work
+    const step = stepOf(provider, work, now)
     const operation = callOf[step.kind]
     // What asks the provider nothing waits for no account: it ends in time wherever that is.
     // What is about to be made is made in its own account or not at all.
@@ -218,17 +198,19 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
       return
     }
     if (upkeep) return tendFleetBox(context, held, work, provider)
-    if (operation !== undefined && work.attempt)
-      await context.budgets.admit({ provider: provider.name, scope: work.attempt.scope }, operation)
+    const placement =
+      step.kind === 'call' && attempt ? await store.read((session) => choosePlacement(session, provider, work, attempt, now)) : undefined
+    if (operation !== undefined && attempt) await admit(context, provider, { ...attempt, ...placement }, operation)
     switch (step.kind) {
       case 'call':
-        await create(held, work, provider)
+        if (placement) await create(held, work, provider, placement)
+        else await store.write((tx) => applyRejected(tx, held, work, provider, noPlacement))
         break
       case 'look-up':
         await find(held, work, provider)
         break
       case 'poll':
-        await pollReadiness(context, held, work, provider)
+        await pollBoot(context, held, work, provider)
         break
       case 'take-back':
         await store.write((tx) => takeBackBound(tx, held, work))

@@ -23,6 +23,8 @@ export interface ProvisionWork {
   lease: LeaseRow | null
   /** The one that it is of, where it is of one. */
   fleet: FleetRow | null
+  /** Oldest first. */
+  attempts: AttemptRow[]
   /** The newest one. */
   attempt: AttemptRow | undefined
   config: Record<string, unknown>
@@ -39,7 +41,10 @@ export const clockOf = (held: Held, { instance, config }: ProvisionWork, provide
   table: 'instances',
 })
 
-/** decisions 3: what a fleet makes to be ready is wanted as long as the fleet is, and adopted whoever made it. Else wanted is a lease in `provisioning`, not expired, not cancelled; replayable if its client can still learn of it. */
+/**
+ * A fleet's box is wanted while the fleet exists. A lease's box is wanted until the lease is cancelled or ends; only the TTL ends one that is
+ * still provisioning. It is replayable if the client has a key to find the lease with.
+ */
 export const wantedBy = (lease: LeaseRow | null, fleet: Pick<FleetRow, 'deleted_at'> | null, now: number): Wanted => {
   if (!lease && fleet)
     return fleet.deleted_at === null ? { kind: 'wanted', replayable: true } : { kind: 'ended', cause: 'released', keepsBox: false }
@@ -47,17 +52,20 @@ export const wantedBy = (lease: LeaseRow | null, fleet: Pick<FleetRow, 'deleted_
   if (lease.cancelled_at !== null) return { kind: 'ended', cause: 'cancelled', keepsBox: false }
   if (lease.state === 'released') return { kind: 'ended', cause: 'released', keepsBox: lease.release_deletes === 0 }
   if (lease.state === 'failed' || lease.state === 'expired') return { kind: 'ended', cause: lease.state, keepsBox: false }
-  if (isExpired(lease.expires_at, now)) return { kind: 'ended', cause: 'expired', keepsBox: false }
+  if (lease.state === 'provisioning' ? lifetimeMs(lease, now) <= 0 : isExpired(lease.expires_at, now))
+    return { kind: 'ended', cause: 'expired', keepsBox: false }
   return { kind: 'wanted', replayable: lease.request_key !== null || lease.fixed_id === 1 }
 }
 
 const assemble = async (session: Session, instance: InstanceRow, lease: LeaseRow | null, now: number): Promise<ProvisionWork> => {
   const fleet = (await fleetOf(session, instance)) ?? null
+  const attempts = await attemptsOf(session, [instance.id])
   return {
     instance,
     lease,
     fleet,
-    attempt: (await attemptsOf(session, [instance.id])).at(-1),
+    attempts,
+    attempt: attempts.at(-1),
     config: JSON.parse((await findBackend(session, instance.project, instance.backend))?.config ?? '{}') as Record<string, unknown>,
     wanted: wantedBy(lease, fleet, now),
   }

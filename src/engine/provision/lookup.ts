@@ -1,5 +1,5 @@
 /** What a look for an attempt found: adopted, taken back, proved absent, or left alone (leases R8, R9; decisions 3). */
-import { mostAttempts, nextLookMs, provedAbsent } from '../../model/provision.ts'
+import { nextLookMs, provedAbsent } from '../../model/provision.ts'
 import { redact } from '../../lib/redact.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityColumns, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
@@ -9,9 +9,9 @@ import type { Tx } from '../../store/store.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { Held } from '../pipeline.ts'
 import { bind } from './bound.ts'
-import { failLease, insertNextAttempt } from './end.ts'
+import { attemptEvent, replaceBox } from './end.ts'
 import { reload, type ProvisionWork } from './load.ts'
-import { event, instanceTarget, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
+import { instanceTarget, reportFinding, resolveAbout } from '../record.ts'
 
 const unclearRetryMs = 5_000
 const contradictionRetryMs = 300_000
@@ -102,44 +102,34 @@ export const applyNotFound = async (
   })
   await putOff(tx, held, fresh, closesNext ? 0 : nextLookMs(provider.visibilitySeconds))
   if (!absent) return
-  const targets = [...(fresh.lease ? [leaseTarget(fresh.lease)] : []), instanceTarget(fresh.instance)]
-  await appendEvents(tx, [event(tx, 'attempt.absent', { number: fresh.attempt.number }, { project: fresh.instance.project, targets })])
+  await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.absent', { number: fresh.attempt.number })])
   if (remains.length > 0)
     await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt: fresh.attempt, cause: 'leftover', members: remains }])
 }
 
-/** It exists, and two facts say that this attempt made it. Adopted only for somebody who can still learn of it; else the lease fails and it goes. */
-export const applyFound = async (tx: Tx, held: Held, work: ProvisionWork, found: FoundResource, adoptable: boolean): Promise<void> => {
+/**
+ * The attempt's box was found. It is adopted if the client can still find the lease; otherwise the lease fails and the box is deleted.
+ * @param ready false: the box is polled before its lease becomes active
+ */
+export const applyFound = async (
+  tx: Tx,
+  held: Held,
+  work: ProvisionWork,
+  found: FoundResource,
+  adoptable: boolean,
+  ready: boolean,
+): Promise<void> => {
   const fresh = await reload(tx, held, work)
   if (fresh?.attempt?.outcome !== 'open') return putOff(tx, held, work, 0)
   await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
   await updateAttempt(tx, fresh.attempt.id, { ...identityColumns(found.resource), outcome: 'bound', ended_at: null })
   const attempt = (await attemptById(tx, fresh.attempt.id)) as AttemptRow
   const adopt = adoptable && fresh.wanted.kind === 'wanted' && fresh.wanted.replayable
-  const targets = [...(fresh.lease ? [leaseTarget(fresh.lease)] : []), instanceTarget(fresh.instance)]
-  await appendEvents(tx, [
-    event(
-      tx,
-      'attempt.found',
-      { number: attempt.number, cloudId: found.resource.nativeId, verdict: adopt ? 'adopt' : 'take-back' },
-      { project: fresh.instance.project, targets },
-    ),
-  ])
-  if (adopt || fresh.wanted.kind === 'ended') return bind(tx, { ...fresh, attempt }, adopt, adopt)
-  const { lease, instance } = fresh
-  if (!adoptable && fresh.wanted.replayable && attempt.number < mostAttempts) {
-    // It is not whole, so it is no box; its client still waits. What is left of it goes, and one more is made under the same ref.
-    await openRemovals(tx, [{ instance, lease: null, attempt, cause: 'leftover' }])
-    return insertNextAttempt(tx, { ...fresh, attempt })
-  }
-  await tx.db
-    .updateTable('instances')
-    .set({ ...unlocked(null), attempt_id: attempt.id, scope: attempt.scope, location: attempt.location, changed_at: tx.now })
-    .where('id', '=', instance.id)
-    .execute()
+  const verdict = adopt ? 'adopt' : 'take-back'
+  await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.found', { number: attempt.number, cloudId: found.resource.nativeId, verdict })])
+  if (adopt || fresh.wanted.kind === 'ended') return bind(tx, { ...fresh, attempt }, adopt && ready, adopt)
   const error = adoptable
     ? 'the create was interrupted before its response, and the client has no idempotency key to find the box with'
     : 'the box was found, but it was incomplete'
-  await failLease(tx, fresh, 'create_interrupted', error)
-  await openRemovals(tx, [{ instance, lease, attempt, cause: 'create-interrupted' }])
+  await replaceBox(tx, { ...fresh, attempt }, !adoptable && fresh.wanted.replayable, 'create_interrupted', error)
 }

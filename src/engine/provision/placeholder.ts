@@ -1,6 +1,8 @@
 /** An instance before anything of it is made: with its ref in the ledger and its first attempt, in one transaction (I1, orphans R3-R8). */
 import { letterFirst, uuidv7Hex } from '../../lib/ids.ts'
 import type { InstanceId, LeaseId, Ref, ScopeId } from '../../model/ids.ts'
+import type { MachineSpec } from '../../model/machine.ts'
+import { machineColumn } from '../../store/instances.ts'
 import { insertOpenAttempt } from '../../store/attempts.ts'
 import type { BackendRow } from '../../store/backends.ts'
 import type { Tx } from '../../store/store.ts'
@@ -9,6 +11,7 @@ export interface Place {
   backend: BackendRow
   scope: ScopeId
   location: string
+  machine: MachineSpec
   /** How long the provider's create may take. */
   deadlineMs: number
 }
@@ -29,7 +32,7 @@ const parentsOf = ({ leaseId, fleet }: PlaceholderFor): string =>
 
 export const insertPlaceholder = async (
   tx: Tx,
-  { backend, scope, location, deadlineMs }: Place,
+  { backend, scope, location, machine, deadlineMs }: Place,
   wanted: PlaceholderFor,
 ): Promise<{ id: InstanceId; name: string }> => {
   const id = `in_${uuidv7Hex(tx.now)}` as InstanceId
@@ -53,6 +56,7 @@ export const insertPlaceholder = async (
       terminated_at: null,
       gave_up_at: null,
       fleet: wanted.fleet,
+      machine: machineColumn(machine),
       served: wanted.leaseId === null ? 0 : 1,
       due_at: tx.now,
       lock_owner: null,

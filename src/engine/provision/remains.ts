@@ -1,27 +1,30 @@
 /** Finds what an attempt created besides its machine, which a lookup by ref does not return. The machine may have vanished before it was recorded. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
+import { uniqueMembers } from '../../model/removal/member-key.ts'
 import { backendPolicy } from '../../model/removal/missing-member.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
+import { companionsOf } from '../../store/attempts.ts'
 import { passWaits } from '../budget/waits.ts'
 import type { ProvisionWork } from './load.ts'
 
-/** Only the immutable attempt token counts. If the machine shows up in this read, the whole group is left to sweeps. */
+/** Only a recorded id or the immutable attempt token counts. If the machine shows up in this read, the whole group is left to sweeps. */
 export const remainsOf = async (
   provider: Provider,
   { instance, attempt, config }: ProvisionWork,
   signal: AbortSignal,
 ): Promise<ResourceIdentity[] | { unknown: string }> => {
   const inspect = provider.inspect?.bind(provider)
-  if (inspect === undefined || !attempt || backendPolicy(config) === 'stop') return []
-  const group = { ref: instance.ref, location: attempt.location, attemptToken: attempt.token, known: [] }
+  const known = attempt ? companionsOf(attempt) : []
+  if (inspect === undefined || !attempt || (backendPolicy(config) === 'stop' && known.length === 0)) return known
+  const group = { ref: instance.ref, location: attempt.location, attemptToken: attempt.token, known }
   try {
     const read = await withDeadline('reading the resource group', provider.callDeadlineSeconds * 1000, signal, (inner) =>
       inspect(group, config, { signal: inner }),
     )
     if (read.kind === 'incomplete') return { unknown: read.why }
     const remains = read.members.filter((one) => one.fixedAttemptToken === attempt.token).map((one) => one.resource)
-    return remains.some(({ kind }) => kind === provider.ownerKind) ? [] : remains
+    return remains.some(({ kind }) => kind === provider.ownerKind) ? [] : uniqueMembers([...remains, ...known])
   } catch (error) {
     passWaits(error)
     return { unknown: errorText(error) }

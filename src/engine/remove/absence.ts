@@ -5,7 +5,6 @@ import { wholeKey } from '../../model/removal/member-key.ts'
 import { absenceCause, removalPolicy, type MissingMemberPolicy } from '../../model/removal/missing-member.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { calledMembers } from '../../store/audit.ts'
-import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { leaseById } from '../../store/leases.ts'
 import type { Store, Tx } from '../../store/store.ts'
@@ -13,13 +12,15 @@ import { leaseFacts } from '../facts.ts'
 import type { Held } from '../pipeline.ts'
 import { backstopSeconds } from '../rearm.ts'
 import { event } from '../record.ts'
-import { expireLive, lockAll, targetsOf } from './apply.ts'
+import { targetsOf } from './apply.ts'
+import { applyWait } from './wait.ts'
 import type { Absent } from './judge.ts'
 import type { RemovalWork } from './load.ts'
 import { isRecordedMachine, orderOf, stoppedOf } from './row.ts'
 
-export const policyOf = ({ config, removal }: RemovalWork): MissingMemberPolicy =>
-  removalPolicy(config, removal.version, stoppedOf(removal))
+/** A partial create never was a complete group, so its missing members stop nothing. */
+export const policyOf = ({ config, removal, attempt }: RemovalWork): MissingMemberPolicy =>
+  removalPolicy(attempt.native_id === null && attempt.members !== null ? {} : config, removal.version, stoppedOf(removal))
 
 /** A retained box has its TTL extended, and a direct box has a guard instead. */
 const ttlFiredAt = async (store: Store, { removal }: RemovalWork, provider: Provider): Promise<number | null> => {
@@ -68,15 +69,8 @@ export const announceDiskWait = (tx: Tx, work: RemovalWork, disks: readonly Reso
     ),
   )
 
-/** Postpones the removal until the grace period of `disk` ends. This is not a failure, and an expired lease ends now. */
-export const applyDiskWait = async (tx: Tx, held: Held, work: RemovalWork, disk: ResourceIdentity, until: number): Promise<void> => {
-  const { mine, leases } = await lockAll(tx, [{ held, work }])
-  if (mine.size === 0) return
-  const error = `the machine vanished for an unknown cause, so ${disk.kind} ${disk.nativeId} is kept until ${new Date(until).toISOString()}. To keep it longer: ${holdCommand(work, disk)}`
-  await tx.db
-    .updateTable('removals')
-    .set({ ...unlocked(until), retry_at: until, error, held_by: null, failures: 0, failed_at: null })
-    .where('id', '=', work.removal.id)
-    .execute()
-  await appendEvents(tx, await expireLive(tx, [{ work, lease: leases.get(work.removal.lease_id ?? '') }]))
+/** Postpones the removal until the grace period of `disk` ends. */
+export const applyDiskWait = (tx: Tx, held: Held, work: RemovalWork, disk: ResourceIdentity, until: number): Promise<void> => {
+  const why = `the machine vanished for an unknown cause, so ${disk.kind} ${disk.nativeId} is kept until ${new Date(until).toISOString()}. To keep it longer: ${holdCommand(work, disk)}`
+  return applyWait(tx, held, work, until, why)
 }

@@ -167,7 +167,8 @@ export const recordOutcome = (tx: Tx, outcomes: readonly OutcomeOf[]): Promise<v
   appendAudit(
     tx,
     outcomes.map(({ work, intentId, answer }) => {
-      const { rate: _rate, ...said } = answer
+      // An operation handle may be a signed URL.
+      const { rate: _rate, operation: _operation, ...said } = { operation: null, ...answer }
       const body = Object.entries(said).map(([key, value]) => [key, typeof value === 'string' ? redact(value) : (value as unknown)])
       return recordOf(work, auditId(tx), 'outcome', intentId, Object.fromEntries(body) as Record<string, unknown>)
     }),
@@ -242,9 +243,10 @@ export const applyAccepted = async (tx: Tx, accepted: readonly Accepted[], { min
       ['error', 'text'],
       ['failed_at', 'bigint'],
       ['retry_at', 'bigint'],
+      ['operation', 'text'],
     ],
     // What failed before goes on counting: accepted is no end, and what is accepted again and again would never be late (leases R47, case E1).
-    kept.map(({ work: { removal } }) => [
+    kept.map(({ work: { removal }, answer }) => [
       removal.id,
       'verifying',
       tx.now,
@@ -252,6 +254,7 @@ export const applyAccepted = async (tx: Tx, accepted: readonly Accepted[], { min
       removal.failures > 0 ? removal.error : null,
       removal.failures > 0 ? removal.failed_at : null,
       null,
+      (answer.kind === 'accepted' ? answer.operation : null) ?? null,
     ]),
   )
   // One that was answered "gone" stays locked: the same worker reads it once more right away.

@@ -2,7 +2,7 @@
  * From reserved to bound: the complete group is read afresh, and its whole identity is committed before the first deletion (leases R76, R77). What is no
  * whole group of its provider's topology is not touched.
  */
-import { adoptedFrom } from '../../store/attempts.ts'
+import { adoptedFrom, companionsOf } from '../../store/attempts.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { labelsHash } from '../../model/removal/fresh-protection.ts'
 import type { Baseline } from '../../model/removal/group.ts'
@@ -10,7 +10,7 @@ import { memberNames, wholeKey } from '../../model/removal/member-key.ts'
 import { goneBefore } from '../../model/removal/gone-before.ts'
 import { isUntagged, maybeInternal, whyNotInternal } from '../../model/removal/internal-member.ts'
 import { isFound, preflight, removalKind, resourceKey } from '../../model/removal/index.ts'
-import { unknownCause } from '../../model/removal/missing-member.ts'
+import { cascadeCause, unknownCause } from '../../model/removal/missing-member.ts'
 import { isLapsed, missingText, type MissingMember } from '../../model/removal/stopped.ts'
 import { inOrder, oneMember, shapeOf, type Shape, type ShapeMember } from '../../model/removal/topology.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
@@ -27,11 +27,13 @@ import { applyBound, type Binding } from './members.ts'
 import { needsPerson } from './stop.ts'
 import type { RemovalTools } from './tools.ts'
 import { applyUnseen, tooYoungUntil } from './young.ts'
-import { acknowledgedOf, identitiesOf, isRecordedMachine, plannedOf, progressOf } from './row.ts'
+import { acknowledgedOf, identitiesOf, isRecordedCascade, isRecordedMachine, plannedOf, progressOf } from './row.ts'
 
 /** Has what is taken back more than one member, as far as is known before anything is read? */
 export const isGroup = (work: RemovalWork, provider: Provider): boolean =>
-  plannedOf(work.removal).length > 1 || (provider.inspect !== undefined && (provider.topology?.(work.config).order.length ?? 1) > 1)
+  plannedOf(work.removal).length > 1 ||
+  work.attempt.members !== null ||
+  (provider.inspect !== undefined && (provider.topology?.(work.config).order.length ?? 1) > 1)
 
 interface Member extends ShapeMember {
   found: FoundResource
@@ -114,11 +116,15 @@ const lookAt = async (tools: RemovalTools, held: Held, work: RemovalWork, provid
       error: `${lost.resource.kind} ${lost.resource.nativeId} exists but is missing from its group`,
       contradiction: null,
     }
-  const own = new Set(known.map((one) => wholeKey(one.identity)))
+  const own = new Set([...known.map((one) => one.identity), ...companionsOf(work.attempt)].map(wholeKey))
   const topology = provider.topology?.(work.config)
-  // Tagged ones first: what carries no tags is ours only by an owner that is.
+  // Owners first, because other members may be proved only through a verified owner.
   const owners: FoundResource[] = []
-  for (const { found } of members.toSorted((a, b) => Number(isInternal(a)) - Number(isInternal(b)))) {
+  const rank = (one: Member): number => (isInternal(one) ? 2 : Number(one.kind !== provider.ownerKind))
+  for (const { found } of members.toSorted((a, b) => rank(a) - rank(b))) {
+    // A tagged member without a token of its own belongs to the verified owner that takes it along.
+    if (found.fixedAttemptToken === null && owners.some((owner) => owner.takesAlong?.includes(found.resource.nativeId)))
+      own.add(wholeKey(found.resource))
     const internal = maybeInternal(topology, found)
     const why = internal ? whyNotInternal(found, owners, work.attempt.token) : await notOurs(tools, work, own, found)
     if (!internal && found.resource.kind === provider.ownerKind) owners.push(found)
@@ -181,9 +187,11 @@ interface Absence extends Proved {
 /** The known members that are gone, each with its cause in the proof. */
 const absencesIn = async (tools: RemovalTools, work: RemovalWork, provider: Provider, reads: Reads): Promise<Absence[]> => {
   const absences: Absence[] = []
+  const machineIsGone = [...reads.values()].some((one) => one.judged.kind === 'absent' && isRecordedMachine(work.attempt, one.identity))
   for (const { identity, judged } of reads.values()) {
     if (judged.kind !== 'absent') continue
-    const cause = await causeOf(tools.context.store, work, provider, identity, judged)
+    const cascaded = machineIsGone && isRecordedCascade(work.attempt, identity)
+    const cause = cascaded ? cascadeCause : await causeOf(tools.context.store, work, provider, identity, judged)
     absences.push({ work, identity, proof: withCause(judged.proof, cause), cause })
   }
   return absences

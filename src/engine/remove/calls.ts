@@ -3,7 +3,7 @@ import { adoptedFrom } from '../../store/attempts.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import type { InspectOutcome, Precondition, Provider, ReadOutcome, RemoveOutcome, ResourceIdentity } from '../../providers/contract.ts'
-import { passWaits } from '../budget/waits.ts'
+import { passWaits, undefinedUnlessWaiting } from '../budget/waits.ts'
 import type { Keyring } from '../keyring.ts'
 import type { Held } from '../pipeline.ts'
 import type { RemovalWork } from './load.ts'
@@ -71,4 +71,22 @@ export const inspectGroup = async (
     passWaits(error)
     return { kind: 'incomplete', why: errorText(error) }
   }
+}
+
+/** Why the delete that the provider accepted has failed; null if it has not, or that is unknown. */
+export const operationFailure = async (
+  held: Held,
+  { removal, config }: RemovalWork,
+  provider: Provider,
+  identity: ResourceIdentity,
+): Promise<string | null> => {
+  const { operation } = removal
+  if (operation === null) return null
+  const outcome = await withDeadline(
+    `polling the deletion of ${identity.nativeId}`,
+    provider.callDeadlineSeconds * 1000,
+    held.signal,
+    async (signal) => provider.poll?.(identity, operation, config, { signal }),
+  ).catch(undefinedUnlessWaiting)
+  return outcome?.kind === 'failed' ? outcome.why : null
 }

@@ -5,15 +5,15 @@
 import { coalesce } from '../../lib/coalesce.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import type { OperationClass } from '../../model/budget.ts'
 import { heldBy, isFound, isOverRemoval, resourceKey } from '../../model/removal/index.ts'
 import { judgeLookUp } from '../../model/provision.ts'
 import { isItself } from '../../model/removal/member-key.ts'
 import { whyUnreadable } from '../../model/removal/record.ts'
 import { keyMismatch, type RemovalKey } from '../../model/removal/key.ts'
 import type { Seen } from '../../model/removal/stopped.ts'
-import { identityColumns, identityOf, updateAttempt } from '../../store/attempts.ts'
+import { companionsOf, identityColumns, identityOf, updateAttempt } from '../../store/attempts.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
+import { admit } from '../budget/admit.ts'
 import { passWaits } from '../budget/waits.ts'
 import type { EngineContext } from '../context.ts'
 import { batch, type Held, type PipelineSpec } from '../pipeline.ts'
@@ -60,15 +60,21 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     const recorded = identityOf(work.attempt) ?? (work.removal.cause === 'leftover' ? plannedOf(work.removal)[0] : undefined)
     if (recorded) return recorded
     const unseen = await tooYoungUntil(store, work, provider)
+    const { location, token } = work.attempt
     try {
       const found = await withDeadline('looking up the create attempt', provider.callDeadlineSeconds * 1000, signal, (inner) =>
-        provider.find(work.removal.ref, work.config, { signal: inner }),
+        provider.find(work.removal.ref, work.config, { signal: inner }, { location, attemptToken: token, known: [] }),
       )
       if (found.kind === 'incomplete') return { error: found.why, final: false }
       // Not found in another account is not found nowhere.
       const elsewhere = await tools.reach(work, provider, signal, 'now')
       if (elsewhere !== null) return { error: elsewhere.why, final: false }
-      const verdict = judgeLookUp(found.found, work.attempt.token, work.removal.ref, installation)
+      const verdict = judgeLookUp(
+        found.found.filter((one) => one.resource.kind === provider.ownerKind),
+        token,
+        work.removal.ref,
+        installation,
+      )
       if (verdict.kind === 'none' && unseen !== null) return { unseen }
       if (verdict.kind !== 'one')
         return { error: verdict.kind === 'none' ? 'no resource id was recorded, and a lookup found nothing' : verdict.why, final: true }
@@ -79,9 +85,6 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
       return { error: errorText(error), final: false }
     }
   }
-
-  const admit = ({ removal }: RemovalWork, operation: OperationClass): Promise<void> =>
-    context.budgets.admit({ provider: removal.provider, scope: removal.scope }, operation)
 
   const putOff = async (held: Held, work: RemovalWork, why: string): Promise<void> => {
     log.debug({ removal: work.removal.id, why }, 'the account of a removal is unreachable')
@@ -116,7 +119,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     const unreached = await reach(held, work, provider)
     if (unreached !== null && unreached.reached !== null) return leaveUnreached(held, work, unreached.reached, unreached.why)
     if (unreached !== null) return later()
-    await admit(work, 'read')
+    await admit(context, provider, removal, 'read')
     const reads = await readAll(tools, work, provider, members, held.signal)
     const one = allAbsent(held, work, reads)
     // Where nothing is bound, its recorded machine is not all there may be.
@@ -195,7 +198,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
       members: [...identitiesOf(work.removal), ...plannedOf(work.removal)],
     })
     if (mismatch !== null) return store.write((tx) => needsPerson(tx, held, work, `nothing was deleted: ${mismatch}`))
-    await admit(work, work.removal.state === 'verifying' ? 'read' : 'delete')
+    await admit(context, provider, work.removal, work.removal.state === 'verifying' ? 'read' : 'delete')
     const members = identitiesOf(work.removal)
     // All of it is gone by its progress: what else its attempt recorded is no member, and is not taken for one.
     if (members.length > 1 || (members.length === 1 && currentMember(work.removal) === undefined))
@@ -208,7 +211,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     }
     if (members.length === 1 || !isGroup(work, provider)) return stepOne(held, work, provider, identity)
     const planned = plannedOf(work.removal)
-    const bound = await bindGroup(tools, held, work, provider, planned.length > 0 ? planned : [identity])
+    const bound = await bindGroup(tools, held, work, provider, planned.length > 0 ? planned : [identity, ...companionsOf(work.attempt)])
     if (bound === undefined) return
     const [only, ...others] = identitiesOf(bound.removal)
     if (only && others.length === 0) return stepOne(held, bound, provider, only)

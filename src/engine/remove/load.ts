@@ -2,7 +2,7 @@
 import type { RemovalTarget } from '../../model/removal/index.ts'
 import { resourceKey } from '../../model/removal/index.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
-import type { AttemptRow } from '../../store/attempts.ts'
+import { companionsOf, type AttemptRow } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { identitiesOf, plannedOf } from './row.ts'
 import { instancesByIds } from '../../store/instances.ts'
@@ -21,7 +21,7 @@ export interface RemovalWork extends Obstacles {
 
 /** A hold on any resource that goes stops all of it: its attempt's, and each that is bound. */
 export const namesOf = (removal: RemovalRow, attempt: AttemptRow): string[] => {
-  const bound: ResourceIdentity[] = [...identitiesOf(removal), ...plannedOf(removal)]
+  const bound: ResourceIdentity[] = [...identitiesOf(removal), ...plannedOf(removal), ...companionsOf(attempt)]
   return [
     resourceKey(removal.provider, attempt.location, attempt.native_id ?? `${attempt.ref}-${attempt.number}`),
     ...bound.map((member) => resourceKey(removal.provider, member.location, member.nativeId)),

@@ -9,7 +9,7 @@ import { isMissing, missingKeys } from '../../model/removal/stopped.ts'
 import { isItself, memberNames, type Itself } from '../../model/removal/member-key.ts'
 import { membersIn, objectIn, progressIn } from '../../model/removal/record.ts'
 import type { FoundResource, ResourceIdentity } from '../../providers/contract.ts'
-import { identityOf, type AttemptRow } from '../../store/attempts.ts'
+import { identityOf, recordedMembers, type AttemptRow } from '../../store/attempts.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 
 // What can't be read shows as nothing, so that a list still shows the row; who acts on one asks `whyUnreadable` first.
@@ -135,3 +135,7 @@ export const fingerprintOf = (removal: RemovalRow): string =>
       missing: missingKeys(stoppedOf(removal)),
     }),
   )
+
+/** Whether the provider was known at creation to delete this member with the machine. */
+export const isRecordedCascade = (attempt: AttemptRow, identity: ResourceIdentity): boolean =>
+  recordedMembers(attempt).some(({ resource, cascade }) => cascade && isItself(resource, identity))

@@ -9,7 +9,7 @@ import { batch, stillStands, type Held } from '../pipeline.ts'
 import { createReach, type Reach, type Unreached } from '../reach.ts'
 import { applyAnswers, proofBy, type Answered, type Proof } from './answers.ts'
 import { applyFailed, applyHeld, applyPoll, recordOutcome, writeIntents, type Failed, type IntentOf } from './apply.ts'
-import { callRemove, readMember } from './calls.ts'
+import { callRemove, operationFailure, readMember } from './calls.ts'
 import { applyDropped, applyGiveUp, applyThrottled, budgetIsOver, notProvedYet } from './giveup.ts'
 import { applyGone, type Gone } from './gone.ts'
 import { failureOf, judge, type Judged } from './judge.ts'
@@ -17,6 +17,7 @@ import type { RemovalWork } from './load.ts'
 import { applyQuickTry } from './members.ts'
 import { seeLeft } from './left.ts'
 import { progressOf } from './row.ts'
+import { applyWait } from './wait.ts'
 
 /** An accepted removal whose resource still stands after so long has failed. */
 const acceptedButThereMs = 300_000
@@ -123,6 +124,9 @@ export const createTools = (context: EngineContext): RemovalTools => {
       return undefined
     }
     if (removal.state === 'verifying' && removal.accepted_at !== null) {
+      const why = await operationFailure(held, work, provider, identity)
+      if (why !== null)
+        return giveBack(failed({ held, work, error: `the provider accepted the removal, but it failed: ${why}`, contradiction: null }))
       const now = await store.now()
       if (budgetIsOver(work, now)) return giveBack(giveUp(held, work, notProvedYet))
       log.debug({ removal: held.id, state: judged.existence }, 'deletion accepted, not verified yet')
@@ -153,6 +157,11 @@ export const createTools = (context: EngineContext): RemovalTools => {
     const failure = failureOf(answer)
     if (failure !== null) {
       await store.write((tx) => recordOutcome(tx, [{ work, intentId, answer }]))
+      if (answer.kind === 'notBefore') {
+        const until = (await store.now()) + Math.max(1, answer.afterSeconds) * 1000
+        const why = redact(`${identity.kind} ${identity.nativeId} cannot be deleted before ${new Date(until).toISOString()}: ${answer.why}`)
+        return giveBack(store.write((tx) => applyWait(tx, held, work, until, why)))
+      }
       // Read afresh at once: only what the next read shows says whether it still goes (leases R91).
       if (answer.kind === 'changed' && work.removal.tries < quickTries) {
         await store.write((tx) => applyQuickTry(tx, held, work, redact(failure), 0))

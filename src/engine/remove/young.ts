@@ -3,6 +3,7 @@
  * have ended, or to be ending, is gone by that however young it is.
  */
 import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
+import type { BoundMember } from '../../model/removal/group.ts'
 import { wholeKey } from '../../model/removal/member-key.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { answeredMembers } from '../../store/audit.ts'
@@ -12,7 +13,7 @@ import type { Held } from '../pipeline.ts'
 import { readMember } from './calls.ts'
 import { judge, type Judged } from './judge.ts'
 import type { RemovalWork } from './load.ts'
-import { isRecordedMachine, machineVanished, orderOf } from './row.ts'
+import { boundMembers, isRecordedCascade, isRecordedMachine, machineVanished, orderOf } from './row.ts'
 import type { RemovalTools } from './tools.ts'
 import { youngUntil } from '../young.ts'
 
@@ -33,6 +34,13 @@ export const tooYoungUntil = (
   return youngUntil(store, Math.max(countsFrom, confirmedFrom), removal.opened_at)
 }
 
+/** The native ids of the members that the answered calls delete by cascade, directly or through another member. */
+const takenAlong = (members: readonly BoundMember[], answered: ReadonlySet<string>): Set<string> => {
+  const ids = new Set(members.filter((one) => answered.has(wholeKey(one))).flatMap((one) => one.takesAlong ?? []))
+  for (const id of ids) for (const next of members.find((one) => one.nativeId === id)?.takesAlong ?? []) ids.add(next)
+  return ids
+}
+
 /** Reads a member afresh. A not-found counts as absence only in the verified account, and once the resource is old enough to be visible. */
 export const readJudged = async (
   tools: Pick<RemovalTools, 'context' | 'reach' | 'installation'>,
@@ -47,10 +55,13 @@ export const readJudged = async (
   if (judged.kind !== 'absent') return judged
   const elsewhere = await tools.reach(work, provider, signal, 'now')
   if (elsewhere !== null) return { kind: 'failed', error: elsewhere.why, contradiction: false }
-  const isConfirmed = judged.terminated !== undefined || (isRecordedMachine(work.attempt, identity) && machineVanished(work.removal))
+  const endsWithMachine = isRecordedMachine(work.attempt, identity) || isRecordedCascade(work.attempt, identity)
+  const isConfirmed = judged.terminated !== undefined || (endsWithMachine && machineVanished(work.removal))
   if (until === null || isConfirmed) return judged
   const answered = await store.read((session) => answeredMembers(session, work.removal.id))
-  return answered.has(wholeKey(identity)) ? judged : { kind: 'unseen', until }
+  return answered.has(wholeKey(identity)) || takenAlong(boundMembers(work.removal), answered).has(identity.nativeId)
+    ? judged
+    : { kind: 'unseen', until }
 }
 
 export const applyUnseen = async (tx: Tx, held: Held, { removal }: RemovalWork, until: number): Promise<void> => {

@@ -29,3 +29,7 @@ export const memberNames = (members: readonly Itself[]): ((member: Itself) => st
     return isOnly ? member.immutableId : wholeKey(member)
   }
 }
+
+export const uniqueMembers = <M extends Parameters<typeof wholeKey>[0]>(members: readonly M[]): M[] => [
+  ...new Map(members.map((one) => [wholeKey(one), one])).values(),
+]

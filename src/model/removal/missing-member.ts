@@ -22,6 +22,7 @@ export interface AbsenceFacts {
 }
 
 export const unknownCause = 'cause unknown'
+export const cascadeCause = 'it was set to be deleted with its machine'
 
 /** Describes the cause for the receipt. It never claims that Leasehold deleted the resource. */
 export const absenceCause = ({ providerReason, unanswered, ttlFiredAt }: AbsenceFacts): string => {

@@ -41,6 +41,8 @@ export interface AttemptEvidence {
   immutableId: string | null
   /** The key of its keyed tag; null: none was written. */
   macKey: string | null
+  /** The companions whose ids were recorded at creation. */
+  companions?: readonly SeenResource['resource'][]
 }
 
 export interface LeaseEvidence {

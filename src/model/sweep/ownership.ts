@@ -5,6 +5,7 @@
  *    came back under the same token with another id was not made by that attempt, or
  *  - for an internal resource attached to an owner resource that is itself proved: a creation inside that attempt's time.
  */
+import { isItself } from '../removal/member-key.ts'
 import { isResourceOf, type AttemptEvidence, type RefEvidence, type SweepPolicy } from './evidence.ts'
 import type { SeenResource } from './seen.ts'
 import type { Group } from './group.ts'
@@ -51,7 +52,9 @@ const boundBefore = (member: SeenResource, evidence: RefEvidence): AttemptEviden
 export const proveMember = (member: SeenResource, evidence: RefEvidence, policy: SweepPolicy): Ownership => {
   const forged = macProblem(member, policy)
   if (forged !== null) return unproved(member, forged)
-  const recorded = evidence.attempts.find((attempt) => isResourceOf(attempt, member))
+  const recorded = evidence.attempts.find(
+    (attempt) => isResourceOf(attempt, member) || attempt.companions?.some((one) => isItself(one, member.resource)),
+  )
   if (recorded) return agreed(member, recorded, 'recorded-id', policy.installation)
   const bound = boundBefore(member, evidence)
   if (bound) return agreed(member, bound, 'bound-by-removal', policy.installation)

@@ -1,4 +1,6 @@
 /** What the API says of fleets. */
+import type { MachineSpec } from '../machine.ts'
+
 export interface FleetView {
   name: string
   project: string
@@ -18,6 +20,7 @@ export interface FleetView {
   setAsideWhy: string | null
   ttlSeconds: number
   labels: Record<string, string>
+  machine: MachineSpec
   createdBy: string
   createdAt: string
   changedAt: string

@@ -2,6 +2,7 @@
  * What the HTTP API answers and `--json` prints. Times are ISO 8601 UTC with milliseconds; absent, null and empty differ:
  * a field that does not apply yet is null, never left out, unless marked optional.
  */
+import type { MachineSpec } from '../machine.ts'
 import type { RemovalState } from '../removal/state.ts'
 
 export type * from './fleets.ts'
@@ -74,6 +75,8 @@ export interface LeaseView {
   accessWarning: string | null
   /** The fleet that it was asked of. */
   fleet: string | null
+  /** Present if the lease or its fleet chose a machine. */
+  machine?: MachineSpec
   cleanup: CleanupView
   /** Its making, or its removal, waits for the account's rate budget until then; there only while it does. */
   waitsUntil?: string

@@ -36,6 +36,7 @@ export const foundOf = (resource: Resource, scope: ScopeId): FoundResource => ({
   fixedAttemptToken: resource.clientToken,
   providerState: resource.state,
   existence: states[resource.state],
+  ...(resource.state === 'pending' ? { readiness: 'starting' as const } : {}),
   labels: resource.tags,
   version: String(resource.version),
   ...(resource.tags !== null && isDirect(resource.tags) ? { guard: noGuard } : {}),

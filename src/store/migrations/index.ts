@@ -25,6 +25,7 @@ import { owned } from './0020-owned.ts'
 import { settings } from './0021-settings.ts'
 import { age } from './0022-age.ts'
 import { review } from './0023-review.ts'
+import { clouds } from './0024-clouds.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -51,4 +52,5 @@ export const migrations: readonly Migration[] = [
   settings,
   age,
   review,
+  clouds,
 ]

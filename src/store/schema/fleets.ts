@@ -1,4 +1,5 @@
 /** The tables of fleets, and of what was let go of; see `index.ts`. */
+import type { Generated } from 'kysely'
 import type { InstanceId, LeaseId, Ref } from '../../model/ids.ts'
 import type { LeaseState } from '../../model/wire/index.ts'
 import type { Due } from './due.ts'
@@ -26,6 +27,8 @@ export interface FleetsTable extends Due {
   held_why: string | null
   /** It drains: what nobody holds is taken back, and nothing more is made. */
   deleted_at: number | null
+  /** JSON: a `MachineSpec`; null: the backend's default. */
+  machine: Generated<string | null>
 }
 /** An instance that ended, was proved gone, and was let go of after a time, with the lease that it was for. Kept for ever. */
 export interface CompactedTable {

@@ -133,6 +133,8 @@ export interface InstancesTable extends Due {
   served: Generated<number>
   /** When an exact read first failed to find the machine of its active lease; null once it is seen again. */
   not_found_since: Generated<number | null>
+  /** JSON: a `MachineSpec`; null: the backend's default. */
+  machine: Generated<string | null>
 }
 export interface LeasesTable extends Due {
   id: LeaseId
@@ -173,6 +175,8 @@ export interface LeasesTable extends Due {
   fleet: Generated<string | null>
   /** Its box went back to its fleet, wiped and proved so. */
   returned_at: Generated<number | null>
+  /** The holder's SSH public key. */
+  ssh_key: Generated<string | null>
 }
 /** What a `createAttemptID` stands for; `canceled` is the tombstone that wins over a late arrival (leases R10). */
 export interface CreateRequestsTable {
@@ -223,8 +227,22 @@ export interface AttemptsTable {
   /** Looks that found nothing, in a row, and the first of them. */
   absent_since: number | null
   absent_count: Generated<number>
+  /** JSON: the `choice` of its placement; null before the first call. */
+  choice: Generated<string | null>
+  /** The code of a rejection after which another placement may succeed. */
+  rejection: Generated<string | null>
+  /** Create calls after the first. */
+  repeats: Generated<number>
+  /** JSON: the companions recorded at creation. */
+  members: Generated<string | null>
+  /** The provider's handle for a create that is still running. */
+  operation: Generated<string | null>
+  /** JSON: the SSH access, stored when the box is ready. */
+  access: Generated<string | null>
 }
 export interface RemovalsTable extends Due {
+  /** The provider's handle for the delete that it accepted last. */
+  operation: Generated<string | null>
   id: RemovalId
   version: number
   /** The attempt whose resource is taken back; it holds the recorded identity. */

@@ -18,7 +18,6 @@ import type { Chance } from './random.ts'
 import { makeStrangers, survivorDeeds, type Deed } from './strangers.ts'
 import { found, listed, makeThings, memberKind, ownerKind, worldScope, type Disks, type Thing } from './things.ts'
 
-/** Named as one that shares this machine's clock, so that the margin of sweeps is 5 s. */
 export const providerName = 'process'
 const createDeadlineMs = 60_000
 const pageSize = 2
@@ -31,8 +30,10 @@ export interface Nature {
   disks: Disks
   /** How much later than its call a create may surface; beyond the deadline, or beyond the visibility when its caller is dead, is against the contract. */
   lateMs: number
-  /** Others often change a disk right after its machine is deleted. */
+  /** Others change a disk right after its machine is deleted. */
   rescues?: boolean
+  /** The engine may repeat an ambiguous create. */
+  repeatable?: boolean
 }
 
 export interface LyingCloud {
@@ -232,6 +233,9 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
     visibilitySeconds: nature.visibilitySeconds,
     createDeadlineSeconds: createDeadlineMs / 1000,
     callDeadlineSeconds: 30,
+    marginSeconds: 5,
+    backstop: 'none',
+    ...(nature.repeatable === true ? { createIsRepeatable: true } : {}),
     locations: ['here'],
     kinds: [ownerKind, memberKind],
     scope: async () => {
@@ -244,7 +248,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
     read: (resource) => read(resource),
     remove: (resource) => {
       const answer = remove(resource)
-      const rescues = nature.rescues === true && !calmed && resource.kind === ownerKind && chance.chance(60)
+      const rescues = nature.rescues === true && !calmed && resource.kind === ownerKind
       if (rescues && meddle(chance.of(survivorDeeds))) rescued++
       return answer
     },

@@ -187,7 +187,8 @@ export const judgeEnd = async (world: World): Promise<void> => {
   timesOf(world)
   endsTold(world)
   await sealed(world)
-  await receiptsWhole(world)
+  // A receipt cannot be read without its ledger row.
+  if (!world.watch.violations.some(({ invariant }) => invariant === 'I2')) await receiptsWhole(world)
 }
 
 export interface World {

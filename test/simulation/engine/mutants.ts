@@ -79,7 +79,7 @@ export interface Named {
 
 export const mutants: readonly Named[] = [
   { breaks: 'I1', who: 'reserves a ref without its ledger entry', seed: 1, mutant: leavesOut(/^insert into "ledger"/) },
-  { breaks: 'I1', who: 'calls before it has said so', seed: 1, mutant: leavesOut(/^update "attempts" set "called_at"/) },
+  { breaks: 'I1', who: 'calls before it has said so', seed: 1, mutant: leavesOut(/^update "attempts" set "called_by"/) },
   {
     breaks: 'I2',
     who: 'tidies the ledger of what is closed',
@@ -94,7 +94,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I3',
     who: 'does not compare the fence',
-    seed: 26,
+    seed: 285,
     mutant: { store: between(withoutFence) },
   },
   {
@@ -181,12 +181,12 @@ export const mutants: readonly Named[] = [
   },
   { breaks: 'I8', who: 'begins by an approval what has changed since', seed: 68, mutant: { store: between(asItIsNow) } },
   { breaks: 'I6', who: 'deletes a survivor that is attached elsewhere', seed: 271, mutant: { provider: trustsFirstRead('attachedTo') } },
-  { breaks: 'I6', who: 'deletes a survivor that was retagged', seed: 24, mutant: { provider: trustsFirstRead('tags') } },
-  { breaks: 'I6', who: 'deletes a survivor that was replaced', seed: 24, mutant: { provider: trustsFirstRead('identity') } },
+  { breaks: 'I6', who: 'deletes a survivor that was retagged', seed: 99, mutant: { provider: trustsFirstRead('tags') } },
+  { breaks: 'I6', who: 'deletes a survivor that was replaced', seed: 9, mutant: { provider: trustsFirstRead('identity') } },
   {
     breaks: 'liveness',
     who: 'stops at a missing member',
-    seed: 8,
+    seed: 6,
     mutant: rowsAs(/from "backends"/, (row) => ('config' in row ? { ...row, config: '{"onMissingMember":"stop"}' } : row)),
   },
 ]

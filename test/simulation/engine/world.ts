@@ -65,7 +65,12 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
   // A routine world has faults only, and must clean up without an operator.
   const routine = kind.chance(35)
   const grouped = kind.chance(routine ? 70 : 30)
-  const nature: Nature = { ...natureOf(chance), ...(grouped ? { disks: 'group' } : {}), rescues: grouped && !routine }
+  const nature: Nature = {
+    ...natureOf(chance),
+    ...(grouped ? { disks: 'group' } : {}),
+    rescues: grouped && !routine,
+    repeatable: kind.chance(30),
+  }
   const findsOrphans = routine ? mode === 'delete' : mode !== 'off'
   const cloud = lyingCloud(chanceOf(seed ^ 0xc10d), findsOrphans ? nature : unsweptNature(nature), now)
   const watch = openWatch(database, cloud, now)

@@ -41,7 +41,11 @@ eachStore('a removal that fresh identity overtakes', (open) => {
             nativeId: other.id,
             immutableId: other.id,
           }
-          await applyCreated(tx, { id: lease.instanceID, fence: 0, owner: 'dead' } as never, work, { ...identity, facts: {} }, true)
+          await applyCreated(tx, { id: lease.instanceID, fence: 0, owner: 'dead' } as never, work, {
+            kind: 'created',
+            resource: { ...identity, facts: {} },
+            ready: true,
+          })
         })
       }
       stalled.open()

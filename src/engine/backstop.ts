@@ -1,0 +1,96 @@
+/** Postpones the backstops that would destroy held or retained machines, before the request that protects them returns. */
+import { counted } from '../lib/counted.ts'
+import { hardEnd, retainSeconds } from '../model/clocks.ts'
+import { holdAmong } from '../model/removal/holds-index.ts'
+import { resourceKey } from '../model/removal/index.ts'
+import type { HoldView, LeaseView } from '../model/wire/index.ts'
+import type { Config, Provider } from '../providers/contract.ts'
+import { attemptsOf, companionsOf, identityOf, type AttemptRow } from '../store/attempts.ts'
+import { findBackend } from '../store/backends.ts'
+import { leasesByIds, type LeaseRow } from '../store/leases.ts'
+import { providerOf, type EngineContext } from './context.ts'
+import { leaseFacts } from './facts.ts'
+import { backstopSeconds, rearm } from './rearm.ts'
+import { iso } from './views.ts'
+
+const atOnce = 16
+const patienceMs = 20_000
+
+interface Machine {
+  lease: LeaseRow
+  attempt: AttemptRow
+}
+
+const machinesOf = async ({ store }: EngineContext, leases: readonly LeaseRow[]): Promise<Machine[]> => {
+  const byInstance = new Map(leases.map((lease) => [lease.instance_id, lease]))
+  const newest = new Map((await store.read((session) => attemptsOf(session, [...byInstance.keys()]))).map((row) => [row.instance_id, row]))
+  return [...newest.values()].flatMap((attempt) => {
+    const lease = byInstance.get(attempt.instance_id)
+    return lease && attempt.outcome === 'bound' ? [{ lease, attempt }] : []
+  })
+}
+
+const postpone = async (context: EngineContext, provider: Provider, { lease, attempt }: Machine, signal: AbortSignal): Promise<boolean> => {
+  const backend = await context.store.read((session) => findBackend(session, lease.project, lease.backend))
+  const identity = identityOf(attempt)
+  if (!backend || !identity) return false
+  const box = { provider, identity, config: JSON.parse(backend.config) as Config, instanceId: lease.instance_id, madeAt: attempt.opened_at }
+  const held = { id: lease.id, fence: lease.lock_fence, signal }
+  // The margin keeps this later than the backstop of a lease with the longest TTL.
+  return (await rearm(context, { ...box, held, table: 'leases' }, retainSeconds + backstopSeconds(provider))) === 'moved'
+}
+
+/** @returns a warning that says when the machines whose backstop did not move will be destroyed; null if all moved */
+const postponeAll = async (context: EngineContext, machines: readonly Machine[]): Promise<string | null> => {
+  const signal = AbortSignal.timeout(patienceMs)
+  const unmoved: { name: string; at: number; retried: boolean }[] = []
+  const queue = machines.values()
+  const work = async (): Promise<void> => {
+    for (const machine of queue) {
+      const provider = providerOf(context, machine.lease.provider)
+      if (await postpone(context, provider, machine, signal)) continue
+      const at = hardEnd(leaseFacts(machine.lease)) + backstopSeconds(provider) * 1000
+      unmoved.push({ name: machine.attempt.native_id ?? machine.lease.id, at, retried: provider.rearm !== undefined })
+    }
+  }
+  await Promise.all(Array.from({ length: atOnce }, work))
+  const [first, ...others] = unmoved.toSorted((a, b) => a.at - b.at)
+  if (first === undefined) return null
+  const which = others.length === 0 ? first.name : `${first.name} and ${counted(others.length, 'other machine', 'other machines')}`
+  const unless = first.retried ? ', unless a retry by the coordinator succeeds first' : ''
+  return `the backstop of ${which} could not be postponed: ${first.name} and its disk will be destroyed at ${iso(first.at)}${unless}. Copy any data that you need before then`
+}
+
+const destroying = ({ providers }: EngineContext): string[] =>
+  [...providers.values()].filter(({ backstop }) => backstop === 'destroys').map(({ name }) => name)
+
+/** Covers the machines of live leases. The pipelines keep postponing all other held machines. */
+export const postponeForHold = async (context: EngineContext, hold: HoldView): Promise<string | null> => {
+  const providers = destroying(context)
+  if (providers.length === 0) return null
+  const leases = await context.store.read(({ db }) =>
+    db
+      .selectFrom('leases')
+      .selectAll()
+      .where('state', 'in', ['provisioning', 'active'])
+      .where('provider', 'in', providers)
+      .$if(hold.targetType === 'lease', (query) => query.where('id', '=', hold.targetID as LeaseRow['id']))
+      .execute(),
+  )
+  const holds = [{ id: hold.id, targetType: hold.targetType, targetId: hold.targetID }]
+  const isCovered = ({ lease, attempt }: Machine): boolean => {
+    const members = [identityOf(attempt) ?? [], companionsOf(attempt)].flat()
+    const resourceKeys = members.map(({ location, nativeId }) => resourceKey(lease.provider, location, nativeId))
+    const target = { resourceKeys, instanceId: lease.instance_id, leaseId: lease.id, project: lease.project, scope: attempt.scope }
+    return holdAmong(holds, target) !== undefined
+  }
+  return postponeAll(context, (await machinesOf(context, leases)).filter(isCovered))
+}
+
+export const postponeForRetention = async (
+  context: EngineContext,
+  { id, provider, releaseDeletesServer }: LeaseView,
+): Promise<string | null> => {
+  if (releaseDeletesServer !== false || !destroying(context).includes(provider)) return null
+  return postponeAll(context, await machinesOf(context, await context.store.read((session) => leasesByIds(session, [id]))))
+}

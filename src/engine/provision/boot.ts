@@ -1,0 +1,79 @@
+/** Polls a created box until it is ready, and replaces one that fails to boot. */
+import { withDeadline } from '../../lib/deadline.ts'
+import { redact } from '../../lib/redact.ts'
+import { defaultBootDeadlineSeconds, judgeBoot, type BootRead } from '../../model/boot.ts'
+import type { CallContext, FoundResource, Provider, ReadOutcome, ResourceIdentity } from '../../providers/contract.ts'
+import { identityOf, recordMembers, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
+import { appendEvents } from '../../store/events.ts'
+import { undefinedUnlessWaiting } from '../budget/waits.ts'
+import type { EngineContext } from '../context.ts'
+import type { Held } from '../pipeline.ts'
+import { sshAccess } from '../ssh.ts'
+import { bind } from './bound.ts'
+import { attemptEvent, replaceBox } from './end.ts'
+import { reload, type ProvisionWork } from './load.ts'
+
+export const bootRead = (provider: Provider, found: FoundResource): BootRead => {
+  if (found.existence !== 'exists') return { kind: 'failed', why: `its state is ${found.providerState}` }
+  if (found.readiness === 'failed') return { kind: 'failed', why: found.readinessReason ?? `its state is ${found.providerState}` }
+  return { kind: found.readiness === 'starting' || (provider.ssh && found.address === undefined) ? 'starting' : 'ready' }
+}
+
+const readAs = (provider: Provider, read: ReadOutcome | undefined): BootRead => {
+  if (read?.kind === 'present') return bootRead(provider, read.found)
+  if (read?.kind === 'replaced') return { kind: 'failed', why: read.why }
+  if (read?.kind !== 'absent') return { kind: 'unknown' }
+  return read.terminated ? { kind: 'failed', why: read.terminated.reason ?? 'it was terminated' } : { kind: 'not-found' }
+}
+
+type Ask = <T>(call: (context: CallContext) => Promise<T> | undefined) => Promise<T | undefined>
+
+/** The members that the service deletes with the box. Their ids prove ownership later, and explain their absence. */
+const cascadesOf = async (
+  ask: Ask,
+  provider: Provider,
+  { config }: ProvisionWork,
+  { ref, location, token }: AttemptRow,
+  { takesAlong = [], resource }: FoundResource,
+): Promise<ResourceIdentity[]> => {
+  if (takesAlong.length === 0) return []
+  const group = await ask((call) => provider.inspect?.({ ref, location, attemptToken: token, known: [resource] }, config, call))
+  const members = group?.kind === 'complete' ? group.members : []
+  return members.filter((one) => takesAlong.includes(one.resource.nativeId) && one.tags.attempt === token).map((one) => one.resource)
+}
+
+export const pollBoot = async (context: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
+  const { attempt, config } = work
+  const identity = attempt ? identityOf(attempt) : null
+  if (!attempt || !identity) return
+  const ask: Ask = (call) =>
+    withDeadline('reading readiness', provider.callDeadlineSeconds * 1000, held.signal, async (signal) => call({ signal })).catch(
+      undefinedUnlessWaiting,
+    )
+  const ageMs = (await context.store.now()) - (attempt.called_at ?? attempt.opened_at)
+  const { operation: handle } = attempt
+  const operation = handle === null ? undefined : await ask((call) => provider.poll?.(identity, handle, config, call))
+  const pending: BootRead | null = operation?.kind === 'failed' ? operation : operation?.kind === 'running' ? { kind: 'starting' } : null
+  const read = pending === null ? await ask((call) => provider.read(identity, config, call)) : undefined
+  const verdict = judgeBoot(pending ?? readAs(provider, read), ageMs, {
+    visibleAfterMs: attempt.deadline_at - (attempt.called_at ?? attempt.opened_at) + provider.visibilitySeconds * 1000,
+    bootDeadlineMs: (provider.bootDeadlineSeconds ?? defaultBootDeadlineSeconds) * 1000,
+  })
+  const ready = verdict.kind === 'ready' && read?.kind === 'present' ? read.found : null
+  const cascades = ready ? await cascadesOf(ask, provider, work, attempt, ready) : []
+  await context.store.write(async (tx) => {
+    const fresh = await reload(tx, held, work)
+    if (!fresh?.attempt) return
+    const current = { ...fresh, attempt: fresh.attempt }
+    if (verdict.kind === 'failed' && fresh.wanted.kind === 'wanted') {
+      const error = redact(`${identity.kind} ${identity.nativeId} failed to boot: ${verdict.why}`)
+      await updateAttempt(tx, attempt.id, { error })
+      await appendEvents(tx, [attemptEvent(tx, current, 'attempt.failed', { number: attempt.number, error })])
+      return replaceBox(tx, current, true, 'boot_failed', error)
+    }
+    if (operation?.kind === 'done') await updateAttempt(tx, attempt.id, { operation: null })
+    if (ready?.address) await updateAttempt(tx, attempt.id, { access: JSON.stringify(sshAccess(context, attempt, ready.address)) })
+    await recordMembers(tx, attempt.id, cascades, true)
+    await bind(tx, current, ready !== null)
+  })
+}

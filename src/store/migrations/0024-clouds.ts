@@ -1,0 +1,21 @@
+import type { Migration } from './migration.ts'
+
+/** Machine choice, SSH access, placements, recorded companions and operation handles. */
+export const clouds: Migration = {
+  number: 24,
+  name: 'clouds',
+  mark: 'expand',
+  statements: [
+    'alter table leases add column ssh_key text',
+    'alter table fleets add column machine text',
+    'alter table instances add column machine text',
+    'alter table attempts add column choice text',
+    'alter table attempts add column rejection text',
+    'alter table attempts add column repeats bigint not null default 0',
+    'alter table attempts add column members text',
+    'alter table attempts add column operation text',
+    'alter table attempts add column access text',
+    'create index attempts_rejected on attempts (scope, ended_at) where rejection is not null',
+    'alter table removals add column operation text',
+  ],
+}
