@@ -8,7 +8,22 @@ const units = [
   ['ms', 1],
 ] as const
 
-const millisecondsOf = new Map<string, number>(units)
+const millisecondsOf = new Map<string, number>([['w', 604_800_000], ...units])
+
+const spellings = {
+  w: /^(?:wk|week)s?$/,
+  d: /^days?$/,
+  h: /^(?:hr|hour)s?$/,
+  m: /^min(?:ute)?s?$/,
+  s: /^sec(?:ond)?s?$/,
+  ms: /^(?:msec|millisecond)s?$/,
+}
+
+/** Rewrites `2H` as `2h` and `30 min` as `30m`. */
+const shortened = (text: string): string =>
+  text
+    .toLowerCase()
+    .replaceAll(/(?<=\d)\s*([a-z]+)/g, (_, word: string) => Object.entries(spellings).find(([, one]) => one.test(word))?.[0] ?? word)
 
 export interface DurationOptions {
   /** What a number without a unit means; without this it is refused, because `90` may be meant as seconds or minutes. */
@@ -19,7 +34,7 @@ export type DurationResult = { ok: true; milliseconds: number } | { ok: false; p
 
 const refused = (problem: string): DurationResult => ({ ok: false, problem })
 
-/** Reads `90s`, `1h30m`, `1h 30m`, `500ms`, `1d`: largest unit first, each at most once; a leading `-` is read, not judged. */
+/** Reads `90s`, `1h30m`, `2H`, `30 min` or `1w`: largest unit first, each at most once. The result may be negative. */
 export const parseDuration = (text: string, options: DurationOptions = {}): DurationResult => {
   const trimmed = text.trim()
   if (trimmed === '') return refused('is empty: use a number and a unit, such as 90s, 30m or 2h')
@@ -27,11 +42,13 @@ export const parseDuration = (text: string, options: DurationOptions = {}): Dura
     if (options.bare === 'seconds') return exact(Number(trimmed) * 1000, trimmed)
     return refused(`"${trimmed}" has no unit: use ${trimmed}s, ${trimmed}m or ${trimmed}h`)
   }
-  const negative = trimmed.startsWith('-')
-  const parts = [...trimmed.slice(negative ? 1 : 0).matchAll(/\s*(\d+(?:\.\d+)?)(ms|[dhms])(?![a-z])/gy)]
+  if (/^-?[\d.]+\s*M$/.test(trimmed)) return refused(`"${trimmed}" could mean minutes or months: use m for minutes or d for days`)
+  const short = shortened(trimmed)
+  const negative = short.startsWith('-')
+  const parts = [...short.slice(negative ? 1 : 0).matchAll(/\s*(\d+(?:\.\d+)?)(ms|[wdhms])(?![a-z])/gy)]
   const consumed = parts.reduce((length, part) => length + part[0].length, negative ? 1 : 0)
-  if (parts.length === 0 || consumed !== trimmed.length) {
-    return refused(`"${trimmed}" is not a duration: use a number and a unit (ms, s, m, h, d), such as 90s, 30m or 1h30m`)
+  if (parts.length === 0 || consumed !== short.length) {
+    return refused(`"${trimmed}" is not a duration: use a number and a unit (ms, s, m, h, d, w), such as 90s, 30m or 1h30m`)
   }
   let total = 0
   let last = Number.POSITIVE_INFINITY

@@ -78,14 +78,19 @@ const unitOf = (key: string): string | null => {
   return unit ?? null
 }
 
-/** @returns ms; null: nobody can say. A duration runs from the making of what it is written on, and where that is not known nobody can say either. */
+/** Other tools write these labels and an unreadable one protects its resource, so only short lower-case units count. */
+const shortDuration = /^(?:[-\d.\s]|\d(?:ms|[dhms]))+$/
+
+/** The expiry time in ms, or null if unknown. A duration counts from the resource's creation. */
 const endOf = (key: string, value: string, createdAt: number | null): number | null => {
   const text = value.trim()
   const number = unixSeconds.test(text) ? Number(text) : null
   if (number !== null && number >= leastUnixSeconds) return number * 1000
   const unit = number === null ? null : unitOf(key)
-  const duration = parseDuration(unit === null ? text : `${text}${unit}`)
-  if (duration.ok) return duration.milliseconds < 0 || createdAt === null ? null : createdAt + duration.milliseconds
+  const written = `${text}${unit ?? ''}`
+  const duration = parseDuration(written)
+  if (duration.ok && shortDuration.test(written))
+    return duration.milliseconds < 0 || createdAt === null ? null : createdAt + duration.milliseconds
   return instantMs(text)
 }
 

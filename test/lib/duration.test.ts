@@ -26,6 +26,10 @@ describe('durations', () => {
     ['0.3s', 300],
     ['0s', 0],
     ['-5s', -5000],
+    ['2H', 7_200_000],
+    ['30 min', 1_800_000],
+    ['1w', 604_800_000],
+    ['1H30M', 5_400_000],
   ])('reads %s', (text, expected) => {
     expect(milliseconds(text)).toBe(expected)
   })
@@ -40,14 +44,14 @@ describe('durations', () => {
     ' ',
     's',
     '5x',
-    '5 s',
+    '1M',
+    '1 month',
     '1m1h',
     '1h1h',
     '5s!',
     '1e3s',
     '١s',
     'Infinitys',
-    '5S',
     '0.0001s',
     '99999999999999d',
     '--5s',

@@ -121,6 +121,10 @@ describe('labels that say until when something is wanted (case H6)', () => {
     expect(word({ ttl: '59m' }, null)).toEqual({ label: 'ttl', until: null })
   })
 
+  it.each(['1w', '1H', '1M', '5 min'])('keeps a resource protected whose ttl is spelled %s', (ttl) => {
+    expect(word({ ttl })).toEqual({ label: 'ttl', until: null })
+  })
+
   it('one that is past does not undo another that is not, the latest counts, and one that can not be read counts most', () => {
     const labels = { expires_at: seconds(now - 1000), ttl: '2h', delete_after: '2026-06-01' }
     expect(word(labels)).toEqual({ label: 'delete_after', until: now + 12 * hourMs })
