@@ -7,7 +7,9 @@ import { fastify, type FastifyRequest } from 'fastify'
 import { requireFull, type Actor } from '../engine/actor.ts'
 import type { EngineContext, Log } from '../engine/context.ts'
 import { hex } from '../lib/ids.ts'
+import { decodeText, oddSpaceNote } from '../lib/text.ts'
 import { LeaseholdError } from '../model/errors.ts'
+import { nestsDeeperThan } from '../model/nesting.ts'
 import type { Api, EngineState, PruneDoor, SchemaTypes, Wiring } from './app.ts'
 import { createAuthenticator, type Authenticator } from './authenticate.ts'
 import { createErrorHandler, largestBody, rawBadRequest } from './errors.ts'
@@ -121,18 +123,24 @@ const addSignIn = (app: Api, authenticator: Authenticator): (() => void) => {
   return () => authenticator.forget()
 }
 
-/** JSON only. An empty body is none, and a body that nobody reads is refused. */
+const deepestBody = 100
+
+/** Accepts only JSON of limited size and depth. An empty body counts as absent; a body on a route that takes none is rejected. */
 const addBodies = (app: Api): void => {
   const parseJson = app.getDefaultJsonParser('error', 'error')
   app.removeAllContentTypeParsers()
-  app.addContentTypeParser('application/json', { parseAs: 'string', bodyLimit: largestBody }, (request, body, done) => {
-    if (body === '') return done(null, undefined)
-    void parseJson(request, body as string, (error, value) =>
-      done(error === null ? null : new LeaseholdError('bad_request', 'the body is not valid JSON'), value),
-    )
+  app.addContentTypeParser('application/json', { parseAs: 'buffer', bodyLimit: largestBody }, (request, body, done) => {
+    const refuse = (problem: string): void => done(new LeaseholdError('bad_request', `the body ${problem}`))
+    const text = decodeText(body as Buffer)
+    if (text === null) return refuse('is not valid UTF-8')
+    if (text === '') return done(null, undefined)
+    void parseJson(request, text, (error, value) => {
+      if (error !== null) return refuse(`is not valid JSON${oddSpaceNote(text)}`)
+      return nestsDeeperThan(value, deepestBody) ? refuse(`is nested more than ${deepestBody} levels deep`) : done(null, value)
+    })
   })
   app.addHook('preValidation', (request, _reply, done) => {
-    // No database of ours stores it in text, and nobody means it.
+    // Reject NUL characters: the databases cannot store them in text columns.
     if (/%00/.test(request.url) || (request.body != null && JSON.stringify(request.body).includes('\\u0000')))
       return done(new LeaseholdError('bad_request', 'the request contains a NUL character, which is not allowed'))
     const surplus = request.body !== undefined && request.body !== null && request.routeOptions.schema?.body === undefined

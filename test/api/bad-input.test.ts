@@ -25,6 +25,14 @@ describe('the API refuses bad input', () => {
     ['a body that is a list', [], /JSON object.*array/],
     ['a body that is a number', '5', 'the body must be a JSON object, not 5'],
     ['a body that is not JSON', '{"slug": ', 'the body is not valid JSON'],
+    [
+      'labels nested 20,000 deep',
+      `{"labels":${'{"a":'.repeat(20_000)}1${'}'.repeat(20_001)}`,
+      'the body is nested more than 100 levels deep',
+    ],
+    ['lists nested 100,000 deep', '['.repeat(100_000) + ']'.repeat(100_000), 'the body is nested more than 100 levels deep'],
+    ['a no-break space between fields', '{"slug":\u00a0"x"}', 'the body is not valid JSON; it contains a no-break space (U+00A0)'],
+    ['a bad field after a byte order mark', '\ufeff{"slug":""}', 'slug: must not be empty'],
     ['a body with a prototype in it', '{"__proto__": {"keep": true}}', 'the body is not valid JSON'],
   ])('%s', async (_name, body, message) => {
     const { status, body: answer } = await bench().call('POST', '/v1/leases', body)
