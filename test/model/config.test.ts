@@ -62,14 +62,8 @@ describe('settings', () => {
     expect(problem({ flags: { port: '1' }, file: file('port', 'x', 4) })).toContain('/etc/leasehold.yml:4')
   })
 
-  it.each(['70000', '-1', '1.5', '0x10', ' 1', 'port'])('refuse port %j', (port) => {
+  it.each(['70000', '-1', '1.5', '0x10', '1 1', 'port'])('refuse port %j', (port) => {
     expect(problem({ environment: { LEASEHOLD_PORT: port } })).toContain('environment LEASEHOLD_PORT: port must be')
-  })
-
-  it('say who sets a port that is invalid, where Kubernetes does', () => {
-    const said = (value: string) => problem({ environment: { LEASEHOLD_PORT: value } })
-    expect(said('tcp://10.0.0.1:80')).toMatch(/Kubernetes.*"leasehold".*enableServiceLinks/)
-    expect(said('port')).not.toContain('Kubernetes')
   })
 
   it.each(['ftp://x', 'localhost:7400', 'http://me:secret@x', 'http://x/?a=1', ''])('refuse url %j', (url) => {

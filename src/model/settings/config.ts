@@ -4,6 +4,7 @@
  */
 import { parseDuration } from '../../lib/duration.ts'
 import { parsePostgresUrl } from '../../lib/postgres-url.ts'
+import { oddSpaceNote } from '../../lib/text.ts'
 import { defaultLeaseCheckSeconds } from '../lease-check.ts'
 import { defaultLimits } from '../sweep/limits.ts'
 import { controllerIdProblem, controllerNameProblem, defaultControllerId } from '../prune/owner.ts'
@@ -56,14 +57,14 @@ const text =
 const readToken = text(/^[\x21-\x7e]+$/, 'must be printable ASCII without spaces')
 const readPort = (value: string): Read<number> => {
   const port = /^\d{1,5}$/.test(value) ? Number(value) : Number.NaN
-  const fromKubernetes = value.startsWith('tcp://')
-    ? ' (Kubernetes sets this variable for a service named "leasehold": set it explicitly, or use enableServiceLinks: false)'
-    : ''
-  return port <= 65_535 ? good(port) : bad(`must be a port number from 0 (any free port) to 65535${fromKubernetes}`)
+  return port <= 65_535 ? good(port) : bad('must be a port number from 0 (any free port) to 65535')
 }
 
+/** Kubernetes sets `NAME_PORT=tcp://10.0.0.1:7400` in every container for each service of its namespace. */
+export const isServiceLink = (name: string, value: string): boolean => name.endsWith('_PORT') && /^(?:tcp|udp|sctp):\/\//.test(value)
+
 const readUrl = (value: string): Read<string> => {
-  if (value === 'none') return good(value)
+  if (value.toLowerCase() === 'none') return good('none')
   const url = URL.canParse(value) ? new URL(value) : null
   if (url === null || !['http:', 'https:'].includes(url.protocol)) return bad('must be an http:// or https:// address, or none')
   if (url.username !== '' || url.password !== '') return bad('must not contain a user or password: put the token in LEASEHOLD_TOKEN')
@@ -75,7 +76,7 @@ const readDatabaseUrl = (value: string): Read<string> =>
   parsePostgresUrl(value) !== null ? good(value) : bad('must be a postgres:// or postgresql:// address')
 
 const readLogLevel = (value: string): Read<LogLevel> => {
-  const level = logLevels.find((one) => one === value)
+  const level = logLevels.find((one) => one === value.toLowerCase())
   return level ? good(level) : bad(`must be one of ${logLevels.join(', ')}`)
 }
 
@@ -296,7 +297,7 @@ const givenFor = (name: SettingName, sources: ConfigSources, entries: Map<string
   const flag = sources.flags[name]
   if (flag !== undefined) return { text: flag, from: 'flag', origin: `flag ${definition.flag ?? `--${name}`}` }
   const variable = sources.environment[definition.environment]
-  if (variable !== undefined && (variable !== '' || definition.emptyIsGiven))
+  if (variable !== undefined && (variable !== '' || definition.emptyIsGiven) && !isServiceLink(definition.environment, variable))
     return { text: variable, from: 'environment', origin: `environment ${definition.environment}` }
   const entry = entries.get(name)
   if (!entry || !sources.file) return null
@@ -306,7 +307,14 @@ const givenFor = (name: SettingName, sources: ConfigSources, entries: Map<string
 const textOf = (value: unknown): string => (isPlain(value) ? String(value) : JSON.stringify(value))
 const isPlain = (value: unknown): value is string | number | boolean => ['string', 'number', 'boolean'].includes(typeof value)
 
-/** Every setting with its origin, or the first problem, which names the place and never shows a secret. */
+/** Trims a value only if it is invalid as given, because a path may end in a space. */
+const readValue = (name: SettingName, value: string): Read<unknown> => {
+  const asGiven = definitions[name].read(value)
+  const read = asGiven.ok ? asGiven : definitions[name].read(value.trim())
+  return read.ok ? read : bad(read.problem + oddSpaceNote(value.trim()))
+}
+
+/** Every setting with its origin, or the first error, which gives its location and never shows a secret. */
 export const resolveConfig = (sources: ConfigSources): ConfigResult => {
   const entries = new Map<string, FileEntry>()
   for (const entry of sources.file?.entries ?? []) {
@@ -324,7 +332,7 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
   const settings: Partial<Record<SettingName, Setting<unknown>>> = {}
   // What a stronger source hides is checked too: a mistake in the file must not wait for the day the flag is left out.
   for (const entry of entries.values()) {
-    const read = definitions[entry.key as SettingName].read(textOf(entry.value))
+    const read = readValue(entry.key as SettingName, textOf(entry.value))
     if (!read.ok) return { ok: false, problem: `${sources.file?.path}:${entry.line}: ${entry.key} ${read.problem}` }
   }
   for (const name of settingNames) {
@@ -334,7 +342,7 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
       settings[name] = { value: definition.fallback(sources), origin: 'default' }
       continue
     }
-    const read = definition.read(given.text)
+    const read = readValue(name, given.text)
     if (!read.ok) {
       const place = given.from === 'file' ? given.origin.slice('file '.length) : given.origin
       // An address may hold a password in its user part or its query.

@@ -3,7 +3,7 @@
  * looks as if it bounded what is deleted stops the start.
  */
 import { nearest } from '../../lib/nearest.ts'
-import { environmentOf, settingNames } from './config.ts'
+import { environmentOf, isServiceLink, settingNames } from './config.ts'
 import { rateVariables } from './rate.ts'
 import { sweepVariables, type Environment } from './sweep.ts'
 
@@ -35,18 +35,18 @@ const looksSafe = /ORPHAN|SWEEP|CLEAN_?UP|GRACE|LIMIT|FREEZE|FOUR_?EYES|DRY_?RUN
 /** Of a provider that this program may not have: it concerns nothing here, unless the provider's name is what is misspelt. */
 const ofProvider = /^LEASEHOLD_([A-Z0-9_]+)_ORPHAN_SWEEP_(?:ENABLED|DELETE|INTERVAL_SECONDS|GRACE_SECONDS)$/
 
-/** What Kubernetes puts into every container of a namespace for each of its services: one called `leasehold-sweeper` is no misspelt setting. */
-const ofService = /_SERVICE_HOST$|_SERVICE_PORT(_[A-Z0-9_]+)?$|_PORT(_\d+_(TCP|UDP|SCTP)(_(ADDR|PORT|PROTO))?)?$/
+/** Variables that Kubernetes sets for each service of a namespace, besides `NAME_PORT`. */
+const ofService = /_SERVICE_HOST$|_SERVICE_PORT(_[A-Z0-9_]+)?$|_PORT_\d+_(TCP|UDP|SCTP)(_(ADDR|PORT|PROTO))?$/
 
 const isSafety = (name: string, near: string | null, safe: ReadonlySet<string>, providers: readonly string[]): boolean => {
-  if (ofService.test(name)) return false
+  if (name.endsWith('_PORT')) return false
   const [, provider] = ofProvider.exec(name) ?? []
   const mine = providers.map((one) => one.toUpperCase().replace(/[^A-Z0-9]/g, '_'))
   if (provider !== undefined && nearest(provider, mine) === null) return false
   return looksSafe.test(name) || (near !== null && safe.has(near))
 }
 
-/** Set, not empty, beginning like ours, and read by nobody. The value is never looked at. */
+/** Non-empty `LEASEHOLD_` variables that are not settings and were not injected by Kubernetes. */
 export const unknownVariables = (environment: Environment, providers: readonly string[]): UnknownVariable[] => {
   const sweeps = sweepVariables(providers).map((one) => one.name)
   const rates = rateVariables(providers).map((one) => one.name)
@@ -56,6 +56,7 @@ export const unknownVariables = (environment: Environment, providers: readonly s
     .filter(
       ([name, value]) => name.startsWith('LEASEHOLD_') && value !== undefined && value !== '' && !known.has(name) && !house.test(name),
     )
+    .filter(([name, value = '']) => !ofService.test(name) && !isServiceLink(name, value))
     .map(([name]) => {
       const near = nearest(name, known)
       const safety = isSafety(name, near, safe, providers)
