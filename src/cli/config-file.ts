@@ -1,8 +1,9 @@
 /** Finds and reads `leasehold.yml`: `--config`, else `./leasehold.yml`, else `~/.config/leasehold/leasehold.yml`. */
-import { readFileSync } from 'node:fs'
+import { createReadStream } from 'node:fs'
 import { join, resolve } from 'node:path'
-import type { Node } from 'yaml'
-import type { ConfigSources, FileEntry } from '../model/settings/config.ts'
+import { decodeText } from '../lib/text.ts'
+import type { Fault } from '../model/prune/fault.ts'
+import type { ConfigSources } from '../model/settings/config.ts'
 import { CliError, exitCodes, messageOf } from './support/errors.ts'
 import type { Io } from './support/io.ts'
 
@@ -12,42 +13,40 @@ const refuse = (message: string): never => {
   throw new CliError(message, exitCodes.usage)
 }
 
-/** Null where there is none. A file that is named, or there but unreadable or wrong, ends the program with exit 2 and its line. */
+const mostBytes = 256 * 1024
+
+/** Null if there is no file. A missing `--config` file, or an unreadable or invalid one, is a usage error. */
 export const readConfigFile = async (named: string | undefined, io: Pick<Io, 'folder' | 'home'>): Promise<ConfigFile | null> => {
-  if (named !== undefined)
-    return await parse(resolve(io.folder, named), readText(resolve(io.folder, named)) ?? refuse(`${named}: no such file`))
-  for (const path of [join(io.folder, 'leasehold.yml'), join(io.home, '.config', 'leasehold', 'leasehold.yml')]) {
-    const text = readText(path)
-    if (text !== null) return await parse(path, text)
-  }
-  return null
+  if (named !== undefined) return (await read(resolve(io.folder, named))) ?? refuse(`${named}: no such file`)
+  return (await read(join(io.folder, 'leasehold.yml'))) ?? (await read(join(io.home, '.config', 'leasehold', 'leasehold.yml')))
 }
 
-const readText = (path: string): string | null => {
+/** Stops one byte past the limit, because the path may be a pipe or a device. */
+const readBytes = async (path: string): Promise<Buffer | null> => {
   try {
-    return readFileSync(path, 'utf8')
+    return Buffer.concat((await createReadStream(path, { end: mostBytes }).toArray()) as Buffer[])
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null
     return refuse(`${path}: cannot read the file: ${messageOf(error)}`)
   }
 }
 
-const parse = async (path: string, text: string): Promise<ConfigFile> => {
-  const { isMap, isScalar, LineCounter, parseDocument } = await import('yaml')
-  const lines = new LineCounter()
-  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, uniqueKeys: true })
-  const lineOf = (offset: number | undefined): number => lines.linePos(offset ?? 0).line || 1
-  const fault = document.errors[0]
-  if (fault) return refuse(`${path}:${lineOf(fault.pos[0])}: ${fault.message.split('\n')[0]}`)
-  const entries: FileEntry[] = []
-  if (document.contents === null) return { path, entries }
-  if (!isMap(document.contents)) return refuse(`${path}:1: expected a mapping of "key: value" lines`)
-  for (const { key, value } of document.contents.items) {
-    if (!isScalar(key)) return refuse(`${path}:1: keys must be scalars`)
-    // A number keeps its spelling (0123 is no port), and a token of digits only stays the text that it is.
-    const plain = isScalar(value) ? (value.source ?? value.value) : value === null ? null : ((value as Node).toJS(document) as unknown)
-    const empty = plain === null || (isScalar(value) && value.value === null)
-    entries.push({ key: String(key.value), value: empty ? null : plain, line: lineOf(key.range?.[0]) })
+const read = async (path: string): Promise<ConfigFile | null> => {
+  const bytes = await readBytes(path)
+  if (bytes === null) return null
+  if (bytes.length > mostBytes) return refuse(`${path}: the file is larger than ${mostBytes / 1024} KiB. Check that it is the right one`)
+  // The fallback tolerates comments in a legacy encoding.
+  const text = decodeText(bytes) ?? bytes.toString()
+  if (text.includes('\0')) return refuse(`${path}: the file is not valid UTF-8 or UTF-16`)
+  // Imported here so that commands start faster without a file.
+  const { parseYaml } = await import('../prune/yaml.ts')
+  const parsed = parseYaml(path, text, 'settings')
+  if (!parsed.ok) {
+    const [{ line, message, fix }] = parsed.faults as [Fault]
+    return refuse(`${path}:${line}: ${message}${fix === null ? '' : `. ${fix}`}`)
   }
-  return { path, entries }
+  const { document } = parsed
+  const settings = document.value ?? {}
+  if (typeof settings !== 'object' || Array.isArray(settings)) return refuse(`${path}:1: expected a mapping of "key: value" lines`)
+  return { path, entries: Object.entries(settings).map(([key, value]) => ({ key, value, line: document.spotOf([key], 'key').line })) }
 }

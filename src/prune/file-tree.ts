@@ -10,13 +10,4 @@ export type FileResult = { ok: true; bytes: Uint8Array } | { ok: false; message:
 /** Of one file. */
 export const mostFileBytes = 4 * 1024 * 1024
 
-const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: false })
-
-/** Null: it is no text in UTF-8. */
-export const textOf = (bytes: Uint8Array): string | null => {
-  try {
-    return utf8.decode(bytes)
-  } catch {
-    return null
-  }
-}
+export { decodeText as textOf } from '../lib/text.ts'

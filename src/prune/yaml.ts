@@ -1,8 +1,9 @@
 /**
- * YAML as `docker stack deploy` reads it (`0440` is octal, `<<` merges), but strict: one document, no duplicate keys, no tags and a
- * bounded number of aliases.
+ * The YAML reader for configuration, app sets, values and Compose files. It reads as `docker stack deploy` does (`0440` is octal, `<<`
+ * merges), but is strict: one document, no duplicate keys, no tags, and limits on size, depth and aliases.
  */
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, type Node, type Pair, type Scalar, type Tags } from 'yaml'
+import { oddSpace, oddSpaceIn } from '../lib/text.ts'
 import type { Document, Json, Path } from '../model/prune/document.ts'
 import { faultAt, faultOf, type Fault, type Spot } from '../model/prune/fault.ts'
 
@@ -13,12 +14,15 @@ export type ParseResult = { ok: true; document: Document; warnings: Fault[] } | 
  * - `strict`: `yes`, `no`, `on` and `off` are errors.
  * - `compose`: those words are strings, as in current Docker versions.
  * - `verbatim`: numbers and booleans are strings too, exactly as written.
+ * - `settings`: as `verbatim`, but unknown tags are ignored and syntax errors do not quote the file, which may contain a token.
  */
-export type Scalars = 'strict' | 'compose' | 'verbatim'
+export type Scalars = 'strict' | 'compose' | 'verbatim' | 'settings'
 
-export const longestFileBytes = 4 * 1024 * 1024
+const longestFileBytes = 4 * 1024 * 1024
 const mostAliases = 100
+const mostValues = 4_000_000
 const deepest = 100
+const tooDeep = `nested too deeply (the limit is ${deepest} levels)`
 
 /** `file` is the name used in errors. An empty file is null. */
 export const parseYaml = (file: string, source: string, scalars: Scalars = 'strict'): ParseResult => {
@@ -30,12 +34,12 @@ export const parseYaml = (file: string, source: string, scalars: Scalars = 'stri
       ],
     }
   }
-  if (opensTooMuch(source)) return { ok: false, faults: [faultOf(file, 'the file is nested too deeply')] }
+  if (opensTooMuch(source)) return { ok: false, faults: [faultOf(file, `the file is ${tooDeep}`)] }
   try {
-    return parse(file, source, scalars)
+    return parse(file, source.replaceAll(/\r\n?/g, '\n'), scalars)
   } catch (error) {
     // The parser is recursive, so extreme nesting overflows the stack.
-    const why = error instanceof RangeError ? 'the file is nested too deeply' : error instanceof Error ? error.message : 'unknown'
+    const why = error instanceof RangeError ? `the file is ${tooDeep}` : error instanceof Error ? error.message : 'unknown'
     return { ok: false, faults: [faultOf(file, `invalid YAML: ${why}`)] }
   }
 }
@@ -58,6 +62,19 @@ const plainTags = (tags: Tags): Tags =>
       typeof one === 'string' || !(one.tag.match(/:(timestamp|binary|omap|pairs|set)$/) || ('format' in one && one.format === 'TIME')),
   )
 
+/** YAML reads a Unicode space as text, so one in indentation or after ":" or "-" changes the structure. */
+const spaceInSyntax = new RegExp(`(?=${oddSpace})(?<=^[ \\t-]{0,200}|:).`, 'm')
+const spaceInKey = new RegExp(`^${oddSpace}|:${oddSpace}|${oddSpace}$`)
+const spaceInEntry = new RegExp(`^(?:-|[\\w.-]+:)?${oddSpace}`)
+const spaceAroundValue = new RegExp(`^${oddSpace}|${oddSpace}(?:#|$)`)
+
+const spaceFault = (spot: Spot, text: string): Fault =>
+  faultAt(
+    spot,
+    `found ${oddSpaceIn(text)}, which YAML does not treat as whitespace`,
+    'Replace it with an ordinary space, or quote the text',
+  )
+
 const parse = (file: string, source: string, scalars: Scalars): ParseResult => {
   const lines = new LineCounter()
   const parsed = parseDocument(source, {
@@ -73,27 +90,34 @@ const parse = (file: string, source: string, scalars: Scalars): ParseResult => {
     const { line, col } = lines.linePos(offset)
     return { file, line: Math.max(1, line), column: Math.max(1, col) }
   }
-  // One mistake of syntax makes many, and the first says the most.
-  const faults: Fault[] = [...parsed.errors, ...parsed.warnings].slice(0, 20).map((one) => {
-    const [message = ''] = one.message.split('\n')
+  const errors = scalars === 'settings' ? parsed.errors : [...parsed.errors, ...parsed.warnings]
+  const space = errors.length > 0 ? spaceInSyntax.exec(source) : null
+  // One syntax error causes many more, and the first is the most useful.
+  const faults: Fault[] = errors.slice(0, 20).map((one) => {
+    const [message = ''] = one.message.split(scalars === 'settings' ? /\n|: / : '\n')
     return faultAt(
       spot(one.pos[0]),
       message.replace(/^./, (first) => first.toLowerCase()),
     )
   })
+  if (space) faults.unshift(spaceFault(spot(space.index), space[0]))
   if (faults.length > 0) return { ok: false, faults }
   const spots = new Map<string, { key: number; value: number }>()
   const warnings: Fault[] = []
-  walk(parsed.contents, [], { spots, spot, faults, warnings, scalars })
+  const to: Walk = { source, spots, spot, faults, warnings, scalars, anchors: new Map(), values: 0 }
+  walk(parsed.contents, [], to)
   if (faults.length > 0) return { ok: false, faults }
+  const overLimit = (limit: string): ParseResult => ({
+    ok: false,
+    faults: [faultOf(file, `aliases (*name) expand this file beyond the limit of ${limit}`, 'Inline the values, or use fewer aliases')],
+  })
+  if (to.values > mostValues) return overLimit(`${mostValues / 1e6} million values`)
   let value: Json
   try {
     value = parsed.toJS({ maxAliasCount: mostAliases }) as Json
-  } catch {
-    return {
-      ok: false,
-      faults: [faultOf(file, 'aliases (*name) expand this file beyond the size limit', 'Inline the values, or use fewer aliases')],
-    }
+  } catch (error) {
+    if (!(error instanceof ReferenceError)) throw error
+    return overLimit(`${mostAliases} copies of an anchor`)
   }
   const spotOf: Document['spotOf'] = (path, of = 'value') => {
     for (let length = path.length; length >= 0; length -= 1) {
@@ -107,6 +131,11 @@ const parse = (file: string, source: string, scalars: Scalars): ParseResult => {
 }
 
 interface Walk {
+  source: string
+  /** The number of values in each anchor; null while the walk is inside it. */
+  anchors: Map<string, number | null>
+  /** The number of values so far, with aliases expanded. */
+  values: number
   spots: Map<string, { key: number; value: number }>
   spot: (offset: number) => Spot
   faults: Fault[]
@@ -118,8 +147,17 @@ const startOf = (node: unknown): number => (node as Node | null)?.range?.[0] ?? 
 
 const walk = (node: unknown, path: Path, to: Walk): void => {
   if (!to.spots.has(JSON.stringify(path))) to.spots.set(JSON.stringify(path), { key: startOf(node), value: startOf(node) })
+  const anchor = (node as Node | null)?.anchor
+  const before = to.values
+  to.values += 1
+  if (anchor) to.anchors.set(anchor, null)
   if (path.length > deepest) {
-    to.faults.push(faultAt(to.spot(startOf(node)), 'this value is nested too deeply'))
+    to.faults.push(faultAt(to.spot(startOf(node)), `this value is ${tooDeep}`))
+  } else if (isAlias(node)) {
+    const size = to.anchors.get(node.source)
+    const problem = size === null ? 'this alias is inside its own anchor' : 'this alias (*name) has no anchor (&name) before it'
+    if (typeof size === 'number') to.values = Math.min(to.values + size, mostValues + 1)
+    else to.faults.push(faultAt(to.spot(startOf(node)), problem, 'Correct the alias, or quote the value'))
   } else if (isMap(node)) {
     const seen = new Set<string>()
     for (const pair of node.items) walkPair(pair, path, seen, to)
@@ -127,6 +165,7 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
     for (const [index, item] of node.items.entries()) walk(item, [...path, index], to)
   } else if (isScalar(node)) {
     keepText(node, to.scalars)
+    checkSpaces(node, to)
     const problem = scalarProblem(node)
     if (problem) to.faults.push(faultAt(to.spot(startOf(node)), problem.message, problem.fix))
     else if (typeof node.value === 'number' && String(node.value) !== node.source && !numericKeys.has(path.at(-1)))
@@ -138,6 +177,20 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
         ),
       )
   }
+  if (anchor) to.anchors.set(anchor, to.values - before)
+}
+
+/** An unquoted value that starts its line with a Unicode space in it was meant as a key or list item. Around other values it is a warning. */
+const checkSpaces = (node: Scalar, to: Walk): void => {
+  const { type, source = '' } = node
+  if (type !== 'PLAIN') return
+  const isEntry = spaceInEntry.test(source)
+  if (!isEntry && !spaceAroundValue.test(source)) return
+  const at = startOf(node)
+  const spot = to.spot(at)
+  const startsLine = /^ *$/.test(to.source.slice(at - spot.column + 1, at))
+  const list = isEntry && startsLine ? to.faults : to.warnings
+  list.push(spaceFault(spot, source))
 }
 
 /** Compose keys whose numbers are commonly written with extra zeros. */
@@ -148,7 +201,7 @@ const keepText = (node: Scalar, scalars: Scalars): void => {
   const { value, source = '' } = node
   const isWord = typeof value === 'boolean' && !/^(?:true|false)$/i.test(source)
   const isPunctuation = typeof value === 'number' && /^[-+._]+$/.test(source)
-  const isVerbatim = scalars === 'verbatim' && (typeof value === 'number' || typeof value === 'boolean')
+  const isVerbatim = (scalars === 'verbatim' || scalars === 'settings') && (typeof value === 'number' || typeof value === 'boolean')
   if (isVerbatim || isPunctuation || (isWord && scalars === 'compose')) node.value = source
 }
 
@@ -158,8 +211,12 @@ const walkPair = (pair: Pair, path: Path, seen: Set<string>, to: Walk): void => 
   if (isAlias(key) || !isScalar(key)) return void to.faults.push(faultAt(to.spot(at), 'a key must be a plain string'))
   if (key.value === '<<' || typeof key.value === 'symbol') return walk(pair.value, [...path, '<<'], to)
   keepText(key, to.scalars)
+  if (key.anchor) to.anchors.set(key.anchor, 1)
+  // An empty key names the default Swarm.
+  if (to.scalars === 'settings') key.value ??= ''
   if (typeof key.value !== 'string')
     return void to.faults.push(faultAt(to.spot(at), `the key ${key.source ?? ''} is not a string`, 'Quote the key'))
+  if (key.type === 'PLAIN' && spaceInKey.test(key.value)) return void to.faults.push(spaceFault(to.spot(at), key.value))
   if (key.value === '__proto__') return void to.faults.push(faultAt(to.spot(at), 'the key __proto__ is not allowed'))
   if (seen.has(key.value)) to.faults.push(faultAt(to.spot(at), 'duplicate key', 'Remove one of them'))
   seen.add(key.value)

@@ -1,6 +1,7 @@
 /** Reads the values of a document strictly: unknown keys, wrong types and values out of range are faults with their place, and all are found. */
 import { parseDuration } from '../../lib/duration.ts'
 import { nearest } from '../../lib/nearest.ts'
+import { oddSpaceNote } from '../../lib/text.ts'
 import { isMap, kindOf, pathText, valueAt, type Document, type Json, type JsonMap, type Path } from './document.ts'
 import { faultAt, type Fault } from './fault.ts'
 
@@ -12,7 +13,7 @@ export interface Reader {
 export const readerOf = (document: Document): Reader => ({ document, faults: [] })
 
 export const blame = (reader: Reader, path: Path, message: string, fix: string | null = null, of: 'key' | 'value' = 'value'): void => {
-  reader.faults.push(faultAt(reader.document.spotOf(path, of), message, fix))
+  reader.faults.push(faultAt(reader.document.spotOf(path, of), message + oddSpaceNote(of === 'key' ? path.at(-1) : at(reader, path)), fix))
 }
 
 const at = (reader: Reader, path: Path): Json | undefined => valueAt(reader.document.value, path)
@@ -70,7 +71,9 @@ export const flag = (reader: Reader, path: Path, otherwise: boolean): boolean =>
 export const whole = (reader: Reader, path: Path, range: { least: number; most: number; otherwise: number }): number => {
   const value = at(reader, path)
   if (value === undefined || value === null) return range.otherwise
-  if (typeof value === 'number' && Number.isInteger(value) && value >= range.least && value <= range.most) return value
+  // A leading zero is rejected in a string, because unquoted it means octal.
+  const number = typeof value === 'string' && /^[-+]?(?:0|[1-9]\d*)$/.test(value.trim()) ? Number(value) : value
+  if (typeof number === 'number' && Number.isInteger(number) && number >= range.least && number <= range.most) return number
   blame(reader, path, `${pathText(path)} must be an integer from ${range.least} to ${range.most}`)
   return range.otherwise
 }
@@ -89,7 +92,7 @@ export const duration = (reader: Reader, path: Path, range: { leastMs: number; m
 export const oneOf = <T extends string>(reader: Reader, path: Path, words: readonly T[], otherwise: T): T => {
   const value = at(reader, path)
   if (value === undefined || value === null) return otherwise
-  const found = words.find((one) => one === value)
+  const found = words.find((one) => typeof value === 'string' && one.toLowerCase() === value.trim().toLowerCase())
   if (found !== undefined) return found
   blame(reader, path, `${pathText(path)} must be one of ${words.join(', ')}`)
   return otherwise
