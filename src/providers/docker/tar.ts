@@ -20,7 +20,7 @@ export interface TarEntry {
   text: string | null
 }
 
-/** Headers of long names (x, g, L, K) are no entries; what follows has at least a short one. Ends early when whoever asks has seen enough. @throws when it is cut short */
+/** Skips extended headers (x, g, L, K), so long names are truncated. @throws if the stream is truncated or is not a tar archive */
 export async function* tarEntries(chunks: AsyncIterable<Buffer>, mostBytes = 0): AsyncGenerator<TarEntry> {
   let held: Buffer = Buffer.alloc(0)
   let skip = 0
@@ -34,7 +34,7 @@ export async function* tarEntries(chunks: AsyncIterable<Buffer>, mostBytes = 0):
       const header = held.subarray(0, block)
       if (header.every((byte) => byte === 0)) return
       const size = sizeAt(header)
-      if (!Number.isFinite(size)) throw new Error('the directory listing is not a tar archive')
+      if (!(size >= 0)) throw new Error('the directory listing is not a tar archive')
       const type = String.fromCharCode(header[156] ?? 0)
       const wanted = type === '0' && size <= mostBytes
       if (wanted && held.length < block + size) break
