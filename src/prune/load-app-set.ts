@@ -47,7 +47,7 @@ const readDocument = async (tree: FileTree, path: string, called: string): Promi
   const file = await tree.read(path)
   if (!file.ok) return { ok: false, faults: [faultOf(called, file.message)] }
   const text = textOf(file.bytes)
-  if (text === null) return { ok: false, faults: [faultOf(called, 'the file is not valid UTF-8')] }
+  if (text === null) return { ok: false, faults: [faultOf(called, 'the file is not valid UTF-8 or UTF-16')] }
   const parsed = parseYaml(called, text)
   return parsed.ok ? { ok: true, document: parsed.document, digest: createHash('sha256').update(file.bytes).digest('hex') } : parsed
 }

@@ -67,7 +67,7 @@ export const readReferenced = (from: Reading, role: Role, file: string, spot: Sp
 
 const decode = ({ faults }: Reading, { path, bytes }: File): string | null => {
   const text = textOf(bytes)
-  if (text === null) faults.push(faultOf(path, 'the file is not valid UTF-8'))
+  if (text === null) faults.push(faultOf(path, 'the file is not valid UTF-8 or UTF-16'))
   return text
 }
 

@@ -1,8 +1,8 @@
 /** Decrypts SOPS files with an age key, by running the `sops` program. Plain text stays in memory. */
 import { execFile } from 'node:child_process'
-import { isMap, parseDocument } from 'yaml'
 import { sopsFormat, type SopsFormat } from '../model/prune/compose/sops.ts'
 import { mostFileBytes } from './file-tree.ts'
+import { findMapping } from './yaml.ts'
 
 export type Decrypted = { ok: true; bytes: Uint8Array } | { ok: false; message: string; fix: string }
 export type Decrypt = (path: string, text: string) => Promise<Decrypted>
@@ -14,11 +14,10 @@ const ageMetadata = /^(?:age(?:__|$)|mac|lastmodified|version|(?:un)?encrypted_)
 /** Drops all keys but age keys from the metadata. Otherwise a repository could make `sops` contact a key service of its choice. */
 const withAgeOnly = (format: SopsFormat, text: string): string | null => {
   if (format === 'dotenv') return text.replaceAll(/^sops_([^=\n]*)=.*\n?/gm, (line, key: string) => (ageMetadata.test(key) ? line : ''))
-  const document = parseDocument(text)
-  const node: unknown = document.errors.length === 0 && document.get('sops', true)
-  if (!isMap(node) || !node.range) return null
-  const kept = Object.entries(node.toJSON() as object).filter(([key]) => ageMetadata.test(key))
-  return `${text.slice(0, node.range[0])}${JSON.stringify(Object.fromEntries(kept))}\n${text.slice(node.range[1])}`
+  const metadata = findMapping(text, 'sops')
+  if (metadata === null) return null
+  const kept = Object.entries(metadata.value).filter(([key]) => ageMetadata.test(key))
+  return `${text.slice(0, metadata.start)}${JSON.stringify(Object.fromEntries(kept))}\n${text.slice(metadata.end)}`
 }
 
 /** Goes by exit status: the messages of `sops` can contain a checksum of the plain text. */

@@ -52,7 +52,7 @@ export const validateFile = async (path: string, from: string): Promise<FileRepo
   })
   const file = await tree.read(inside)
   const text = file.ok ? textOf(file.bytes) : null
-  if (text === null) return report(null, [faultOf(inside, file.ok ? 'the file is not valid UTF-8' : file.message)])
+  if (text === null) return report(null, [faultOf(inside, file.ok ? 'the file is not valid UTF-8 or UTF-16' : file.message)])
   const parsed = parseYaml(inside, text)
   if (!parsed.ok) return report(null, parsed.faults)
   const { document } = parsed

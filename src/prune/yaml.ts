@@ -4,7 +4,7 @@
  */
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, type Node, type Pair, type Scalar, type Tags } from 'yaml'
 import { oddSpace, oddSpaceIn } from '../lib/text.ts'
-import type { Document, Json, Path } from '../model/prune/document.ts'
+import type { Document, Json, JsonMap, Path } from '../model/prune/document.ts'
 import { faultAt, faultOf, type Fault, type Spot } from '../model/prune/fault.ts'
 
 export type ParseResult = { ok: true; document: Document; warnings: Fault[] } | { ok: false; faults: Fault[] }
@@ -44,6 +44,25 @@ export const parseYaml = (file: string, source: string, scalars: Scalars = 'stri
   }
 }
 
+/**
+ * One top-level mapping and its offsets in `source`, for a file that another program interprets: only the syntax and the limits are checked.
+ * Null if the file is invalid or does not have the key exactly once.
+ */
+export const findMapping = (source: string, key: string): { value: JsonMap; start: number; end: number } | null => {
+  if (Buffer.byteLength(source) > longestFileBytes || opensTooMuch(source)) return null
+  try {
+    const parsed = parseDocument(source, { uniqueKeys: false, prettyErrors: false })
+    if (parsed.errors.length > 0 || !isMap(parsed.contents)) return null
+    const [pair, second] = parsed.contents.items.filter((one) => isScalar(one.key) && one.key.value === key)
+    const node = pair?.value
+    if (second !== undefined || !isMap(node)) return null
+    return { value: node.toJS(parsed, { maxAliasCount: mostAliases }) as JsonMap, start: node.range[0], end: node.range[1] }
+  } catch {
+    // Too many aliases, or too deep for the parser.
+    return null
+  }
+}
+
 /** Brackets and "- - -" that no person writes: the parser's time would grow with their square. */
 const opensTooMuch = (source: string): boolean => {
   let depth = 0
@@ -64,7 +83,7 @@ const plainTags = (tags: Tags): Tags =>
 
 /** YAML reads a Unicode space as text, so one in indentation or after ":" or "-" changes the structure. */
 const spaceInSyntax = new RegExp(`(?=${oddSpace})(?<=^[ \\t-]{0,200}|:).`, 'm')
-const spaceInKey = new RegExp(`^${oddSpace}|:${oddSpace}|${oddSpace}$`)
+const spaceInKey = new RegExp(`^${oddSpace}|:${oddSpace}`)
 const spaceInEntry = new RegExp(`^(?:-|[\\w.-]+:)?${oddSpace}`)
 const spaceAroundValue = new RegExp(`^${oddSpace}|${oddSpace}(?:#|$)`)
 
@@ -165,7 +184,7 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
     for (const [index, item] of node.items.entries()) walk(item, [...path, index], to)
   } else if (isScalar(node)) {
     keepText(node, to.scalars)
-    checkSpaces(node, to)
+    checkSpaces(node, path, to)
     const problem = scalarProblem(node)
     if (problem) to.faults.push(faultAt(to.spot(startOf(node)), problem.message, problem.fix))
     else if (typeof node.value === 'number' && String(node.value) !== node.source && !numericKeys.has(path.at(-1)))
@@ -180,8 +199,8 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
   if (anchor) to.anchors.set(anchor, to.values - before)
 }
 
-/** An unquoted value that starts its line with a Unicode space in it was meant as a key or list item. Around other values it is a warning. */
-const checkSpaces = (node: Scalar, to: Walk): void => {
+/** Warns of a Unicode space where YAML syntax has an ordinary one. It is an error where the text cannot be meant as a value. */
+const checkSpaces = (node: Scalar, path: Path, to: Walk): void => {
   const { type, source = '' } = node
   if (type !== 'PLAIN') return
   const isEntry = spaceInEntry.test(source)
@@ -189,7 +208,7 @@ const checkSpaces = (node: Scalar, to: Walk): void => {
   const at = startOf(node)
   const spot = to.spot(at)
   const startsLine = /^ *$/.test(to.source.slice(at - spot.column + 1, at))
-  const list = isEntry && startsLine ? to.faults : to.warnings
+  const list = isEntry && startsLine && (path.length === 0 || to.scalars === 'settings') ? to.faults : to.warnings
   list.push(spaceFault(spot, source))
 }
 

@@ -118,6 +118,7 @@ describe('application files', () => {
     ['name: web', 'name: web\u00a0'],
     ['    image', '  \u00a0\u00a0image'],
     ['TAG: ', 'TAG:\u00a0'],
+    ['env_file:', 'env_file\u00a0:'],
     ['A=1', 'A\u00a0=1'],
   ])('name a no-break space in %j', async (from, to) => {
     const { status, out } = await validate((text) => text.replace(from, to))
@@ -125,8 +126,9 @@ describe('application files', () => {
     expect(out).toContain('a no-break space (U+00A0)')
   })
 
-  it('may have a no-break space inside a value', async () => {
-    const labels = '    labels:\n      a: Note:\u00a0b\n      c: |\n        \u00a0d\n    env_file'
+  it('may have a no-break space in a value or at the end of a free-form key', async () => {
+    const labels =
+      '    labels:\n      a: Note:\u00a0b\n      c: |\n        \u00a0d\n      Nom\u00a0: e\n      f:\n        Note:\u00a0g\n    env_file'
     expect((await validate((text) => text.replace('    env_file', labels))).status).toBe(0)
   })
 })

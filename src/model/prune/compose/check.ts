@@ -1,5 +1,6 @@
 /** Checks a parsed value against a shape, and reports every mismatch at its path. */
 import { nearest } from '../../../lib/nearest.ts'
+import { oddSpaceNote } from '../../../lib/text.ts'
 import { isMap, kindOf, pathText, type Json, type JsonMap, type Path } from '../document.ts'
 import type { Problem } from './types.ts'
 
@@ -50,7 +51,12 @@ const checkKeys = ({ keys, others }: Shape, value: JsonMap, path: Path): Problem
     if (shape) return checkShape(shape, one, [...path, key])
     const near = nearest(key, Object.keys(keys ?? {}))
     return [
-      { path: [...path, key], message: `unknown key "${key}"`, fix: near === null ? 'Remove the key' : `Did you mean ${near}?`, of: 'key' },
+      {
+        path: [...path, key],
+        message: `unknown key "${key}"${oddSpaceNote(key)}`,
+        fix: near === null ? 'Remove the key' : `Did you mean ${near}?`,
+        of: 'key',
+      },
     ]
   })
 
