@@ -4,7 +4,7 @@ import type { AuditRow, LeaseView } from '../model/wire/index.ts'
 import { leaseStates } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
-import { segment } from './support/http.ts'
+import { patiently, segment } from './support/http.ts'
 import { defineList } from './support/lease-actions.ts'
 import { describeLease } from './support/lease-text.ts'
 import { examples, wholeNumber, withConnection, withDelete, withJson } from './support/options.ts'
@@ -99,7 +99,8 @@ const defineRelease = (command: Command, cli: Cli): void => {
   act(command, async (flags, id = '') => {
     const { client } = await cli.session(flags)
     const body = typeof flags['delete'] === 'boolean' ? { delete: flags['delete'] } : {}
-    const { lease } = (await client.call<{ lease: LeaseView }>('POST', `/v1/admin/leases/${segment(id)}/release`, { body })).body
+    const { lease } = (await client.call<{ lease: LeaseView }>('POST', `/v1/admin/leases/${segment(id)}/release`, { ...patiently, body }))
+      .body
     cli.show(flags, lease, () => describeLease(cli, lease))
   })
 }

@@ -7,7 +7,7 @@ import { messageOf } from './support/errors.ts'
 import { examples, withAppSet, withConnection, withJson } from './support/options.ts'
 import { readPruneSettings } from './prune/config.ts'
 import { providerNames } from '../providers/registry.ts'
-import { findCoordinator, findToken } from './support/session.ts'
+import { clientFor, findCoordinator, findToken } from './support/session.ts'
 import { whoseSweeps } from './support/sweep-whose.ts'
 import { rateRows, readRateSettings } from './support/rate-config.ts'
 import { readSweepSettings, sweepRows } from './support/sweep-config.ts'
@@ -53,7 +53,7 @@ export const define = (command: Command, cli: Cli): void => {
     const sweeps = readSweepSettings(cli.io.environment, true)
     for (const one of unknownVariables(cli.io.environment, providerNames)) cli.warn(unknownVariableText(one))
     if (flags['json'] !== true && coordinator !== null)
-      cli.warn(await whoseSweeps({ url: coordinator.url, origin: coordinator.origin, token: token?.token ?? null }, sweeps))
+      cli.warn(await whoseSweeps(clientFor(settings, coordinator, cli.io.environment), sweeps))
     for (const refused of [
       flags['allowZeroGrace'] === true ? null : problemOf(() => readSweepSettings(cli.io.environment, false)),
       problemOf(() => readPruneSettings(settings, cli.io.environment).warnings.forEach((one) => cli.warn(one))),

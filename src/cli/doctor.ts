@@ -7,7 +7,7 @@ import { unknownVariables, unknownVariableText } from '../model/settings/environ
 import type { DoctorCheck } from '../model/wire/index.ts'
 import { openClaims } from '../store/claims.ts'
 import { act, type Cli } from './support/cli.ts'
-import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
+import { asCliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { ApiError } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { providerNames } from '../providers/registry.ts'
@@ -26,7 +26,7 @@ export const define = (command: Command, cli: Cli): void => {
     const checks = [
       ...localChecks(settings),
       environmentCheck(cli),
-      ...(await cli.waiting(flags, 'Running checks', direct ? directChecks(cli, settings, provider) : coordinatorChecks(settings))),
+      ...(await cli.waiting(flags, 'Running checks', direct ? directChecks(cli, settings, provider) : coordinatorChecks(cli, settings))),
     ]
     if (checks.some(({ level }) => level === 'error')) cli.exitCode = exitCodes.failure
     cli.list(
@@ -122,10 +122,10 @@ const directChecks = async (cli: Cli, settings: Settings, provider: string | und
   }
 }
 
-const coordinatorChecks = async (settings: Settings): Promise<DoctorCheck[]> => {
+const coordinatorChecks = async (cli: Cli, settings: Settings): Promise<DoctorCheck[]> => {
   const name = 'coordinator'
   try {
-    const { client } = connect(settings)
+    const { client } = connect(settings, cli.io.environment)
     const { checks } = await client.get<{ checks: DoctorCheck[] }>('/v1/doctor', { deadlineMs: 60_000 })
     return [good(name, client.url), ...checks]
   } catch (error) {
@@ -134,7 +134,8 @@ const coordinatorChecks = async (settings: Settings): Promise<DoctorCheck[]> => 
 }
 
 const troubleOf = (error: unknown): { message: string; remedy: string } => {
-  if (!(error instanceof CliError)) return { message: messageOf(error), remedy: 'see "leasehold admin config"' }
+  const expected = asCliError(error)
+  if (expected === null) return { message: messageOf(error), remedy: 'see "leasehold admin config"' }
   if (error instanceof ApiError && error.status === 401)
     return {
       message: error.what,
@@ -143,5 +144,5 @@ const troubleOf = (error: unknown): { message: string; remedy: string } => {
   if (error instanceof ApiError && error.status === 403)
     return { message: error.what, remedy: 'the token lacks permission: use one with the operator or admin role' }
   if (error instanceof ApiError) return { message: error.what, remedy: "see the coordinator's log" }
-  return { message: error.what, remedy: error.remedy ?? 'see "leasehold admin config"' }
+  return { message: expected.what, remedy: expected.remedy ?? 'see "leasehold admin config"' }
 }

@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import type { EventView } from '../model/wire/index.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, messageOf } from './support/errors.ts'
-import { ApiError, NoAnswer, type Client } from './support/http.ts'
+import { isTransient, type Client } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
 import { paint, printable, stateStyle } from './support/text.ts'
 
@@ -101,8 +101,7 @@ const follow = async (cli: Cli, client: Client, flags: Flags, limit: number): Pr
       failures = 0
       answered = true
     } catch (error) {
-      const mayWork = error instanceof NoAnswer || (error instanceof ApiError && error.status >= 500)
-      if (!mayWork || !answered) throw error
+      if (!isTransient(error) || !answered) throw error
       if (failures === 0) cli.warn(`${messageOf(error)}; retrying`)
       failures += 1
       await sleep(Math.min(250 * 2 ** failures, 5000))

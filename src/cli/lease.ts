@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import type { LeaseView } from '../model/wire/index.ts'
 import { keepClaims } from './support/claim-keeper.ts'
 import { act, type Cli } from './support/cli.ts'
+import { patiently } from './support/http.ts'
 import { defineCreate, defineHeartbeat, defineList, showLease } from './support/lease-actions.ts'
 import { describeLease } from './support/lease-text.ts'
 import { getLease, leasePath } from './support/leases.ts'
@@ -47,7 +48,7 @@ const defineRelease = (command: Command, cli: Cli): void => {
     const keeper = keepClaims(cli, session)
     const id = identifier.startsWith('lh_') ? identifier : (await getLease(session.client, identifier, keeper.store)).id
     const body = typeof flags['delete'] === 'boolean' ? { delete: flags['delete'] } : {}
-    const { lease } = (await session.client.call<{ lease: LeaseView }>('POST', `${leasePath(id)}/release`, { body })).body
+    const { lease } = (await session.client.call<{ lease: LeaseView }>('POST', `${leasePath(id)}/release`, { ...patiently, body })).body
     cli.show(flags, lease, () => describeLease(cli, lease))
     await keeper.settle(lease)
   })

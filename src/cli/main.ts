@@ -3,7 +3,7 @@ import { Command, CommanderError } from 'commander'
 import { nearest } from '../lib/nearest.ts'
 import { hidden, visible } from './commands.ts'
 import { createCli, type Cli } from './support/cli.ts'
-import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
+import { asCliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { processIo, type Io } from './support/io.ts'
 import { load, mount } from './support/mount.ts'
 import { examples, withConnection } from './support/options.ts'
@@ -78,7 +78,8 @@ export const runCli = async (words: readonly string[], io: Io = processIo()): Pr
     return cli.exitCode
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage
-    if (!(error instanceof CliError)) {
+    const expected = asCliError(error)
+    if (expected === null) {
       const fromSystem = typeof (error as { code?: unknown }).code === 'string'
       // A fault of ours needs its place; one of the system (no space, no permission) is told by its message.
       io.err(
@@ -86,8 +87,8 @@ export const runCli = async (words: readonly string[], io: Io = processIo()): Pr
       )
       return exitCodes.failure
     }
-    io.err(`leasehold: ${printable(error.message)}\n`)
-    return error.exitCode
+    io.err(`leasehold: ${printable(expected.message)}\n`)
+    return expected.exitCode
   } finally {
     for (const close of cli.atEnd.toReversed()) await close().catch((error: unknown) => cli.warn(messageOf(error)))
   }

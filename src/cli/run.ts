@@ -7,7 +7,8 @@ import { beat } from './support/beat.ts'
 import { keepClaims, type ClaimKeeper } from './support/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { createLease } from './support/create-lease.ts'
-import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
+import { asCliError, CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
+import { patiently } from './support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus, type Interrupts } from './support/interrupts.ts'
 import { hasEnded, named } from './support/lease-text.ts'
 import { getLease } from './support/leases.ts'
@@ -111,7 +112,7 @@ const markReady = async (cli: Cli, { direct }: Session, lease: LeaseView): Promi
 /** 125 for what is not the command's fault nor bad input's, so that it can't be taken for the command's own status. */
 const ownFailure = (error: unknown): never => {
   if (error instanceof Interrupted) throw error
-  if (error instanceof CliError) throw error.exitCode === exitCodes.usage ? error : new CliError(error.message, exitCodes.runFailed)
+  if (asCliError(error)?.exitCode === exitCodes.usage) throw error
   throw new CliError(messageOf(error), exitCodes.runFailed)
 }
 
@@ -146,7 +147,7 @@ const reuse = async (cli: Cli, { client, direct }: Session, keeper: ClaimKeeper,
   const idle = idleSeconds(flags)
   const body = idle === undefined ? {} : { idleTimeoutSeconds: idle }
   if (!direct) await keeper.use(lease, intent)
-  const touched = await (direct ? direct.touch(lease.id, { ...body, intent }) : beat(client, lease.id, body))
+  const touched = await (direct ? direct.touch(lease.id, { ...body, intent }) : beat(client, lease.id, body, patiently))
   say(cli, flags, `reusing lease ${touched.id} (${touched.slug})`)
   return touched
 }

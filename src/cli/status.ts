@@ -9,10 +9,9 @@ import type { BudgetView, LeaseView, ReplicaView, StatusView, TroubleView } from
 import { keepClaims, settleAll } from './support/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
-import { ApiError, NoAnswer } from './support/http.ts'
 import { identifierOf, showLease } from './support/lease-actions.ts'
 import { describeLease, hasEnded } from './support/lease-text.ts'
-import { getLease, removalIsFinal } from './support/leases.ts'
+import { getLease, pollLease, removalIsFinal } from './support/leases.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { reviewList, reviewSummary } from './support/review-text.ts'
 import type { Session } from './support/session.ts'
@@ -72,11 +71,7 @@ const waitUntilSettled = async (session: Session, first: LeaseView, limitMs: num
     const left = deadline - performance.now()
     if (left <= 0) return { lease, settled: false }
     await sleep(Math.min(pauseMs, left))
-    try {
-      lease = await getLease(session.client, lease.id)
-    } catch (error) {
-      if (!(error instanceof NoAnswer) && !(error instanceof ApiError && error.status >= 500)) throw error
-    }
+    lease = await pollLease(session.client, lease)
   }
 }
 

@@ -5,7 +5,7 @@ import { isReady } from '../model/direct/claim-file.ts'
 import { keepClaims, type ClaimKeeper } from './support/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes } from './support/errors.ts'
-import { ApiError, type Client } from './support/http.ts'
+import { ApiError, patiently, type Client } from './support/http.ts'
 import { identifierOf } from './support/lease-actions.ts'
 import { blockedText, describeLease, directRetry } from './support/lease-text.ts'
 import { getLease, hasFailed, leasePath, waitForRemoval } from './support/leases.ts'
@@ -43,7 +43,7 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   let released: LeaseView
   try {
     id = (await getLease(client, identifier, keeper.store)).id
-    const answer = await client.call<{ lease: LeaseView; warnings?: string[] }>('POST', `${leasePath(id)}/release`, { body })
+    const answer = await client.call<{ lease: LeaseView; warnings?: string[] }>('POST', `${leasePath(id)}/release`, { ...patiently, body })
     for (const warning of answer.body.warnings ?? []) cli.warn(warning)
     released = answer.body.lease
   } catch (error) {
@@ -106,7 +106,8 @@ const cancelUnborn = async (cli: Cli, client: Client, keeper: ClaimKeeper, ident
   const claim = keeper.store.list().claims.find(({ leaseID, slug }) => leaseID === identifier || slug === identifier)
   if (!claim || claim.createAttemptID === null || isReady(claim) || claim.coordinator !== client.url) return false
   const body = { createAttemptID: claim.createAttemptID }
-  const answer = (await client.call<{ lease?: LeaseView }>('POST', `${leasePath(claim.leaseID)}/cancel-create`, { body })).body
+  const answer = (await client.call<{ lease?: LeaseView }>('POST', `${leasePath(claim.leaseID)}/cancel-create`, { ...patiently, body }))
+    .body
   if (answer.lease) return false
   await keeper.drop(claim)
   cli.say(`lease ${claim.leaseID} was never created; cancelled the request and dropped its claim`)

@@ -4,7 +4,7 @@
  */
 import { posix } from 'node:path'
 
-export const rooms = ['lib', 'model', 'store', 'providers', 'guard', 'telemetry', 'engine', 'prune', 'api', 'cli'] as const
+export const rooms = ['lib', 'model', 'store', 'providers', 'guard', 'telemetry', 'engine', 'prune', 'api', 'client', 'cli'] as const
 export type Room = (typeof rooms)[number]
 
 const mayImport: Record<Room, readonly Room[]> = {
@@ -17,7 +17,8 @@ const mayImport: Record<Room, readonly Room[]> = {
   engine: ['lib', 'model', 'store'],
   prune: ['lib', 'model', 'store', 'engine'],
   api: ['lib', 'model', 'store', 'providers', 'guard', 'telemetry', 'engine', 'prune'],
-  cli: ['lib', 'model', 'store', 'guard', 'telemetry', 'engine', 'prune'],
+  client: ['lib', 'model'],
+  cli: ['lib', 'model', 'store', 'guard', 'telemetry', 'engine', 'prune', 'client'],
 }
 
 const contract = 'src/providers/contract.ts'

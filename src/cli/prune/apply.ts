@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import type { ApplicationView, ApplyAnswerView } from '../../prune/wire.ts'
 import { act, type Cli, type Flags } from '../support/cli.ts'
 import { exitCodes, usageError } from '../support/errors.ts'
-import { NoAnswer, segment, type Client } from '../support/http.ts'
+import { isTransient, segment, type Client } from '../support/http.ts'
 import { examples, positiveDuration, withConnection, withJson } from '../support/options.ts'
 import { printable } from '../support/text.ts'
 import { noProject } from '../../model/sweep/plans.ts'
@@ -25,7 +25,7 @@ const waitForEnd = async (client: Client, name: string, id: string, waitMs: numb
       .get<{ application: ApplicationView }>(`/v1/prune/applications/${segment(name)}`)
       .then((answer) => answer.application)
       .catch((error: unknown) => {
-        if (error instanceof NoAnswer) return null
+        if (isTransient(error)) return null
         throw error
       })
     if (application?.ended?.id === id) return { kind: 'ended', application }

@@ -2,26 +2,25 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { directAddress } from '../../model/direct/claim-file.ts'
 import { hardEnd } from '../../model/clocks.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
-import { ApiError, type Client } from './http.ts'
+import { ApiError, type CallOptions, type Client } from './http.ts'
 import { leasePath } from './leases.ts'
 
 /** Seconds between heartbeats: a third of the idle time, from 0.3 to 60 (decisions, Defaults; leases R26). */
 export const beatSeconds = (idleTimeoutSeconds: number): number => Math.min(60, Math.max(0.3, idleTimeoutSeconds / 3))
 
-/** After a beat that got no answer, sooner than the next regular one. */
-const retrySeconds = 5
-const budgetMs = 20_000
+/** After a failed heartbeat: a tenth of the idle timeout, from 0.3 to 5 s. */
+const retrySeconds = (idleTimeoutSeconds: number): number => Math.min(5, Math.max(0.3, idleTimeoutSeconds / 10))
 
-/** One heartbeat, within its 20 s. */
+/** A quarter of the idle timeout, from 2 to 20 s, so that a heartbeat that hangs is reported and retried before the lease expires. */
+const deadlineMs = (idleTimeoutSeconds: number): number => Math.min(20_000, Math.max(2000, idleTimeoutSeconds * 250))
+
 export const beat = async (
   client: Client,
   leaseID: string,
-  body: { idleTimeoutSeconds?: number; expectedProvider?: string; state?: 'running' } = {},
-  signal?: AbortSignal,
-): Promise<LeaseView> => {
-  const options = { body, deadlineMs: budgetMs, ...(signal ? { signal } : {}) }
-  return (await client.call<{ lease: LeaseView }>('POST', `${leasePath(leaseID)}/heartbeat`, options)).body.lease
-}
+  body: { idleTimeoutSeconds?: number; expectedProvider?: string; state?: 'running' },
+  options: CallOptions,
+): Promise<LeaseView> =>
+  (await client.call<{ lease: LeaseView }>('POST', `${leasePath(leaseID)}/heartbeat`, { ...options, body })).body.lease
 
 /** A claim that is refused may only be locked, or be put back: the lease has not ended for that. */
 const isFinal = ({ status, code }: ApiError): boolean => [403, 404, 409].includes(status) && code !== 'claim_refused'
@@ -44,19 +43,18 @@ export const keepBeating = (
   const pauseMs = (seconds: number): number =>
     direct && Date.now() < end ? Math.min(seconds * 1000, end - Date.now() + 50) : seconds * 1000
   const loop = async (): Promise<void> => {
-    let seconds = beatSeconds(lease.idleTimeoutSeconds)
+    let idle = lease.idleTimeoutSeconds
     let last: LeaseView | null = lease
     for (;;) {
-      await sleep(pauseMs(seconds), undefined, { signal })
+      await sleep(pauseMs(last === null ? retrySeconds(idle) : beatSeconds(idle)), undefined, { signal })
       try {
-        last = await beat(client, lease.id, direct ? { state: 'running' } : {}, signal)
-        seconds = beatSeconds(last.idleTimeoutSeconds)
+        last = await beat(client, lease.id, direct ? { state: 'running' } : {}, { deadlineMs: deadlineMs(idle), signal })
+        idle = last.idleTimeoutSeconds
       } catch (error) {
         if (signal.aborted) return
         if (error instanceof ApiError && isFinal(error)) return ended(error.message)
         if (last !== null) failing(error, last)
         last = null
-        seconds = Math.min(beatSeconds(lease.idleTimeoutSeconds), retrySeconds)
       }
     }
   }

@@ -91,7 +91,7 @@ export const createCli = (io: Io): Cli => {
       const settings = await cli.settings(flags)
       if (cli.worksDirect && (flags['direct'] || findCoordinator(settings) === null)) return cli.direct(settings)
       if (flags['direct']) throw usageError('direct mode does not support this command, which needs a coordinator: omit --direct')
-      return connect(settings)
+      return connect(settings, io.environment)
     },
     direct: async (settings) => (await import('../serve/direct.ts')).openDirect(cli, settings),
     show: (flags, value, forPeople) => io.out(flags.json ? `${JSON.stringify(value, null, 2)}\n` : forPeople(value)),

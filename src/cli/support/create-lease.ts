@@ -12,9 +12,9 @@ import type { ClaimKeeper } from './claim-keeper.ts'
 import type { Cli, Flags } from './cli.ts'
 import type { Direct } from './direct.ts'
 import { CliError, messageOf } from './errors.ts'
-import { ApiError, NoAnswer, type Client } from './http.ts'
+import { ApiError, ClientError, isTransient, NoAnswer, patiently, type Client } from './http.ts'
 import { Interrupted } from './interrupts.ts'
-import { leasePath } from './leases.ts'
+import { leasePath, pollLease } from './leases.ts'
 
 export interface LeaseRequest {
   slug?: string
@@ -57,6 +57,8 @@ interface Sent {
 const answerDeadlineMs = 70_000
 /** How long a lost answer is asked for again. */
 const replayMs = 60_000
+/** Retried only briefly, because the user has asked to stop. */
+const cancelling = { deadlineMs: 20_000, retry: { forMs: 5000 } }
 
 /** Answers an active lease. Throws `Interrupted`, or a `CliError` that says what is left and how to look at it. */
 export const createLease = (flags: Flags, options: CreateOptions): Promise<Created> =>
@@ -133,32 +135,35 @@ const slugRewritten = (wanted: string | undefined, given: string): string | null
   return `the slug ${JSON.stringify(plain ?? wanted)} is in use; using ${JSON.stringify(given)}`
 }
 
-const send = async ({ cli, client, request, signal }: CreateOptions, id: string, key: string | null, sent: Sent): Promise<LeaseAnswer> => {
-  const deadline = performance.now() + replayMs
-  for (let pauseMs = 250; ; pauseMs = Math.min(pauseMs * 2, 2000)) {
-    try {
-      const options = {
-        body: key === null ? request : { ...request, leaseID: id, createAttemptID: key },
-        deadlineMs: answerDeadlineMs,
-        signal,
-      }
-      const { body } =
-        key === null
-          ? await client.call<LeaseAnswer>('PUT', leasePath(id), options)
-          : await client.call<LeaseAnswer>('POST', '/v1/leases', options)
-      sent.accepted = true
-      return body
-    } catch (error) {
-      const mayWork = error instanceof NoAnswer || (error instanceof ApiError && [429, 502, 503, 504].includes(error.status))
-      if (!(error instanceof NoAnswer && !error.sent)) sent.anything = true
-      if (error instanceof NoAnswer && error.sent) sent.lost = true
-      // Nobody was there from the start: say so at once rather than after a minute.
-      if (!mayWork || !sent.anything || performance.now() > deadline) throw error
-      if (pauseMs === 250) cli.say(`${messageOf(error)}; retrying with the same idempotency key for up to ${replayMs / 1000} s`)
-      await sleep(pauseMs, undefined, { signal }).catch(() => {
-        throw signal.reason
-      })
-    }
+const send = async (options: CreateOptions, id: string, key: string | null, sent: Sent): Promise<LeaseAnswer> => {
+  const { cli, client, request, signal } = options
+  const note = (error: unknown): void => {
+    sent.anything ||= !(error instanceof ClientError) || error instanceof ApiError || (error instanceof NoAnswer && error.sent)
+    sent.lost ||= error instanceof NoAnswer && error.sent
+  }
+  let announced = false
+  const onRetry = (error: ClientError): void => {
+    note(error)
+    if (sent.anything && !announced) cli.say(`${error.message}; retrying with the same idempotency key for up to ${replayMs / 1000} s`)
+    announced = sent.anything
+  }
+  const body = key === null ? request : { ...request, leaseID: id, createAttemptID: key }
+  const call = { body, deadlineMs: answerDeadlineMs, signal, retry: { forMs: replayMs, onRetry } }
+  try {
+    const answer = await (key === null
+      ? client.call<LeaseAnswer>('PUT', leasePath(id), call)
+      : client.call<LeaseAnswer>('POST', '/v1/leases', call))
+    sent.accepted = true
+    return answer.body
+  } catch (error) {
+    note(error)
+    if (!sent.lost || !isTransient(error)) throw error
+    // A load balancer with a short timeout cuts off every attempt while the box is being created. Once it exists, a replay is quick.
+    const found = await client.get<{ lease: LeaseView }>(leasePath(id), { deadlineMs: patiently.deadlineMs, signal }).catch(() => null)
+    if (found === null || sent.accepted) throw error
+    sent.accepted = true
+    await untilActive(options, found.lease)
+    return await send(options, id, key, sent)
   }
 }
 
@@ -168,12 +173,7 @@ const untilActive = async ({ client, keeper, signal }: CreateOptions, first: Lea
     await sleep(pauseMs, undefined, { signal }).catch(() => {
       throw signal.reason
     })
-    try {
-      lease = (await client.get<{ lease: LeaseView }>(leasePath(first.id), { signal })).lease
-    } catch (error) {
-      // A coordinator that restarts goes on with this create; only a clear answer ends the wait.
-      if (!(error instanceof NoAnswer) && !(error instanceof ApiError && error.status >= 500)) throw error
-    }
+    lease = await pollLease(client, lease, signal)
   }
   if (lease.state === 'active') return lease
   const gone = await keeper.settle(lease)
@@ -187,10 +187,10 @@ const cancel = async ({ cli, client, keeper }: CreateOptions, id: string, key: s
   try {
     const { body } =
       key === null
-        ? await client.call<{ lease?: LeaseView }>('POST', `${leasePath(id)}/release`, { body: { delete: true }, deadlineMs: 20_000 })
+        ? await client.call<{ lease?: LeaseView }>('POST', `${leasePath(id)}/release`, { ...cancelling, body: { delete: true } })
         : await client.call<{ lease?: LeaseView }>('POST', `${leasePath(id)}/cancel-create`, {
+            ...cancelling,
             body: { createAttemptID: key },
-            deadlineMs: 20_000,
           })
     // Without a lease the tombstone stands alone: a create that arrives later makes nothing.
     if (!body.lease) await keeper.drop(claim)

@@ -1,4 +1,6 @@
 /** What ends a command: one message for people and an exit code that scripts can rely on. */
+import { ApiError, ClientError } from '../../client/errors.ts'
+
 export const exitCodes = {
   ok: 0,
   /** Anything without a number of its own; also an audit that found something. */
@@ -31,5 +33,16 @@ export class CliError extends Error {
 }
 
 export const usageError = (message: string): CliError => new CliError(message, exitCodes.usage)
+
+const exitCodeOf = ({ status, code }: ApiError): number => {
+  if (code === 'claim_refused' || [400, 413, 422].includes(status)) return exitCodes.usage
+  return status === 403 || status === 404 ? exitCodes.notFound : exitCodes.failure
+}
+
+/** An expected failure with its exit code; null for any other error. */
+export const asCliError = (error: unknown): CliError | null => {
+  if (!(error instanceof ClientError)) return error instanceof CliError ? error : null
+  return new CliError(error.what, error instanceof ApiError ? exitCodeOf(error) : exitCodes.failure, error.remedy)
+}
 
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))

@@ -9,6 +9,7 @@ import { keepClaims, settleAll } from './claim-keeper.ts'
 import { act, type Cli } from './cli.ts'
 import { createLease } from './create-lease.ts'
 import { usageError } from './errors.ts'
+import { patiently } from './http.ts'
 import { catchInterrupts, Interrupted, signalStatus } from './interrupts.ts'
 import { describeLease, isHistory, isLeftToOther, leaseColumns, named } from './lease-text.ts'
 import { getLease } from './leases.ts'
@@ -117,10 +118,15 @@ export const defineHeartbeat = (command: Command, cli: Cli): void => {
     const { client } = session
     const idle = idleSeconds(flags)
     const id = isLeaseId(identifier) ? identifier : (await getLease(client, identifier, keepClaims(cli, session).store)).id
-    const lease = await beat(client, id, {
-      ...(idle === undefined ? {} : { idleTimeoutSeconds: idle }),
-      ...(typeof flags['provider'] === 'string' ? { expectedProvider: flags['provider'] } : {}),
-    })
+    const lease = await beat(
+      client,
+      id,
+      {
+        ...(idle === undefined ? {} : { idleTimeoutSeconds: idle }),
+        ...(typeof flags['provider'] === 'string' ? { expectedProvider: flags['provider'] } : {}),
+      },
+      patiently,
+    )
     if (lease.accessWarning !== null) cli.warn(lease.accessWarning)
     cli.show(flags, lease, () => `Renewed lease ${lease.id} (${lease.slug}). Expires at ${lease.expiresAt}.\n`)
   })

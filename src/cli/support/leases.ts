@@ -4,7 +4,7 @@ import { directAddress, isDirectClaim } from '../../model/direct/claim-file.ts'
 import type { InstanceView, LeaseView } from '../../model/wire/index.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import type { ClaimStore } from '../../store/claims.ts'
-import { ApiError, NoAnswer, segment, type Client } from './http.ts'
+import { ApiError, isTransient, patiently, segment, type Client } from './http.ts'
 import { hasEnded } from './lease-text.ts'
 
 export const leasePath = (identifier: string): string => `/v1/leases/${segment(identifier)}`
@@ -16,7 +16,7 @@ const slugAdvice = '(slugs only match live leases; for ended ones, use "leasehol
  * id. An id is never looked for as a slug (leases R116).
  */
 export const getLease = async (client: Client, identifier: string, claims?: ClaimStore, signal?: AbortSignal): Promise<LeaseView> => {
-  const options = signal ? { signal } : {}
+  const options = { ...patiently, signal }
   try {
     return (await client.get<{ lease: LeaseView }>(leasePath(identifier), options)).lease
   } catch (error) {
@@ -37,6 +37,16 @@ export const getLease = async (client: Client, identifier: string, claims?: Clai
       throw second instanceof ApiError && second.status === 404 && here.length === 0 ? unknown : second
     })
     if (lease.slug !== identifier) throw unknown
+    return lease
+  }
+}
+
+/** One read of a polling loop. After a transient failure it returns the lease unchanged, so the wait continues over a restart. */
+export const pollLease = async (client: Client, lease: LeaseView, signal?: AbortSignal): Promise<LeaseView> => {
+  try {
+    return (await client.get<{ lease: LeaseView }>(leasePath(lease.id), { deadlineMs: patiently.deadlineMs, signal })).lease
+  } catch (error) {
+    if (!isTransient(error)) throw error
     return lease
   }
 }
@@ -103,10 +113,9 @@ export const waitForRemoval = async (
     if (left <= 0 || signal?.aborted || enough?.(latest)) return { lease: latest, final: false, held, over: false }
     await sleep(Math.min(pauseMs, left), undefined, signal ? { signal } : {}).catch(() => {})
     if (signal?.aborted) return { lease: latest, final: false, held, over: false }
-    try {
-      latest = await getLease(client, lease.id)
-    } catch (error) {
-      if (!(error instanceof NoAnswer) && !(error instanceof ApiError && error.status >= 500)) throw error
-    }
+    latest = await pollLease(client, latest, signal).catch((error: unknown) => {
+      if (!signal?.aborted) throw error
+      return latest
+    })
   }
 }

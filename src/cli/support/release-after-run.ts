@@ -1,10 +1,9 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { isCloud } from '../../providers/registry.ts'
 import type { ClaimKeeper } from './claim-keeper.ts'
 import type { Cli } from './cli.ts'
 import { messageOf } from './errors.ts'
-import { ApiError, NoAnswer } from './http.ts'
+import { patiently } from './http.ts'
 import { inAMoment, onceMore, type Interrupts } from './interrupts.ts'
 import { blockedText, directRetry } from './lease-text.ts'
 import { leasePath, waitForRemoval } from './leases.ts'
@@ -14,8 +13,6 @@ import type { Session } from './session.ts'
 export const proofMs = (provider: string): number => (isCloud(provider) ? 600_000 : 30_000)
 /** How long `run` waits for a cloud to accept the delete. */
 const acceptMs = 30_000
-/** How long a release is sent again while nobody answers; the lease ends by its idle clock then. */
-const resendMs = 20_000
 
 export interface ReleaseAfterRun {
   cli: Cli
@@ -99,16 +96,5 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
   }
 }
 
-const release = async ({ client }: Session, lease: LeaseView): Promise<LeaseView> => {
-  const deadline = performance.now() + resendMs
-  for (let pauseMs = 200; ; pauseMs = Math.min(pauseMs * 2, 2000)) {
-    try {
-      const { body } = await client.call<{ lease: LeaseView }>('POST', `${leasePath(lease.id)}/release`, { body: {}, deadlineMs: resendMs })
-      return body.lease
-    } catch (error) {
-      const mayWork = error instanceof NoAnswer || (error instanceof ApiError && error.status >= 500)
-      if (!mayWork || performance.now() > deadline) throw error
-      await sleep(pauseMs)
-    }
-  }
-}
+const release = async ({ client }: Session, lease: LeaseView): Promise<LeaseView> =>
+  (await client.call<{ lease: LeaseView }>('POST', `${leasePath(lease.id)}/release`, { ...patiently, body: {} })).body.lease

@@ -93,7 +93,7 @@ export const findCoordinator = (settings: Settings): Coordinator | null => {
 
 const isThisMachine = (url: string): boolean => {
   const host = new URL(url).hostname.replace(/^\[|\]$/g, '')
-  if (/^127\.|^::1$|^localhost$/.test(host) || host === hostname()) return true
+  if (/^127(?:\.\d+){3}$|^::1$|^localhost$/.test(host) || host === hostname()) return true
   return Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host))
 }
 
@@ -109,8 +109,14 @@ export const findToken = (settings: Settings, coordinator: Coordinator): { token
   return { token: null, origin: 'default', hint: `no token is set (LEASEHOLD_TOKEN), and ${why}` }
 }
 
-/** The coordinator's API, ready for use; exit 1 with what to do where none is configured. */
-export const connect = (settings: Settings): Session => {
+/** A coordinator on this machine is reached directly, so that `admin.token` never passes a proxy. */
+export const clientFor = (settings: Settings, coordinator: Coordinator, environment: Io['environment']): Client => {
+  const { token, hint } = findToken(settings, coordinator)
+  return createClient({ ...coordinator, token, tokenHint: hint, environment: isThisMachine(coordinator.url) ? {} : environment })
+}
+
+/** @throws CliError if no coordinator is configured */
+export const connect = (settings: Settings, environment: Io['environment']): Session => {
   const coordinator = findCoordinator(settings)
   if (coordinator === null) {
     const why =
@@ -123,6 +129,5 @@ export const connect = (settings: Settings): Session => {
       'Start one with "leasehold serve", or set --url. Direct mode does not support this command',
     )
   }
-  const { token, hint } = findToken(settings, coordinator)
-  return { settings, client: createClient({ ...coordinator, token, tokenHint: hint }) }
+  return { settings, client: clientFor(settings, coordinator, environment) }
 }

@@ -2,7 +2,7 @@
 import type { SweepSettings } from '../../model/settings/sweep.ts'
 import type { StatusView, SweepModeView } from '../../model/wire/index.ts'
 import { messageOf } from './errors.ts'
-import { createClient } from './http.ts'
+import type { Client } from './http.ts'
 
 const deadlineMs = 3_000
 
@@ -21,13 +21,9 @@ const differences = (running: readonly SweepModeView[], here: ReadonlyMap<string
   })
 
 /** One sentence. Asks the coordinator what it runs with, and says so where it can't be asked. */
-export const whoseSweeps = async (
-  coordinator: { url: string; origin: string; token: string | null },
-  here: ReadonlyMap<string, SweepSettings>,
-): Promise<string> => {
-  const whose = `the sweep settings shown come from this shell's environment, not from the coordinator at ${coordinator.url}`
+export const whoseSweeps = async (client: Client, here: ReadonlyMap<string, SweepSettings>): Promise<string> => {
+  const whose = `the sweep settings shown come from this shell's environment, not from the coordinator at ${client.url}`
   try {
-    const client = createClient({ ...coordinator, tokenHint: '' })
     const { status } = await client.get<{ status: StatusView }>('/v1/status', { deadlineMs })
     const different = differences(status.sweeps, here)
     return different.length === 0 ? `${whose}, which uses the same values` : `${whose}: ${different.join(', ')}`

@@ -15,7 +15,7 @@ import { syncTree } from '../transfer/sync.ts'
 import { keepBeating } from './beat.ts'
 import type { Cli, Flags } from './cli.ts'
 import { CliError, exitCodes, messageOf } from './errors.ts'
-import { ApiError, NoAnswer } from './http.ts'
+import { patiently } from './http.ts'
 import { Interrupted, type Interrupts } from './interrupts.ts'
 import type { BoxDoor, EnterOptions } from './io.ts'
 import { explainEnd } from './lease-end.ts'
@@ -54,22 +54,13 @@ const cannotEnter = ({ lease, flags }: Visit, why: string): CliError => {
   return failure(`cannot enter the box of lease ${lease.id} (${lease.slug}): ${why}${advice}`)
 }
 
-/** Retries over a restart of the coordinator, because giving up would waste the lease. */
-const readAccess = async ({ session, lease }: Visit, signal: AbortSignal): Promise<AccessAnswer> => {
-  for (let tries = 0; ; tries += 1) {
-    try {
-      return await session.client.get<AccessAnswer>(`${leasePath(lease.id)}/access`, { signal })
-    } catch (error) {
-      const mayWork = error instanceof NoAnswer || (error instanceof ApiError && error.status >= 500)
-      if (!mayWork || tries === 40) throw error
-      await sleep(250)
-    }
-  }
-}
-
 const findEntrance = async (visit: Visit, signal: AbortSignal): Promise<Entrance> => {
-  const { cli, lease, claims } = visit
-  const { access, holder } = await readAccess(visit, signal)
+  const { cli, session, lease, claims } = visit
+  const { access, holder } = await session.client.get<AccessAnswer>(`${leasePath(lease.id)}/access`, {
+    ...patiently,
+    deadlineMs: 30_000,
+    signal,
+  })
   if (access.kind === 'none') throw failure(`cannot run commands in lease ${lease.id} (${lease.slug}): ${access.why}`)
   const cwd = cli.io.folder
   if (!existsSync(cwd)) throw failure(`the working directory ${cwd} no longer exists: change to another one`)
