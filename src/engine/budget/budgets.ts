@@ -23,6 +23,7 @@ const observedSeconds = 5
 const mostCounted = 10_000
 /** Most waiters of one account are told the same moment: so far apart they come back. */
 const spreadMs = 1_000
+const longestQueueMs = 60_000
 
 export interface Account {
   provider: string
@@ -67,6 +68,8 @@ interface Local {
   taken: PerClass<number>
   /** The database's time. */
   waitsUntil: PerClass<number>
+  /** When the next step that is turned away should come back, in the database's time. */
+  nextSlot: PerClass<number>
   made: PerClass<number[]>
   turn: Promise<unknown>
 }
@@ -79,6 +82,7 @@ const newLocal = (): Local => ({
   leftSince: perClass(() => 0),
   taken: perClass(() => 0),
   waitsUntil: perClass(() => 0),
+  nextSlot: perClass(() => 0),
   made: perClass(() => []),
   turn: Promise.resolve(),
 })
@@ -107,8 +111,11 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
   const limits = (local: Local, account: Account, operation: OperationClass): boolean =>
     isLimited(local.budget, operation, limitOf(account.provider), local.now)
 
-  /** @returns true: a call was taken; false: nothing limits it */
-  const take = async (local: Local, account: Account, operation: OperationClass): Promise<boolean> => {
+  /**
+   * @param most the most calls to reserve ahead, which other classes then cannot use
+   * @returns true: a call was taken; false: nothing limits it
+   */
+  const take = async (local: Local, account: Account, operation: OperationClass, most = Infinity): Promise<boolean> => {
     if (!isFresh(local)) keep(local, await store.read((session) => readBudget(session, account.provider, account.scope)), await store.now())
     if (!limits(local, account, operation)) return false
     const kept = performance.now() - local.leftSince[operation] < keepMs
@@ -123,7 +130,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
     const answer = await store.write(async (tx) => {
       const before = await lockBudget(tx, account.provider, account.scope)
       const rate = before[operation]?.rate ?? limit ?? 1
-      const reserved = reserve(before, operation, Math.max(1, Math.ceil(rate)), limit, tx.now, returned)
+      const reserved = reserve(before, operation, Math.max(1, Math.ceil(Math.min(rate, most))), limit, tx.now, returned)
       await saveBudget(tx, account.provider, account.scope, reserved.budget)
       return { ...reserved, now: tx.now }
     })
@@ -136,6 +143,14 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
     }
     local.left[operation]--
     return true
+  }
+
+  /** Spaces waiting steps at the current rate. Otherwise all of them would come back for each free call. */
+  const queued = (local: Local, account: Account, operation: OperationClass, until: number): WaitsForBudget => {
+    const rate = Math.min(local.budget[operation]?.rate ?? Infinity, limitOf(account.provider) ?? Infinity)
+    const slot = Math.min(Math.max(until, local.nextSlot[operation]), until + longestQueueMs)
+    local.nextSlot[operation] = slot + 1000 / rate
+    return new WaitsForBudget(Math.ceil(slot))
   }
 
   const observed = (local: Local, operation: OperationClass): number => {
@@ -157,7 +172,9 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
     async admit(account, operation) {
       const local = localOf(account)
       if (isFresh(local) && !limits(local, account, operation)) return
-      const taken = await inTurn(local, () => take(local, account, operation))
+      const taken = await inTurn(local, () => take(local, account, operation)).catch((error: unknown) => {
+        throw error instanceof WaitsForBudget ? queued(local, account, operation, error.until) : error
+      })
       // A step that was let in may find that it has nothing to call: what it took is the next one's, within bounds.
       const rate = local.budget[operation]?.rate ?? limitOf(account.provider)
       if (taken) local.taken[operation] = Math.min(burstOf(rate ?? 0), local.taken[operation] + 1)
@@ -183,7 +200,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
       }
       if (isFresh(local) && !limits(local, account, operation)) return 0
       try {
-        await inTurn(local, () => take(local, account, operation))
+        await inTurn(local, () => take(local, account, operation, observed(local, operation)))
         return 0
       } catch (error) {
         if (!(error instanceof WaitsForBudget)) throw error

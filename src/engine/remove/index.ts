@@ -198,7 +198,8 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
       members: [...identitiesOf(work.removal), ...plannedOf(work.removal)],
     })
     if (mismatch !== null) return store.write((tx) => needsPerson(tx, held, work, `nothing was deleted: ${mismatch}`))
-    await admit(context, provider, work.removal, work.removal.state === 'verifying' ? 'read' : 'delete')
+    // A provider that counts its requests is admitted just before its delete, because most passes over a group send none.
+    await admit(context, provider, work.removal, work.removal.state === 'verifying' || provider.countsRequests ? 'read' : 'delete')
     const members = identitiesOf(work.removal)
     // All of it is gone by its progress: what else its attempt recorded is no member, and is not taken for one.
     if (members.length > 1 || (members.length === 1 && currentMember(work.removal) === undefined))

@@ -4,6 +4,7 @@ import { redact } from '../../lib/redact.ts'
 import { isFound, resourceKey } from '../../model/removal/index.ts'
 import type { Precondition, Provider, RemoveOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { heldNow } from '../../store/due.ts'
+import { admit } from '../budget/admit.ts'
 import type { EngineContext } from '../context.ts'
 import { batch, stillStands, type Held } from '../pipeline.ts'
 import { createReach, type Reach, type Unreached } from '../reach.ts'
@@ -143,6 +144,7 @@ export const createTools = (context: EngineContext): RemovalTools => {
     const protectedBy = judged.protectedBy ?? stoppedByMode(context, work)
     if (protectedBy !== null) return giveBack(store.write((tx) => applyHeld(tx, held, work, protectedBy)))
     if (changed !== null) return giveBack(store.write((tx) => applyDropped(tx, held, work, changed)))
+    if (provider.countsRequests) await admit(context, provider, removal, 'delete')
     const intent = await intend({ held, work, identity, fingerprint: judged.fingerprint })
     if (intent.kind === 'held') return giveBack(store.write((tx) => applyHeld(tx, held, work, intent.by)))
     // The fence was not ours any more: somebody else works on it, and nothing destructive is called (I3). Asked once more, because the commit of the intent may
