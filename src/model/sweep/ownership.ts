@@ -3,7 +3,8 @@
  *  - the immutable id that one of the ref's attempts recorded, or that an earlier removal of it bound, or
  *  - a token fixed at creation that names an attempt of this scope and location. For the owner's kind only while the attempt knows no other identity: what
  *    came back under the same token with another id was not made by that attempt, or
- *  - for an internal resource attached to an owner resource that is itself proved: a creation inside that attempt's time.
+ *  - for an internal resource attached to an owner resource that is itself proved: a creation inside that attempt's time or, if the
+ *    service reports no creation time, the owner's cascade to it.
  */
 import { isItself } from '../removal/member-key.ts'
 import { isResourceOf, type AttemptEvidence, type RefEvidence, type SweepPolicy } from './evidence.ts'
@@ -68,14 +69,16 @@ export const proveMember = (member: SeenResource, evidence: RefEvidence, policy:
   return agreed(member, attempt, 'fixed-token', policy.installation)
 }
 
-const madeWith = (member: SeenResource, owner: Proof, evidence: RefEvidence, policy: SweepPolicy): Ownership => {
+const madeWith = (member: SeenResource, group: Group, owner: Proof, evidence: RefEvidence, policy: SweepPolicy): Ownership => {
   const attempt = evidence.attempts.find((one) => one.id === owner.attemptId)
   const created = member.createdAt
-  if (!attempt || created === null || member.tags.attempt !== attempt.token) return unproved(member, 'contradiction.tags-only')
+  const isCascade = group.owner?.takesAlong?.includes(member.resource.nativeId) === true
+  if (!attempt || (created === null && !isCascade) || member.tags.attempt !== attempt.token)
+    return unproved(member, 'contradiction.tags-only')
   if (lacksMac(member, attempt)) return unproved(member, 'contradiction.no-mac')
   const end = Math.min(attempt.deadlineAt, attempt.endedAt ?? Infinity)
   // The margin covers the difference between the provider's clock and ours.
-  const inside = created >= attempt.openedAt - policy.marginMs && created <= end + policy.marginMs
+  const inside = created === null || (created >= attempt.openedAt - policy.marginMs && created <= end + policy.marginMs)
   return inside ? agreed(member, attempt, 'made-with-its-owner', policy.installation) : unproved(member, 'contradiction.tags-only')
 }
 
@@ -87,7 +90,7 @@ export const proveGroup = (group: Group, evidence: RefEvidence, policy: SweepPol
     let ownership = proveMember(member, evidence, policy)
     // Only what has no fact of its own may lean on its owner; a fact that disagrees stays a contradiction.
     if (ownership.kind === 'unproved' && ownership.reason === 'contradiction.tags-only' && owner !== null && member !== group.owner)
-      ownership = madeWith(member, owner, evidence, policy)
+      ownership = madeWith(member, group, owner, evidence, policy)
     if (ownership.kind === 'unproved') return ownership
     if (member === group.owner) owner = ownership.proof
     proofs.push(ownership.proof)

@@ -109,6 +109,13 @@ describe('internal resources (orphans R18, R24)', () => {
     expect(reason({ listed: [machine(), disk({ createdAt })] })).toBe(expected)
   })
 
+  it('without a creation time, they are part of it only if the owner takes them along', () => {
+    const timeless = disk({ createdAt: null })
+    const owner = (takesAlong: string[]) => ({ ...machine(), takesAlong })
+    expect(reason({ listed: [owner([timeless.resource.nativeId]), timeless] })).toBe(orphan)
+    expect(reason({ listed: [owner([]), timeless] })).toBe('contradiction.tags-only')
+  })
+
   it('with a token fixed at creation that disagrees they lean on nobody', () => {
     expect(reason({ listed: [machine(), disk({ fixedAttemptToken: 'token-9', tags: { attempt: 'token-9' } })].slice(1) })).toBe(
       'contradiction.unknown-attempt',
