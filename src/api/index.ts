@@ -24,6 +24,7 @@ import { serviceRoutes } from './routes/service.ts'
 import { fleetRoutes } from './routes/fleets.ts'
 import { freezeRoutes, holdRoutes } from './routes/stops.ts'
 import { auditRoutes } from './routes/audit.ts'
+import { cloudRoutes } from './routes/clouds.ts'
 import { planRoutes } from './routes/plans.ts'
 import { pruneRoutes } from './routes/prune.ts'
 import { findingRoutes } from './routes/findings.ts'
@@ -235,6 +236,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     freezeRoutes,
     installationRoutes,
     sweepRoutes,
+    cloudRoutes,
     planRoutes,
     removalRoutes,
     findingRoutes,

@@ -1,7 +1,8 @@
-/** `leasehold backend add|update|list|remove`: a project's configuration of a provider. */
+/** `leasehold backend add|update|list|policy|remove`: a project's configuration of a provider. */
 import type { Command } from 'commander'
 import type { BackendView } from '../model/wire/index.ts'
 import { providerNames } from '../providers/registry.ts'
+import { definePolicy } from './support/backend-policy.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
@@ -11,6 +12,7 @@ import { relative } from './support/text.ts'
 export const define = (command: Command, cli: Cli): void => {
   defineAdd(command.command('add'), cli)
   defineUpdate(command.command('update'), cli)
+  definePolicy(command.command('policy'), cli, settingsOf)
 
   const list = command
     .command('list')

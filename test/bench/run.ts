@@ -4,6 +4,7 @@
  */
 import { parseArgs } from 'node:util'
 import { applications } from './applications.ts'
+import { awsExpiry, awsSweep } from './aws.ts'
 import { drain } from './drain.ts'
 import { heartbeats } from './heartbeats.ts'
 import { hung } from './hung.ts'
@@ -32,6 +33,8 @@ const benches: Record<string, Bench> = {
   sweep,
   idle,
   applications,
+  'aws-sweep': awsSweep,
+  'aws-expiry': awsExpiry,
 }
 const { values } = parseArgs({ options: { only: { type: 'string' }, database: { type: 'string' }, json: { type: 'boolean' } } })
 const unknown = values.only !== undefined && !(values.only in benches)

@@ -8,7 +8,7 @@ import { answer, defaultLimit, nothing, ref, withoutNulls } from '../schemas/kin
 import { Explanation, explainKey as keyPath, Sweep, sweepBody, sweepId, sweepQuery } from '../schemas/sweeps.ts'
 
 const tags = ['sweeps']
-const waitMs = 55_000
+export const sweepWaitMs = 55_000
 const list = (description: string) => answer(description, { sweeps: Type.Array(ref(Sweep)) })
 
 export const sweepRoutes = (app: Api, { context, closing }: Wiring): void => {
@@ -38,7 +38,7 @@ export const sweepRoutes = (app: Api, { context, closing }: Wiring): void => {
         await letCountsPass(context, request.actor, { ...rest, backend, reason: letPass })
       }
       if (dryRun) return { sweeps: await dryRunSweep(context, request.actor, input, gone) }
-      const sweeps = await requestSweep(context, request.actor, input, waitMs, gone)
+      const sweeps = await requestSweep(context, request.actor, input, sweepWaitMs, gone)
       reply.code(sweeps.some((one) => one.state === 'pending') ? 202 : 200)
       return { sweeps }
     },

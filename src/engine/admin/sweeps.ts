@@ -87,6 +87,12 @@ const sweptSince = async (session: Session, backend: BackendRow, since: number):
   return row && (certificateOfRow(row)?.startedAt ?? 0) >= since ? row : null
 }
 
+/** The newest report with the backend's open orphans; null if no sweep has started since then. */
+export const latestSweep = async (context: EngineContext, backend: BackendRow, since = 0): Promise<SweepView | null> => {
+  const row = await context.store.read((session) => sweptSince(session, backend, since))
+  return row && sweepRowView(row, backend.provider, await orphansOf(context, backend, await context.store.now()))
+}
+
 const answerOf = async (
   context: EngineContext,
   backend: BackendRow,
@@ -98,8 +104,8 @@ const answerOf = async (
     const left = end - performance.now()
     // Listen before looking: a sweep that ends between the two is not missed.
     const change = left > 0 && !signal.aborted ? context.signals.nextChange(`sweep:${idOf(backend)}`, Math.min(pollMs, left)) : null
-    const row = await context.store.read((session) => sweptSince(session, backend, since))
-    if (row) return sweepRowView(row, backend.provider, await orphansOf(context, backend, await context.store.now()))
+    const latest = await latestSweep(context, backend, since)
+    if (latest) return latest
     if (change === null) return pendingView(aboutOf(backend), context.sweepSettings(backend.provider).mode.value)
     await change
   }
@@ -118,7 +124,15 @@ export const requestSweep = async (
   signal: AbortSignal,
 ): Promise<SweepView[]> => {
   requireOperator(actor)
-  const backends = await backendsFor(context, actor, input)
+  return sweepNow(context, await backendsFor(context, actor, input), waitMs, signal)
+}
+
+export const sweepNow = async (
+  context: EngineContext,
+  backends: readonly BackendRow[],
+  waitMs: number,
+  signal: AbortSignal,
+): Promise<SweepView[]> => {
   const end = performance.now() + waitMs
   const since = await context.store.write((tx) => askFor(tx, backends))
   context.signals.wake('sweep')

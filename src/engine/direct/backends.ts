@@ -6,7 +6,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { resourceKey } from '../../model/removal/index.ts'
 import type { ListedResource, Provider } from '../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
-import { addBackend, providerNamed } from '../admin/backends.ts'
+import { addBackend, providerNamed, storedConfig } from '../admin/backends.ts'
 import type { Door } from './door.ts'
 
 const backendsOf = async ({ context }: Door, provider: string | undefined): Promise<BackendRow[]> =>
@@ -31,7 +31,10 @@ export type DirectPlace = Pick<BackendRow, 'name' | 'provider' | 'config'>
 /** Every backend, or one provider's. A provider without one is looked at with its default configuration. */
 export const placesOf = async (door: Door, only: string | undefined): Promise<DirectPlace[]> => {
   const rows = await backendsOf(door, only)
-  return rows.length > 0 || only === undefined ? rows : [{ name: only, provider: only, config: '{}' }]
+  if (rows.length > 0 || only === undefined) return rows
+  // If the defaults cannot be completed, the caller's own request reports why.
+  const config = await storedConfig(providerNamed(door.context, only), {}).catch(() => ({}))
+  return [{ name: only, provider: only, config: JSON.stringify(config) }]
 }
 
 /** What one attempt made. */

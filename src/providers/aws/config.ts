@@ -121,7 +121,7 @@ export const parseAwsConfig = (given: unknown): AwsConfig => {
     user: read.text('user', [loginNamePattern, 'a login name']) ?? 'ubuntu',
     metadataUrl: read.text('metadataUrl', url) ?? 'http://169.254.169.254',
     pageSize: read.integer('pageSize', 5, 500) ?? 500,
-    batchMilliseconds: read.integer('batchMilliseconds', 0, 10_000) ?? 1000,
+    batchMilliseconds: read.integer('batchMilliseconds', 0, 10_000) ?? 4000,
     ...read.timing(defaultTiming),
   }
   read.done()

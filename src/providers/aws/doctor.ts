@@ -3,7 +3,7 @@ import { errorText } from '../../lib/redact.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { ownerTag } from '../cloud/tags.ts'
 import type { CallContext } from '../contract.ts'
-import type { Account, Action, Ec2 } from './client.ts'
+import { defaultRegion, type Account, type Action, type Ec2 } from './client.ts'
 import { inRegion, type AwsConfig } from './config.ts'
 import { launchRequest, placementsOf, tagged } from './create.ts'
 import { AwsError, hasCode } from './errors.ts'
@@ -12,7 +12,7 @@ import { findGroup, groupRequest, ruleRequest, vpcOf } from './network.ts'
 import { createdKinds } from './policy.ts'
 import { idPrefixes, taggedPages } from './read.ts'
 import { deletions } from './remove.ts'
-import { kinds, tagList, type Kind } from './resources.ts'
+import { kinds, tagList } from './resources.ts'
 
 const ok = (name: string, message: string): DoctorCheck => ({ name: `aws: ${name}`, level: 'ok', message, remedy: null })
 const problem = (level: 'warning' | 'error', name: string, message: string, remedy: string): DoctorCheck => ({
@@ -32,6 +32,20 @@ const failed = (name: string, error: unknown): DoctorCheck => {
 const sampleKey = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA'
 const placeholder = (prefix: string): string => `${prefix}-${prefix === 'sir' ? '00000000' : '0123456789abcdef0'}`
 
+const hasCustomEndpoint = ({ endpoint }: AwsConfig): boolean =>
+  Boolean(endpoint ?? (process.env['AWS_ENDPOINT_URL'] || process.env['AWS_ENDPOINT_URL_EC2']))
+
+/** Null if the request would have been allowed. */
+const refusalOf = (ec2: Ec2, action: Action, input: object, context: CallContext): Promise<AwsError | null> =>
+  ec2.send(action as 'DeleteKeyPair', { ...input, DryRun: true }, context).then(
+    () => null,
+    (error: unknown) => {
+      if (hasCode(error, /^DryRunOperation$/)) return null
+      if (error instanceof AwsError && (error.failure === 'denied' || error.failure === 'refused')) return error
+      throw error
+    },
+  )
+
 const checkRegion = async (ec2: Ec2, installation: string, context: CallContext): Promise<DoctorCheck[]> => {
   const { config, region } = ec2
   const denied = new Set<string>()
@@ -43,64 +57,71 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
       else errors.set(error instanceof AwsError && error.failure === 'failed' ? error.code : errorText(error), error)
       return undefined
     })
-  // A policy that depends on tags cannot allow a request for a placeholder id, so a refusal of one proves nothing.
-  const dryRun = (action: Action, input: object, target: 'real' | 'placeholder' = 'real'): Promise<unknown> =>
-    attempt(
-      ec2.send(action as 'DeleteKeyPair', { ...input, DryRun: true }, context).catch((error: unknown) => {
-        if (hasCode(error, /^DryRunOperation$/)) return
-        const isInconclusive =
-          error instanceof AwsError && (error.failure === 'refused' || (error.failure === 'denied' && target !== 'real'))
-        if (!isInconclusive) throw error
-        unconfirmed.add(`ec2:${action}`)
-      }),
-    )
-
-  const samples = new Map<Kind, string>()
+  const samples = new Map<string, string>()
   await Promise.all(
     kinds.map(async (kind) => {
       const page = await attempt(taggedPages(ec2, kind, context).next())
       const own = page && !page.done ? page.value.find(({ tags }) => tags.installation === installation) : undefined
-      if (own) samples.set(kind, own.resource.immutableId)
+      if (own) samples.set(idPrefixes[kind], own.resource.immutableId)
     }),
   )
-  const idOf = (kind: Kind): string => samples.get(kind) ?? placeholder(idPrefixes[kind])
-  const on = (...needed: Kind[]) => (needed.every((kind) => samples.has(kind)) ? 'real' : 'placeholder')
-  const tags = { [ownerTag.ref]: 'doctor' }
-  const retag = { Resources: [idOf('instance')], Tags: tagList({ leasehold_doctor: 'true' }) }
   const { choice = {} } = placementsOf({ region }, config)[0] ?? {}
   const groups = inRegion(config, config.securityGroups, region)
   const image = await attempt(resolveImage(ec2, choice['type'] ?? '', config.image, context))
   const vpc = groups.length > 0 ? undefined : await attempt(vpcOf(ec2, choice['subnet'], context))
   const group = vpc === undefined ? undefined : (await attempt(findGroup(ec2, vpc, context)))?.GroupId
-  const groupId = group ?? placeholder('sg')
-  await Promise.all([
-    image && dryRun('RunInstances', launchRequest(ec2, { choice, image, diskGB: config.diskGB, groups, tags, instanceTags: {} })),
-    dryRun('ImportKeyPair', {
-      KeyName: 'leasehold-doctor',
-      PublicKeyMaterial: Buffer.from(sampleKey),
-      TagSpecifications: [tagged('key-pair', tags)],
-    }),
-    dryRun('CreateTags', retag, on('instance')),
-    dryRun('DeleteTags', retag, on('instance')),
-    ...createdKinds(config).map((kind) => dryRun(deletions[kind].action, deletions[kind].input(idOf(kind)), on(kind))),
-    ...(config.elasticIp
-      ? [
-          dryRun('AllocateAddress', { Domain: 'vpc', TagSpecifications: [tagged('elastic-ip', tags)] }),
-          dryRun('AssociateAddress', { AllocationId: idOf('elastic-ip'), InstanceId: idOf('instance') }, on('elastic-ip', 'instance')),
-        ]
-      : []),
-    ...(vpc === undefined
-      ? []
-      : [
-          dryRun('CreateSecurityGroup', groupRequest(ec2, vpc)),
-          dryRun('AuthorizeSecurityGroupIngress', ruleRequest(groupId, config.sshCidrs[0] ?? ''), group ? 'real' : 'placeholder'),
-          dryRun(
-            'ModifyNetworkInterfaceAttribute',
-            { NetworkInterfaceId: idOf('network-interface'), Groups: [groupId] },
-            group ? on('network-interface') : 'placeholder',
-          ),
-        ]),
-  ])
+  if (group !== undefined) samples.set('sg', group)
+
+  /**
+   * Tries placeholder ids first. EC2 may refuse those, as it does under a policy that depends on tags; then one of this installation's
+   * resources is named instead. Some emulators ignore `DryRun`, so a custom endpoint gets a real id only if it enforces permissions.
+   */
+  const dryRun = async (action: Action, input: (id: (prefix: string) => string) => object): Promise<void> => {
+    const needed: string[] = []
+    const refusal = await refusalOf(
+      ec2,
+      action,
+      input((prefix) => (needed.push(prefix), placeholder(prefix))),
+      context,
+    )
+    if (refusal === null) return
+    if (needed.length === 0) throw refusal
+    const mayNameReal = needed.every((prefix) => samples.has(prefix)) && (refusal.failure === 'denied' || !hasCustomEndpoint(config))
+    const again = mayNameReal
+      ? await refusalOf(
+          ec2,
+          action,
+          input((prefix) => samples.get(prefix) ?? ''),
+          context,
+        )
+      : refusal
+    if (mayNameReal && again?.failure === 'denied') throw again
+    if (again !== null) unconfirmed.add(again.action)
+  }
+  const tags = { [ownerTag.ref]: 'doctor' }
+  const retag = (id: (prefix: string) => string) => ({ Resources: [id('i')], Tags: tagList({ leasehold_doctor: 'true' }) })
+  const key = { KeyName: 'leasehold-doctor', PublicKeyMaterial: Buffer.from(sampleKey), TagSpecifications: [tagged('key-pair', tags)] }
+  const runs = [
+    dryRun('DescribeRegions', () => ({})),
+    dryRun('ImportKeyPair', () => key),
+    dryRun('CreateTags', retag),
+    dryRun('DeleteTags', retag),
+    ...createdKinds(config).map((kind) => dryRun(deletions[kind].action, (id) => deletions[kind].input(id(idPrefixes[kind])))),
+  ]
+  if (image)
+    runs.push(dryRun('RunInstances', () => launchRequest(ec2, { choice, image, diskGB: config.diskGB, groups, tags, instanceTags: {} })))
+  if (config.elasticIp)
+    runs.push(
+      dryRun('AllocateAddress', () => ({ Domain: 'vpc', TagSpecifications: [tagged('elastic-ip', tags)] })),
+      dryRun('AssociateAddress', (id) => ({ AllocationId: id('eipalloc'), InstanceId: id('i') })),
+    )
+  if (vpc !== undefined)
+    runs.push(
+      dryRun('CreateSecurityGroup', () => groupRequest(ec2, vpc)),
+      dryRun('AuthorizeSecurityGroupIngress', (id) => ruleRequest(id('sg'), config.sshCidrs[0] ?? '')),
+      dryRun('ModifyNetworkInterfaceAttribute', (id) => ({ NetworkInterfaceId: id('eni'), Groups: [id('sg')] })),
+    )
+  await Promise.all(runs.map(attempt))
 
   const checks = [...errors.values()].map((error) => failed(region, error))
   const names = (actions: Set<string>): string => [...actions].toSorted().join(', ')
@@ -130,7 +151,8 @@ export const checkBackend = async (
   } catch (error) {
     return [failed('account', error)]
   }
-  const regions = await Promise.all(config.regions.map((region) => checkRegion(account.in(region), installation, context)))
+  const names = config.regions.length > 0 ? config.regions : [await defaultRegion(config)]
+  const regions = await Promise.all(names.map((region) => checkRegion(account.in(region), installation, context)))
   const isOpen = config.securityGroups.length === 0 && !config.privateAddress && config.sshCidrs.includes('0.0.0.0/0')
   const open = problem('warning', 'ssh', 'port 22 is open to all addresses (0.0.0.0/0)', "set the backend's sshCidrs to your own networks")
   return [ok('account', `signed in as ${account.arn}`), ...regions.flat(), ...(isOpen ? [open] : [])]

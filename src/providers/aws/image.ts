@@ -5,6 +5,7 @@ import type { CallContext } from '../contract.ts'
 import type { Ec2 } from './client.ts'
 import { imageFormat } from './config.ts'
 import { AwsError, hasCode } from './errors.ts'
+import { sharedLookup } from './lookup.ts'
 
 /** The account that publishes Ubuntu's images in each partition. */
 const canonical = (region: string): string =>
@@ -57,10 +58,17 @@ const cache = new WeakMap<Ec2, Map<string, { image: Image; until: number }>>()
 export const resolveImage = async (ec2: Ec2, type: string, name: string, context: CallContext): Promise<Image> => {
   const images = cache.get(ec2) ?? new Map<string, { image: Image; until: number }>()
   cache.set(ec2, images)
-  const cached = images.get(`${type} ${name}`)
+  const key = `${type} ${name}`
+  const cached = images.get(key)
   if (cached && Date.now() < cached.until) return cached.image
-  const image = await findImage(ec2, type, name, context)
-  images.set(`${type} ${name}`, { image, until: Date.now() + cacheMs })
+  const lookup = sharedLookup(
+    ec2,
+    `image ${key}`,
+    async (_, shared) => [await findImage(ec2, type, name, shared)],
+    () => key,
+  )
+  const [image] = (await lookup(key, context)) as [Image]
+  images.set(key, { image, until: Date.now() + cacheMs })
   return image
 }
 

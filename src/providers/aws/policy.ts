@@ -12,13 +12,19 @@ export const createdKinds = (config: AwsConfig): Kind[] => kinds.filter((kind) =
 
 const partitionOf = (region = ''): string => (region.startsWith('us-gov-') ? 'aws-us-gov' : region.startsWith('cn-') ? 'aws-cn' : 'aws')
 
+const conditionOf = (Condition: object): object => (Object.keys(Condition).length === 0 ? {} : { Condition })
+
 export const policiesOf = (config: AwsConfig): AccessPolicy[] => {
   const allow = (Sid: string, actions: Action[], types: string[] | '*', condition: Record<string, object> = {}): object => ({
     Sid,
     Effect: 'Allow',
     Action: actions.map((action) => `ec2:${action}`),
     Resource: types === '*' ? '*' : types.map((type) => `arn:${partitionOf(config.regions[0])}:ec2:*:*:${type}/*`),
-    Condition: { ...condition, StringEquals: { 'aws:RequestedRegion': config.regions, ...condition['StringEquals'] } },
+    ...conditionOf(
+      config.regions.length === 0
+        ? condition
+        : { ...condition, StringEquals: { 'aws:RequestedRegion': config.regions, ...condition['StringEquals'] } },
+    ),
   })
   const has = (source: 'RequestTag' | 'ResourceTag', tag: string) => ({ Null: { [`aws:${source}/${tag}`]: 'false' } })
   const ifAddress = <T>(...items: T[]): T[] => (config.elasticIp ? items : [])
@@ -30,7 +36,11 @@ export const policiesOf = (config: AwsConfig): AccessPolicy[] => {
   const manage = [
     allow(
       'PrepareLaunch',
-      ['DescribeImages', 'DescribeInstanceTypes', ...ifGroup<Action>('DescribeVpcs', 'DescribeSubnets', 'DescribeSecurityGroups')],
+      [
+        'DescribeImages',
+        'DescribeInstanceTypes',
+        ...ifGroup<Action>(config.subnets.length > 0 ? 'DescribeSubnets' : 'DescribeVpcs', 'DescribeSecurityGroups'),
+      ],
       '*',
     ),
     allow('CreateTagged', creates, [...owned, 'key-pair'], has('RequestTag', ownerTag.ref)),

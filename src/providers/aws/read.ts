@@ -39,9 +39,16 @@ const living = (items: readonly (Described | undefined)[]): ListedResource[] => 
   return [...new Map(found.map((one) => [one.resource.immutableId, one])).values()]
 }
 
+const mostRemembered = 10_000
+/** The client token of each instance that a read found. It never changes, so `remove` can check it without waiting for another batch. */
+export const clientTokens = new Map<string, string | undefined>()
+export const tokenKey = ({ scope, location, immutableId }: ResourceIdentity): string => `${scope} ${location} ${immutableId}`
+
 export const readResource = async (account: Account, resource: ResourceIdentity, context: CallContext): Promise<ReadOutcome> => {
   const { ec2, kind } = locate(account, resource)
   const item = await byId(ec2, kind, resource.immutableId, context)
+  if (clientTokens.size >= mostRemembered) clientTokens.clear()
+  if (item?.instance && item.found.fixedAttemptToken !== null) clientTokens.set(tokenKey(resource), item.instance.ClientToken)
   if (!item) return { kind: 'absent', proof: `EC2 has no ${kind} ${resource.immutableId} in ${ec2.region}`, contradictions: [] }
   if (item.found.existence !== 'gone') return { kind: 'present', found: item.found, contradictions: [] }
   const { Code = '', Message = Code } = item.instance?.StateReason ?? {}

@@ -5,7 +5,7 @@ import type { Account, Action, Ec2 } from './client.ts'
 import type { AwsConfig } from './config.ts'
 import { AwsError, hasCode, rated } from './errors.ts'
 import { byId } from './lookup.ts'
-import { locate } from './read.ts'
+import { clientTokens, locate, tokenKey } from './read.ts'
 import { isKind, type Kind } from './resources.ts'
 
 /** The request that deletes each kind, and the same as arguments of `aws ec2`. */
@@ -40,10 +40,12 @@ export const removalFailure = (error: unknown): RemoveOutcome => {
 
 /** The outcome if there is no need, or no right, to call TerminateInstances. */
 const withoutTerminating = async (ec2: Ec2, resource: ResourceIdentity, context: CallContext): Promise<RemoveOutcome | null> => {
+  const [expected, remembered] = [resource.facts['clientToken'], clientTokens.get(tokenKey(resource))]
+  clientTokens.delete(tokenKey(resource))
+  if (expected !== undefined && expected === remembered) return null
   const found = (await byId(ec2, 'instance', resource.immutableId, context))?.found
   // A terminated instance stays listed for about an hour, so a missing one is more likely a stale read.
   if (!found) return { kind: 'retryLater', why: `${resource.nativeId} is not visible`, afterSeconds: 15 }
-  const expected = resource.facts['clientToken']
   if (found.fixedAttemptToken === null || (expected !== undefined && found.resource.facts['clientToken'] !== expected))
     return { kind: 'blocked', by: `the client token of ${resource.nativeId}, which is not the recorded one` }
   return found.existence === 'gone' ? { kind: 'gone', requestId: null } : null

@@ -65,9 +65,10 @@ export const correctedRegion = (region: string, moto: Send, instances: Map<strin
       if (ids.length === 0) return reply('DescribeInstances', '<reservationSet/>')
       return withSpotIds(await call('DescribeInstances', Object.fromEntries(ids.map((id, index) => [`InstanceId.${index + 1}`, id]))))
     },
-    // moto keeps an Elastic IP associated with a terminated instance.
+    // moto fails on a second termination, and keeps an Elastic IP associated with a terminated instance.
     async TerminateInstances(params) {
       const ids = listOf(params, 'InstanceId')
+      if (ids.every((id) => instances.get(id)?.terminated)) return reply('TerminateInstances', '')
       const addresses = itemsOf((await call('DescribeAddresses')).body, 'addressesSet')
       const answer = await moto(params)
       if (answer.status !== 200) return answer
@@ -104,8 +105,7 @@ export const correctedRegion = (region: string, moto: Send, instances: Map<strin
   }
 
   return async (params) => {
-    // moto carries out some dry runs.
-    if (params.get('DryRun') === 'true') return errorReply('', 412, 'DryRunOperation')
+    if (params.get('DryRun') === 'true') return moto(params)
     return (actions[params.get('Action') ?? ''] ?? moto)(params)
   }
 }

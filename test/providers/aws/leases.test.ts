@@ -1,0 +1,194 @@
+/** The engine with the `aws` provider, on moto. */
+import { randomBytes } from 'node:crypto'
+import { afterEach, expect, it } from 'vitest'
+import { addBackend, listFindings } from '../../../src/engine/admin/index.ts'
+import { createLeaseChecks } from '../../../src/engine/leases/check.ts'
+import { createLease, getLease, releaseLease } from '../../../src/engine/leases/index.ts'
+import { hex } from '../../../src/lib/ids.ts'
+import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
+import { withAws } from '../../support/aws/suite.ts'
+import { sqliteDatabase } from '../../support/databases.ts'
+import { drain, runSweep } from '../../support/drain.ts'
+import { elapse, elapseUntil } from '../../support/elapse.ts'
+import { manualEngine, root } from '../../support/engine.ts'
+import { sweepsAs } from '../../support/sweep-settings.ts'
+import { awsWorld } from './support.ts'
+
+const sshPublicKey = sshKeyPair(randomBytes(32)).publicKey
+
+withAws('leases on aws', () => {
+  let close: () => Promise<void>
+  afterEach(() => close())
+
+  const open = async (settings = {}) => {
+    const world = await awsWorld({ marginSeconds: 120, ...settings })
+    const database = sqliteDatabase()
+    const store = await database.open()
+    close = async () => {
+      await store.close()
+      await database.drop()
+      await world.dispose()
+    }
+    const engine = await manualEngine(store, world.provider, { sweeps: sweepsAs({ mode: 'delete', graceMs: 1000 }) })
+    const { context } = engine
+    await store.write(({ db }) => db.deleteFrom('cleanups').execute())
+    await store.write(({ db }) => db.deleteFrom('backends').execute())
+    await addBackend(context, root, { name: 'ec2', provider: 'aws', config: world.config })
+    const view = (id: string) => getLease(context, root, id)
+    const when = async (id: string, holds: (lease) => boolean, stepMs = 5000) => {
+      await elapseUntil(engine, stepMs, `lease ${id} reaches its state`, async () => holds(await view(id)))
+      return view(id)
+    }
+    const start = async (input = {}) =>
+      (
+        await createLease(context, root, {
+          createAttemptID: `cat_${hex(16)}`,
+          sshPublicKey,
+          ttlSeconds: 86_400,
+          idleTimeoutSeconds: 86_400,
+          ...input,
+        })
+      ).lease
+    return {
+      ...world,
+      engine,
+      view,
+      when,
+      start,
+      lease: async (input = {}) => when((await start(input)).id, ({ state }) => state !== 'provisioning'),
+      async release(id: string) {
+        await releaseLease(context, root, id, {})
+        return when(id, ({ cleanup }) => cleanup.state === 'gone')
+      },
+      async sweep(times = 1) {
+        for (let round = 1; ; round++) {
+          await elapse(store, 1_000_000)
+          const [report] = await runSweep(engine, root)
+          await drain(engine)
+          if (round === times) return report
+        }
+      },
+      findings: async () => (await listFindings(context, root, { limit: 100 })).filter(({ state }) => state === 'open'),
+      deletes: () =>
+        world.proxy.calls
+          .filter(({ action, accessKey }) => accessKey !== 'console' && /^(Terminate|Delete|Release|Cancel)/.test(action))
+          .map(({ action }) => action),
+    }
+  }
+
+  it('deletes every member with one call for each that no cascade removes, and keeps the security group', async () => {
+    const w = await open({ elasticIp: true, spot: true, visibilitySeconds: 300 })
+    const lease = await w.lease()
+    expect([lease.state, (await w.leftovers()).length]).toEqual(['active', 5])
+    const { releasedAt, cleanup } = await w.release(lease.id)
+    expect(Date.parse(cleanup.goneAt) - Date.parse(releasedAt)).toBeLessThan(300_000)
+    expect([await w.leftovers(), await w.findings()]).toEqual([[], []])
+    expect(w.deletes()).toEqual(['TerminateInstances', 'ReleaseAddress', 'DeleteKeyPair'])
+    expect((await w.ec2.describeSecurityGroups()).SecurityGroups.map(({ GroupName }) => GroupName).join()).toContain('leasehold-ssh-')
+  })
+
+  it('falls back over zones, types and regions with a new token each, and remembers where capacity was lacking', async () => {
+    const w = await open({ regions: 'us-east-1,us-east-2', zones: 'us-east-1a,us-east-1b' })
+    w.proxy.refuse(/^RunInstances$/, 'InsufficientInstanceCapacity', { status: 500, when: ({ region }) => region === 'us-east-1' })
+    const launches = () => w.proxy.calls.filter(({ action }) => action === 'RunInstances').map(({ params }) => params.get('ClientToken'))
+    expect(await w.lease()).toMatchObject({ state: 'active', location: 'us-east-2' })
+    expect(new Set(launches()).size).toBe(5)
+    expect(await w.lease()).toMatchObject({ state: 'active', location: 'us-east-2' })
+    expect(launches()).toHaveLength(6)
+    await elapseUntil(w.engine, 5000, 'the key pairs of the rejected attempts are deleted', async () => (await w.leftovers()).length === 0)
+  })
+
+  it('fails on a quota with one message and leaves nothing', async () => {
+    const w = await open({ elasticIp: true })
+    w.proxy.refuse(/^RunInstances$/, 'VcpuLimitExceeded')
+    expect(await w.lease()).toMatchObject({ state: 'failed', failureCode: 'quota', failureError: expect.stringMatching(/Service Quotas/) })
+    await elapseUntil(w.engine, 5000, 'the companions are deleted', async () => (await w.leftovers()).length === 0)
+    expect(await w.findings()).toEqual([])
+  })
+
+  it('keeps the one instance of a launch whose answer was lost, even if the repeat is refused', async () => {
+    const w = await open()
+    const restore = w.proxy.inject(({ action }) => {
+      if (action !== 'RunInstances') return undefined
+      restore()
+      w.proxy.refuse(/^RunInstances$/, 'VcpuLimitExceeded')
+      return 'lose-answer'
+    })
+    const lease = await w.lease()
+    expect([lease.state, w.running().map(({ id }) => id)]).toEqual(['active', [lease.cloudID]])
+  })
+
+  it.each(['ImportKeyPair', 'RunInstances'])('leaves nothing of a lease that is released after a lost answer to %s', async (lost) => {
+    const w = await open()
+    w.proxy.inject(({ action }) => (action === lost ? 'lose-answer' : undefined))
+    const { id } = await w.start()
+    await drain(w.engine)
+    expect(await w.leftovers()).not.toEqual([])
+    await releaseLease(w.engine.context, root, id, {})
+    await elapseUntil(w.engine, 30_000, 'everything is deleted', async () => (await w.leftovers()).length === 0)
+  })
+
+  it('ends the lease of an instance that EC2 terminated, and deletes the rest', async () => {
+    const w = await open({ elasticIp: true, spot: true })
+    const { id, cloudID } = await w.lease()
+    await w.ec2.terminateInstances({ InstanceIds: [cloudID] })
+    await elapse(w.engine.context.store, 120_000)
+    await createLeaseChecks(w.engine.context, 120_000).run()
+    expect(await w.when(id, ({ cleanup }) => cleanup.state === 'gone', 30_000)).toMatchObject({ state: 'failed' })
+    expect(await w.leftovers()).toEqual([])
+  })
+
+  it('reports a "Launch more like this" copy and never deletes it, while the original is deleted', async () => {
+    const w = await open()
+    const { id, cloudID } = await w.lease()
+    const copy = await w.copy(cloudID)
+    await w.sweep(2)
+    await w.release(id)
+    await w.sweep(4)
+    expect(w.running().map((one) => one.id)).toEqual([copy])
+    expect(w.deletes()).toEqual(['TerminateInstances', 'DeleteKeyPair'])
+    expect(JSON.stringify(await w.findings())).toContain(copy)
+  })
+
+  it('deletes an orphan that only a client token binds, in a later sweep', async () => {
+    const w = await open()
+    const { id } = await w.start()
+    // The launch takes effect only after the attempt has been closed as absent.
+    let launchLate: () => Promise<unknown>
+    w.proxy.inject(({ action }, forward) => {
+      if (action !== 'RunInstances') return undefined
+      launchLate = () => forward()
+      return { status: 500, body: '' }
+    })
+    await drain(w.engine)
+    const [{ KeyName }] = (await w.ec2.describeKeyPairs()).KeyPairs
+    await releaseLease(w.engine.context, root, id, {})
+    await elapseUntil(w.engine, 30_000, 'the attempt is closed', async () => (await w.leftovers()).length === 0)
+    await w.ec2.importKeyPair({ KeyName, PublicKeyMaterial: Buffer.from(sshPublicKey) })
+    await launchLate()
+    await w.ec2.deleteKeyPair({ KeyName })
+    expect(w.running()).toHaveLength(1)
+    await w.sweep(4)
+    expect(await w.leftovers()).toEqual([])
+  })
+
+  it.each([
+    [
+      'a failing region',
+      (w) => w.proxy.refuse(/^Describe/, 'Unavailable', { status: 503, when: ({ accessKey }) => accessKey !== 'console' }),
+    ],
+    ['credentials of another account', (w) => w.useOtherAccount()],
+  ])('takes %s as no proof of absence', async (_, disrupt) => {
+    const w = await open()
+    const [kept, released] = [await w.lease(), await w.lease()]
+    const restore = disrupt(w)
+    await releaseLease(w.engine.context, root, released.id, {})
+    expect((await w.sweep(3)).outcome).not.toBe('clean')
+    expect((await w.view(kept.id)).state).toBe('active')
+    expect((await w.view(released.id)).cleanup.state).not.toBe('gone')
+    expect(w.deletes()).toEqual([])
+    restore()
+    await w.when(released.id, ({ cleanup }) => cleanup.state === 'gone', 100_000)
+    expect(w.running().map(({ id }) => id)).toEqual([kept.cloudID])
+  })
+})
