@@ -101,7 +101,7 @@ export const judgeLookUp = <C extends Candidate>(
     return { kind: 'contradiction', why: 'a resource has the tags of this attempt, but no immutable attribute matches. It may be a clone' }
   const tagsAgree = candidate.tags.ref === ref && candidate.tags.installation === installation && candidate.tags.attempt === attemptToken
   if (candidate.existence === 'exists' && !tagsAgree)
-    return { kind: 'contradiction', why: 'the resource that this attempt created has tags that name a different owner' }
+    return { kind: 'contradiction', why: 'the resource that this attempt created has lost its tags, or they name a different owner' }
   return { kind: 'one', candidate, adoptable: candidate.existence === 'exists' }
 }
 

@@ -31,7 +31,12 @@ export const countOf = async ({ context }: Engine, table: 'leases' | 'instances'
 }
 
 /** Adds the backend and returns once all leases are active. The engine must be running. */
-export const leaseMany = async (engine: Engine, count: number, config: { regions: string[]; endpoint: string }, seconds: number) => {
+export const leaseMany = async (
+  engine: Engine,
+  count: number,
+  config: { regions: string[] } & Record<string, unknown>,
+  seconds: number,
+) => {
   const { regions } = config
   const securityGroups = regions.map((region) => `${region}/sg-00000001`)
   await addBackend(engine.context, admin, { name: 'ec2', provider: 'aws', config: { ...config, securityGroups } })

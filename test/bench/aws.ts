@@ -36,7 +36,7 @@ export const awsSweep = async (database: BenchDatabase): Promise<Row[]> => {
     sweepSettings: () => sweepsOff('bench'),
   })
   await engine.start()
-  await leaseMany(engine, count, { regions, endpoint }, 7200)
+  await leaseMany(engine, count, { regions, endpoint, batchMilliseconds: 20 }, 7200)
   await engine.stop()
   await engine.context.store.close()
   fake.requests.clear()

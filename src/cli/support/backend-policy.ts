@@ -30,7 +30,7 @@ export const definePolicy = (command: Command, cli: Cli, settingsOf: (flags: Fla
     )
     .argument('[name]')
     .addOption(new Option('--mode <mode>', 'print only this policy document').choices(['report', 'full']))
-    .option('--provider <provider>', 'instead of a name: for a backend that does not exist yet, or for direct mode')
+    .option('--provider <provider>', 'instead of a name: for a backend that does not exist yet')
     .option('--set <key=value>', 'with --provider: a setting of that backend; repeatable', keyValue)
     .option('--project <project>', 'project name')
   withJson(withConnection(command))

@@ -3,7 +3,7 @@ import type { EventCode, EventPayload } from '../../model/codes.ts'
 import { isLive } from '../../model/lease.ts'
 import { mostAttempts } from '../../model/provision.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
-import { attemptsOf, insertOpenAttempt, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
+import { attemptsOf, companionsOf, insertOpenAttempt, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { closeOwners } from '../../store/ledger.ts'
@@ -67,7 +67,7 @@ export const failLease = async (tx: Tx, work: ProvisionWork, code: string, error
   ])
 }
 
-/** Nobody wants it, and no call was ever made for the open attempt: terminated without asking the provider (orphans R93). */
+/** Ends an unwanted instance whose open attempt was never called, or only throttled. Companions that a throttled call recorded are deleted. */
 export const closeUnmade = async (tx: Tx, held: Held, work: ProvisionWork): Promise<void> => {
   const fresh = await reload(tx, held, work)
   if (!fresh) return
@@ -76,7 +76,12 @@ export const closeUnmade = async (tx: Tx, held: Held, work: ProvisionWork): Prom
     await tx.db.updateTable('instances').set(unlocked(tx.now)).where('id', '=', fresh.instance.id).execute()
     return
   }
-  if (fresh.attempt?.outcome === 'open') await updateAttempt(tx, fresh.attempt.id, { outcome: 'absent', ended_at: tx.now })
+  if (fresh.attempt?.outcome === 'open') {
+    const { instance, attempt } = fresh
+    const members = companionsOf(attempt)
+    await updateAttempt(tx, attempt.id, { outcome: members.length > 0 ? 'bound' : 'absent', ended_at: tx.now })
+    if (members.length > 0) await openRemovals(tx, [{ instance, lease: null, attempt, cause: 'leftover', members }])
+  }
   await terminate(tx, fresh)
   await failLease(tx, fresh, 'lease_expired', 'the lease expired before its box was created')
 }

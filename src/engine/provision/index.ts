@@ -165,8 +165,10 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
             applyContradiction(tx, held, work, found.contradictions.map((one) => `${one.nativeId}: ${one.why}`).join('; ')),
           )
         return notFound(held, work, provider, asked)
-      case 'contradiction':
-        return store.write((tx) => applyContradiction(tx, held, work, verdict.why))
+      case 'contradiction': {
+        const ids = found.found.map(({ resource }) => resource.nativeId).join(', ')
+        return store.write((tx) => applyContradiction(tx, held, work, `${verdict.why} (found: ${ids})`))
+      }
       case 'one': {
         const why = await context.keyring.whyNotOurs(verdict.candidate, work.attempt.mac_key)
         if (why !== null) return store.write((tx) => applyContradiction(tx, held, work, why))

@@ -1,7 +1,7 @@
 /** The engine with the `aws` provider, on moto. */
 import { randomBytes } from 'node:crypto'
 import { afterEach, expect, it } from 'vitest'
-import { addBackend, listFindings } from '../../../src/engine/admin/index.ts'
+import { addBackend, addHold, listFindings, removeHold } from '../../../src/engine/admin/index.ts'
 import { createLeaseChecks } from '../../../src/engine/leases/check.ts'
 import { createLease, getLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { hex } from '../../../src/lib/ids.ts'
@@ -126,6 +126,41 @@ withAws('leases on aws', () => {
     expect(await w.leftovers()).not.toEqual([])
     await releaseLease(w.engine.context, root, id, {})
     await elapseUntil(w.engine, 30_000, 'everything is deleted', async () => (await w.leftovers()).length === 0)
+  })
+
+  it('leaves nothing of a lease that is released while its launch is throttled', async () => {
+    const w = await open({ elasticIp: true })
+    w.proxy.refuse(/^RunInstances$/, 'RequestLimitExceeded', { status: 503 })
+    const { id } = await w.start()
+    await drain(w.engine)
+    expect(await w.leftovers()).toHaveLength(2)
+    await releaseLease(w.engine.context, root, id, {})
+    await elapseUntil(w.engine, 30_000, 'everything is deleted', async () => (await w.leftovers()).length === 0)
+  })
+
+  it('reports an instance whose answer and tags were both lost, and does not call it absent', async () => {
+    const w = await open()
+    w.proxy.inject(({ action }) => (action === 'RunInstances' ? 'lose-answer' : undefined))
+    const { id } = await w.start()
+    await drain(w.engine)
+    const [instance] = w.running()
+    await w.ec2.deleteTags({ Resources: [instance.id], Tags: Object.keys(instance.tags).map((Key) => ({ Key })) })
+    await releaseLease(w.engine.context, root, id, {})
+    await elapseUntil(w.engine, 30_000, 'it is reported', async () => JSON.stringify(await w.findings()).includes(instance.id))
+    expect([(await w.view(id)).cleanup.state === 'gone', w.running().length]).toEqual([false, 1])
+  })
+
+  it('moves the backstop for a hold, and deletes the instance once the hold is removed', async () => {
+    const w = await open()
+    const { id, cloudID } = await w.lease()
+    const { context } = w.engine
+    const hold = await addHold(context, root, { targetType: 'lease', targetID: id, reason: 'debugging' })
+    await releaseLease(context, root, id, {})
+    await elapseUntil(w.engine, 30_000, 'the backstop moves', async () => !('leasehold_backstop_0' in w.proxy.instances.get(cloudID).tags))
+    expect(w.running()).toHaveLength(1)
+    await removeHold(context, root, hold.id)
+    await w.when(id, ({ cleanup }) => cleanup.state === 'gone', 30_000)
+    expect(await w.leftovers()).toEqual([])
   })
 
   it('ends the lease of an instance that EC2 terminated, and deletes the rest', async () => {
