@@ -65,7 +65,7 @@ const dockerFlags = [
   ['tlsCa', '--tls-ca <file>', 'docker over tcp://: CA certificate, a file on the coordinator host'],
   ['tlsCert', '--tls-cert <file>', 'docker over tcp://: client certificate'],
   ['tlsKey', '--tls-key <file>', 'docker over tcp://: client key'],
-  ['image', '--image <image>', 'docker: image for boxes; must already be on the Engine'],
+  ['image', '--image <image>', 'docker: default image for boxes'],
 ] as const
 
 const isDockerFlag = (key: string): boolean => dockerFlags.some(([own]) => own === key)

@@ -40,7 +40,7 @@ export const define = (command: Command, cli: Cli): void => {
     'run --ttl 2h --idle 10m -- sh -c "make && make check"',
     'run --id brave-otter -- make bench',
     'run --fleet ci -- make test',
-    'run --provider docker --sync --env CI=true --download coverage -- npm test',
+    'run --provider docker --image node:24 --sync --env CI=true --download coverage -- npm test',
   )
   command.addHelpText(
     'after',
@@ -116,7 +116,7 @@ const ownFailure = (error: unknown): never => {
   throw new CliError(messageOf(error), exitCodes.runFailed)
 }
 
-const onlyForNew = ['ttl', 'slug', 'provider', 'backend', 'fleet', 'project', 'label'] as const
+const onlyForNew = ['ttl', 'slug', 'provider', 'backend', 'fleet', 'project', 'label', 'type', 'image', 'region', 'disk', 'spot'] as const
 
 const refuseContradictions = (flags: Flags): void => {
   if (flags['id'] === undefined) {

@@ -10,8 +10,8 @@ import { keepClaims, settleAll } from './support/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { identifierOf, showLease } from './support/lease-actions.ts'
-import { describeLease, hasEnded } from './support/lease-text.ts'
-import { getLease, pollLease, removalIsFinal } from './support/leases.ts'
+import { cannotBeEntered, describeLease, hasEnded } from './support/lease-text.ts'
+import { checkAccess, getLease, pollLease, removalIsFinal } from './support/leases.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { reviewList, reviewSummary } from './support/review-text.ts'
 import type { Session } from './support/session.ts'
@@ -45,7 +45,8 @@ const ofLease = async (cli: Cli, flags: Flags, identifier: string): Promise<void
   const keeper = keepClaims(cli, session)
   const first = await getLease(session.client, identifier, keeper.store)
   const limitMs = (flags['waitTimeout'] as number | undefined) ?? defaultWaitMs
-  const { lease, settled } = await cli.waiting(flags, `Waiting for ${first.id}`, waitUntilSettled(session, first, limitMs))
+  const { lease: waited, settled } = await cli.waiting(flags, `Waiting for ${first.id}`, waitUntilSettled(session, first, limitMs))
+  const lease = settled && waited.state === 'active' ? await checkAccess(session.client, waited) : waited
   cli.show(flags, lease, () => describeLease(cli, lease))
   await settleAll(keeper, [lease])
   if (!settled)
@@ -53,6 +54,7 @@ const ofLease = async (cli: Cli, flags: Flags, identifier: string): Promise<void
       `lease ${lease.id} is still ${hasEnded(lease) ? 'being deleted' : lease.state} after ${limitMs / 1000} s`,
       exitCodes.waitTimeout,
     )
+  if (cannotBeEntered(lease)) throw new CliError(`lease ${lease.id} is active, but not ready: ${lease.accessWarning}`)
   if (lease.state === 'failed')
     throw new CliError(`lease ${lease.id} failed: ${lease.failureError ?? lease.failureCode ?? 'no reason given'}`)
 }

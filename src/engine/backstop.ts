@@ -61,6 +61,14 @@ const postponeAll = async (context: EngineContext, machines: readonly Machine[])
   return `the backstop of ${which} could not be postponed: ${first.name} and its disk will be destroyed at ${iso(first.at)}${unless}. Copy any data that you need before then`
 }
 
+/** A guard obeys only its machine's labels, which a hold does not change. */
+const guardWarning = (machines: readonly Machine[]): string | null => {
+  const unkept = machines.filter(({ lease }) => lease.keep === 0)
+  const each = unkept.map(({ lease, attempt }) => `${attempt.native_id ?? lease.slug} of ${lease.id} after ${iso(lease.expires_at)}`)
+  if (each.length === 0) return null
+  return `a hold does not stop the guard, which will destroy ${each.join(', ')}, with the disk. Keep a machine with "leasehold stop ID --retain"`
+}
+
 const destroying = ({ providers }: EngineContext): string[] =>
   [...providers.values()].filter(({ backstop }) => backstop === 'destroys').map(({ name }) => name)
 
@@ -84,7 +92,8 @@ export const postponeForHold = async (context: EngineContext, hold: HoldView): P
     const target = { resourceKeys, instanceId: lease.instance_id, leaseId: lease.id, project: lease.project, scope: attempt.scope }
     return holdAmong(holds, target) !== undefined
   }
-  return postponeAll(context, (await machinesOf(context, leases)).filter(isCovered))
+  const machines = (await machinesOf(context, leases)).filter(isCovered)
+  return context.direct ? guardWarning(machines) : postponeAll(context, machines)
 }
 
 export const postponeForRetention = async (

@@ -21,6 +21,8 @@ export interface Log {
 export const silentLog: Log = { debug() {}, info() {}, warn() {}, error() {} }
 
 export interface EngineContext {
+  /** Set in direct mode, where boxes have a guard instead of a backstop. */
+  direct?: true
   store: Store
   /** Each call of theirs counts to its account's budget. */
   providers: ReadonlyMap<string, Provider>

@@ -20,6 +20,8 @@ export const batch = 200
 /** A row being worked on. `signal` ends when the lock is lost: the next call to a provider then does not happen (I3). */
 export interface Held extends Locked {
   signal: AbortSignal
+  /** The user has interrupted a direct command. It aborts only work that leaves nothing behind. */
+  interrupt?: AbortSignal | undefined
   /** Up to when the lock stands for certain, by the monotonic clock; moved by each renewal. */
   standsUntil?: number
 }

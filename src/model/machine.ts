@@ -100,6 +100,10 @@ export const nextPlacement = (
 
 export const publicKeyFormat = 'an Ed25519 public key in OpenSSH format ("ssh-ed25519 AAAA...")'
 
+/** Whether a create was refused, before anything was reserved, because its backend needs `sshPublicKey`. */
+export const asksForSshKey = (code: string, message: string): boolean =>
+  code === 'bad_request' && message.startsWith('sshPublicKey: backend')
+
 /** The key without its comment; null if it is malformed. Only Ed25519 keys are short enough for a cloud's tags. */
 export const parsePublicKey = (text: string): string | null =>
   /^(ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI[A-Za-z0-9+/]{43})(?: [^\r\n]*)?$/.exec(text.trim())?.[1] ?? null

@@ -16,7 +16,7 @@ import type { MachineChoices, MachineSpec, Placement } from '../model/machine.ts
 import type { Topology } from '../model/removal/topology.ts'
 import type { Access, DoctorCheck } from '../model/wire/index.ts'
 import type * as Change from './contract/change.ts'
-import type { CreateContext, CreateOutcome, CreateRequest, OperationOutcome } from './contract/create.ts'
+import type { CreateContext, CreateOutcome, CreateRequest, OperationOutcome, PrepareContext, PrepareOutcome } from './contract/create.ts'
 import type { FindOutcome, InspectOutcome, InspectRequest, ListingItem, ReadOutcome, ScopeOutcome } from './contract/read.ts'
 import type { CallContext, Config, ResourceIdentity } from './contract/resource.ts'
 
@@ -88,6 +88,8 @@ export interface Provider extends Timing {
   placements?(machine: MachineSpec, config: Config): Placement[]
   /** Why the service would refuse these user labels; null if it accepts them. Checked before a lease is reserved. */
   labelProblem?(labels: Readonly<Record<string, string>>): string | null
+  /** Slow work before `create` that leaves nothing to delete, such as pulling an image. It is aborted when the box is no longer wanted. */
+  prepare?(machine: MachineSpec, config: Config, context: PrepareContext): Promise<PrepareOutcome>
   create(request: CreateRequest, context: CreateContext): Promise<CreateOutcome>
   /** Finds the owners with this ref, from any attempt and in any location, even if only their token still matches. Companions may be included. */
   find(ref: Ref, config: Config, context: CallContext, attempt?: Omit<InspectRequest, 'ref'>): Promise<FindOutcome>

@@ -119,7 +119,9 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
 
   it('says what to do where the image is missing, in the lease and in doctor', { timeout: 240_000 }, async () => {
     await startCoordinator(options)
-    expect(await cli('backend', 'add', 'bad', '--provider', 'docker', '--host', engine.host, '--image', 'no/such:1')).toMatchObject({
+    expect(
+      await cli('backend', 'add', 'bad', '--provider', 'docker', '--host', engine.host, '--image', 'no/such:1', '--set', 'pull=never'),
+    ).toMatchObject({
       status: 0,
     })
     const ran = await cli('run', '--backend', 'bad', '--', 'true')

@@ -19,7 +19,20 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
-import { answer, countUnknown, defaultLimit, may, nothing, oneOf, ref, text, unknownCount, withoutNulls } from '../schemas/kinds.ts'
+import {
+  answer,
+  closed,
+  countUnknown,
+  defaultLimit,
+  flag,
+  may,
+  nothing,
+  oneOf,
+  ref,
+  text,
+  unknownCount,
+  withoutNulls,
+} from '../schemas/kinds.ts'
 import {
   Access,
   cancelBody,
@@ -241,10 +254,12 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
         summary: 'Read the connection details of the box',
         tags,
         params: leaseKey,
-        querystring: nothing,
+        querystring: closed({
+          refresh: may(flag({ description: "Asks the provider first, which updates the address and the lease's `accessWarning`." })),
+        }),
         response: answers({ 200: answer('The connection details.', { access: ref(Access), holder: may(Holder) }) }),
       },
     },
-    async (request) => accessTo(context, request.actor, request.params.id),
+    async (request) => accessTo(context, request.actor, request.params.id, request.query.refresh),
   )
 }

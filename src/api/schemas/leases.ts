@@ -102,6 +102,7 @@ export const Lease = component(
     fleet: textOrNull({ description: 'The fleet that the lease was requested from.' }),
     machine: may(Machine),
     cleanup: Cleanup,
+    progress: may(text({ description: 'What a provisioning lease is waiting for, such as an image pull.' })),
     waitsUntil: may(time()),
     unknown: unknowns(),
     cleanupAttempts: may(whole()),

@@ -20,7 +20,13 @@ const openRoutes = async ({ context, actor }: Door) => {
   const [{ createApi }, { onlyToken }] = await Promise.all([import('../../api/index.ts'), import('../../api/authenticate.ts')])
   const token = secret('lhx_')
   const engine = { ready: () => true, awake: { paused: () => null } }
-  const api = await createApi({ context, engine, version: packageVersion(), log: context.log, authenticator: onlyToken(token, actor) })
+  const api = await createApi({
+    context: { ...context, direct: true },
+    engine,
+    version: packageVersion(),
+    log: context.log,
+    authenticator: onlyToken(token, actor),
+  })
   return async (method: Method, url: string, options: CallOptions): Promise<Answer<unknown>> => {
     const reply = await api.inject({
       method,
@@ -51,11 +57,12 @@ export const directClient = (door: Door, answer: <T>(work: Promise<T>) => Promis
   /** Nothing else works on their removals, so this command does while it waits for the proof. */
   const released = new Set<string>()
 
-  const ofLease = async (id: string, action: string | undefined, body: object): Promise<unknown> => {
-    if (action === 'access') return accessTo(door.context, door.actor, id)
-    if (action === 'heartbeat') return { lease: await touchDirect(door, id, body) }
+  const ofLease = async (id: string, action: string | undefined, { body = {}, query }: CallOptions): Promise<unknown> => {
+    // No server would accept the lease's token.
+    if (action === 'access') return { access: (await accessTo(door.context, door.actor, id, query?.['refresh'] === 'true')).access }
+    if (action === 'heartbeat') return { lease: await touchDirect(door, id, body as object) }
     if (action === 'release') {
-      const lease = await releaseDirect(door, id, body)
+      const lease = await releaseDirect(door, id, body as object)
       released.add(id)
       return { lease }
     }
@@ -66,8 +73,7 @@ export const directClient = (door: Door, answer: <T>(work: Promise<T>) => Promis
   const route = async (method: Method, path: string, options: CallOptions): Promise<Answer<unknown>> => {
     if (method === 'GET' && path === '/v1/leases') return { status: 200, body: { leases: await list(door, options) } }
     const [, key, action] = /^\/v1\/leases\/([^/]+)(?:\/(access|heartbeat|release))?$/.exec(path) ?? []
-    if (key !== undefined)
-      return { status: 200, body: await ofLease(await resolveDirect(door, decodeURIComponent(key)), action, options.body ?? {}) }
+    if (key !== undefined) return { status: 200, body: await ofLease(await resolveDirect(door, decodeURIComponent(key)), action, options) }
     if (method !== 'GET' && !switches.test(path)) throw usageError('this command needs a coordinator: start one with "leasehold serve"')
     return (await (routes ??= openRoutes(door)))(method, path, options)
   }

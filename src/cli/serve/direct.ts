@@ -89,7 +89,7 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
     settings,
     client: directClient(door, answer),
     direct: {
-      create: (input, signal) => answer(createDirect(door, input, signal)),
+      create: (input, signal, newID) => answer(createDirect(door, input, signal, newID)),
       touch: (leaseID, input) => answer(touchDirect(door, leaseID, input)),
       lockRun: (leaseID) => answer(underClaim(door, leaseID, (file) => file.lockRun())),
       cleanup: (input) => answer(cleanupDirect(door, input)),

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../../lib/ids.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
-import type { MachineSpec } from '../../model/machine.ts'
+import { asksForSshKey, type MachineSpec } from '../../model/machine.ts'
 import { slugify } from '../../model/slug.ts'
 import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import type { ClaimKeeper } from './claim-keeper.ts'
@@ -15,6 +15,7 @@ import { CliError, messageOf } from './errors.ts'
 import { ApiError, ClientError, isTransient, NoAnswer, patiently, type Client } from './http.ts'
 import { Interrupted } from './interrupts.ts'
 import { leasePath, pollLease } from './leases.ts'
+import { printable } from './text.ts'
 
 export interface LeaseRequest {
   slug?: string
@@ -59,19 +60,49 @@ const answerDeadlineMs = 70_000
 const replayMs = 60_000
 /** Retried only briefly, because the user has asked to stop. */
 const cancelling = { deadlineMs: 20_000, retry: { forMs: 5000 } }
+const progressMs = 1000
 
 /** Answers an active lease. Throws `Interrupted`, or a `CliError` that says what is left and how to look at it. */
-export const createLease = (flags: Flags, options: CreateOptions): Promise<Created> =>
-  options.cli.waiting(flags, 'Creating the box', options.direct ? createDirectly(options.direct, options) : createRemotely(options))
-
-const createRemotely = async (options: CreateOptions): Promise<Created> => {
-  const { keeper, request, fixedID, signal } = options
+export const createLease = async (flags: Flags, options: CreateOptions): Promise<Created> => {
+  const { cli, client, direct, fixedID } = options
   const id = fixedID ?? `lh_${hex(6)}`
+  const done = new AbortController()
+  let progress: string | undefined
+  const follow = async (): Promise<void> => {
+    for (;;) {
+      await sleep(progressMs, undefined, { signal: done.signal })
+      const before = progress?.split(': ')[0]
+      const answer = await client.get<LeaseAnswer>(leasePath(id), { signal: done.signal }).catch(() => null)
+      progress = answer?.lease.progress
+      const step = progress?.split(': ')[0]
+      if (step !== undefined && step !== before) cli.say(step)
+    }
+  }
+  const following = flags['quiet'] ? null : follow().catch(() => {})
+  try {
+    const creating = direct ? createDirectly(direct, options, id) : createRemotely(options, id)
+    return await cli.waiting(flags, () => printable(progress ?? 'Creating the box'), creating)
+  } finally {
+    done.abort()
+    await following
+  }
+}
+
+/** Most boxes need no SSH key, and older coordinators reject one, so a key is made only when the backend asks for it. */
+const sendWithKey = (options: CreateOptions, id: string, key: string | null, sent: Sent): Promise<LeaseAnswer> =>
+  send(options, id, key, sent).catch(async (error: unknown) => {
+    if (!(error instanceof ApiError && asksForSshKey(error.code, error.answer.message))) throw error
+    const sshPublicKey = await options.keeper.store.locked(id, (file) => file.sshPublicKey())
+    return send({ ...options, request: { ...options.request, sshPublicKey } }, id, key, sent)
+  })
+
+const createRemotely = async (options: CreateOptions, id: string): Promise<Created> => {
+  const { keeper, request, fixedID, signal } = options
   const key = fixedID === null ? `cat_${hex(16)}` : null
   const { claim, created } = await keeper.begin(id, key, request)
   const sent: Sent = { anything: false, lost: false, accepted: false }
   try {
-    const answer = await send(options, id, key, sent)
+    const answer = await sendWithKey(options, id, key, sent)
     warnOfChanges(options, answer)
     const lease = await untilActive(options, answer.lease)
     await keeper.ready(claim, lease)
@@ -100,10 +131,10 @@ const warnOfChanges = ({ cli, request }: CreateOptions, answer: LeaseAnswer): vo
 }
 
 /** No answer can be lost here, and the direct door writes the claim itself. */
-const createDirectly = async (direct: Direct, options: CreateOptions): Promise<Created> => {
+const createDirectly = async (direct: Direct, options: CreateOptions, id: string): Promise<Created> => {
   const { cli, request, fixedID, signal } = options
   try {
-    const answer = await direct.create({ ...request, ...(fixedID === null ? {} : { leaseID: fixedID }) }, signal)
+    const answer = await direct.create({ ...request, ...(fixedID === null ? {} : { leaseID: fixedID }) }, signal, id)
     warnOfChanges(options, answer)
     return { lease: answer.lease, leaseToken: null }
   } catch (error) {

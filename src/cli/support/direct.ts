@@ -12,7 +12,8 @@ import type { Client } from './http.ts'
 
 /** Each throws `ApiError` for a refusal. */
 export interface Direct {
-  create(input: CreateInput, signal: AbortSignal): Promise<DirectCreated>
+  /** @param newID the lease's id unless `input` has a fixed one */
+  create(input: CreateInput, signal: AbortSignal, newID: string): Promise<DirectCreated>
   touch(leaseID: string, input: DirectTouch): Promise<LeaseView>
   /** Counts this command as running in the box until the result is called. */
   lockRun(leaseID: string): Promise<() => void>

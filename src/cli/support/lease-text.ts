@@ -41,10 +41,16 @@ export const isHistory = (lease: LeaseView): boolean =>
     (lease.cleanup.state === 'closed' && lease.cleanup.mayBeLeft === null) ||
     (lease.cleanup.state === 'none' && lease.retainedAt === null && lease.cloudID === null && !lease.provisioningResourceMayExist))
 
+export const cannotBeEntered = (lease: LeaseView): boolean => lease.state === 'active' && lease.accessWarning !== null
+
 export const leaseColumns = (nowMs: number): Column<LeaseView>[] => [
   { title: 'ID', cell: (lease) => lease.id },
   { title: 'SLUG', cell: (lease) => lease.slug },
-  { title: 'STATE', cell: (lease) => lease.state, style: (lease) => stateStyle(lease.state) },
+  {
+    title: 'STATE',
+    cell: (lease) => (cannotBeEntered(lease) ? 'active (no access)' : lease.state),
+    style: (lease) => (cannotBeEntered(lease) ? 'yellow' : stateStyle(lease.state)),
+  },
   { title: 'CLEANUP', cell: cleanupText, style: (lease) => stateStyle(lease.cleanup.state) },
   { title: 'PROJECT', cell: (lease) => lease.project },
   { title: 'PROVIDER', cell: (lease) => lease.provider },
@@ -80,6 +86,7 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
     ['reminder due', time(lease.retainUntil, now)],
     ['failure', lease.failureCode === null ? null : `${lease.failureCode}: ${lease.failureError ?? ''}`],
     ['may exist', lease.provisioningResourceMayExist ? 'yes: the result of the create call is unknown' : null],
+    ['progress', lease.progress ?? null],
     ['access warning', lease.accessWarning],
     ['waiting', lease.waitsUntil === undefined ? null : waitText(Date.parse(lease.waitsUntil))],
     ['cleanup', cleanup.state === 'none' && cleanup.foundAgain.length === 0 ? null : cleanupText(lease)],

@@ -67,6 +67,13 @@ export const removalIsFinal = async (client: Client, lease: LeaseView): Promise<
   }
 }
 
+/** Has the provider check the box without renewing the lease. An older coordinator or a read-only token leaves the stored state. */
+export const checkAccess = (client: Client, lease: LeaseView): Promise<LeaseView> =>
+  client
+    .get(`${leasePath(lease.id)}/access`, { query: { refresh: 'true' } })
+    .then(() => getLease(client, lease.id))
+    .catch(() => lease)
+
 export interface RemovalWait {
   lease: LeaseView
   final: boolean

@@ -19,7 +19,7 @@ import { patiently } from './http.ts'
 import { Interrupted, type Interrupts } from './interrupts.ts'
 import type { BoxDoor, EnterOptions } from './io.ts'
 import { explainEnd } from './lease-end.ts'
-import { leasePath } from './leases.ts'
+import { checkAccess, leasePath } from './leases.ts'
 import type { Session } from './session.ts'
 import { type Ended, superviseCommand } from './supervise.ts'
 
@@ -145,6 +145,10 @@ const fetchDownloads = async (visit: Visit, entrance: Entrance): Promise<boolean
   }
 }
 
+/** A box that dies ends its command with SIGKILL, or with a lost connection. */
+const whyBoxEnded = async ({ session, lease }: Visit, status: number): Promise<string | null> =>
+  status === 137 || status === exitCodes.runFailed ? (await checkAccess(session.client, lease)).accessWarning : null
+
 export const visitBox = async (visit: Visit): Promise<Visited> => {
   const { cli, session, lease, transfer, interrupts, flags } = visit
   if (lease.accessWarning !== null) cli.warn(lease.accessWarning)
@@ -152,15 +156,15 @@ export const visitBox = async (visit: Visit): Promise<Visited> => {
   const early = AbortSignal.any([interrupts.abortOnNext(), leaseEnded.signal])
   let running = false
   let told: Promise<void> | null = null
-  const tell = async (command: 'ended' | 'running', otherwise: string | null): Promise<void> => {
-    const text = (await explainEnd(session.client, lease, command, Date.now())) ?? otherwise
+  const tell = async (command: 'ended' | 'running', otherwise: () => Promise<string | null> | string): Promise<void> => {
+    const text = (await explainEnd(session.client, lease, command, Date.now())) ?? (await otherwise())
     if (text !== null) cli.warn(text)
   }
   const beats = keepBeating(
     session.client,
     lease,
     (why) => {
-      if (running) told ??= tell('running', `lease ${lease.id} ended while the command was running: ${why}`)
+      if (running) told ??= tell('running', () => `lease ${lease.id} ended while the command was running: ${why}`)
       else leaseEnded.abort(failure(`lease ${lease.id} ended before the command started: ${why}`))
     },
     (error, last) => cli.warn(`heartbeat failed, retrying; lease ${last.id} may expire at ${last.expiresAt}: ${messageOf(error)}`),
@@ -175,7 +179,7 @@ export const visitBox = async (visit: Visit): Promise<Visited> => {
     running = true
     const ended = await superviseCommand(child, entrance.access, entrance.door, interrupts, visit.say)
     // A command may catch the signal that ends its box and exit with any status, but rarely with 0.
-    if (ended.unasked && ended.status !== 0) told ??= tell('ended', null)
+    if (ended.unasked && ended.status !== 0) told ??= tell('ended', () => whyBoxEnded(visit, ended.status))
     await told
     // An interrupted run has no result to keep.
     const wanted = transfer.downloads.length > 0 && (ended.unasked || ended.status === 0)

@@ -4,19 +4,21 @@
  */
 import { hex } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
+import { defaultBootDeadlineSeconds } from '../../model/boot.ts'
 import { claimRefusal, claimUse, isReady, type Claim } from '../../model/direct/claim-file.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import { asksForSshKey } from '../../model/machine.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
-import { createLease, putLease, type CreateInput } from '../leases/create.ts'
+import { createLease, putLease, type Created, type CreateInput } from '../leases/create.ts'
 import { ensureBackend } from './backends.ts'
 import { boxEnded, guardWarning, lookAtBox, moveLabels, outOfReach } from './box.ts'
 import { underClaim, type Door } from './door.ts'
 import { drive, resume } from './drive.ts'
 import { finish, orderRollback } from './end.ts'
-import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, viewDirect } from './record.ts'
+import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
 
 export interface DirectCreated {
   lease: LeaseView
@@ -24,6 +26,8 @@ export interface DirectCreated {
 }
 
 const rollbackWaitMs = 20_000
+/** For cloud machines, unless the user has interrupted the command. */
+const slowRollbackWaitMs = 300_000
 
 /** An id of the caller's own may have been used before. That gives no authority which its claim does not give. */
 const earlierClaim = async (door: Door, file: LockedClaim): Promise<Claim | null> => {
@@ -39,13 +43,27 @@ const earlierClaim = async (door: Door, file: LockedClaim): Promise<Claim | null
   return claim
 }
 
-const rollBack = async (door: Door, file: LockedClaim, claim: Claim | null, why: string): Promise<never> => {
+const rollBack = async (door: Door, file: LockedClaim, claim: Claim | null, why: string, interrupted: boolean): Promise<never> => {
   const record = await loadRecord(door, file.leaseID)
   await orderRollback(door, record, why)
   await resume(door, record)
-  const gone = isGone(await finish(door, file, claim, rollbackWaitMs))
+  const slow = providerOf(door.context, record.lease.provider).ssh && !interrupted
+  const gone = isGone(await finish(door, file, claim, slow ? slowRollbackWaitMs : rollbackWaitMs))
   const left = gone ? 'no resources remain' : 'resources may remain; "leasehold cleanup" deletes them'
   throw new LeaseholdError('create_failed', `could not create ${file.leaseID}: ${why}; ${left}`)
+}
+
+/** Each attempt gets twice its create deadline, and then the time to boot. */
+const untilProvisioned = async (door: Door, first: LeaseRecord, signal: AbortSignal): Promise<LeaseRecord> => {
+  const { createDeadlineSeconds, bootDeadlineSeconds = defaultBootDeadlineSeconds } = providerOf(door.context, first.lease.provider)
+  const stageOf = ({ lease, attempt }: LeaseRecord): string => `${lease.state} ${attempt.number} ${attempt.outcome}`
+  let record = first
+  for (let stage = ''; record.lease.state === 'provisioning' && stageOf(record) !== stage;) {
+    stage = stageOf(record)
+    const waitMs = 1000 * (2 * createDeadlineSeconds + (record.attempt.outcome === 'bound' ? bootDeadlineSeconds : 0))
+    record = await drive(door, first.lease.id, { waitMs, signal, until: (latest) => stageOf(latest) !== stage })
+  }
+  return record
 }
 
 const provision = async (door: Door, file: LockedClaim, earlier: Claim | null, signal: AbortSignal): Promise<void> => {
@@ -57,19 +75,16 @@ const provision = async (door: Door, file: LockedClaim, earlier: Claim | null, s
     // A coordinator would wait for the account to come back; a person is told at once.
     const unreached = await outOfReach(door, reserved)
     if (unreached !== null) throw new Error(unreached.why)
-    // An attempt counts as stuck after twice its deadline (decisions, Defaults).
-    const waitMs = 2000 * providerOf(door.context, reserved.lease.provider).createDeadlineSeconds
-    const bound = await drive(door, file.leaseID, { waitMs, signal, until: ({ attempt }) => attempt.outcome === 'bound' })
-    const made = bound.attempt.outcome === 'bound'
-    if (made) claim = file.write(claim, { ...claim, ...recordedOf(bound) })
-    const record = made ? await drive(door, file.leaseID, { waitMs, signal, until: ({ lease }) => lease.state === 'active' }) : bound
+    const record = await untilProvisioned(door, reserved, signal)
+    // A box that is still booting may be replaced, and the claim would then disagree with the database.
+    if (record.lease.state === 'active') claim = file.write(claim, { ...claim, ...recordedOf(record) })
     if (signal.aborted) throw new Error('the create was interrupted')
     if (record.lease.state !== 'active')
       throw new Error(record.lease.failure_error ?? record.attempt.error ?? 'the box was not ready in time')
     await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'ready', lastTouchedAt: await store.now() })
     file.write(claim, claimFor(door, record, 'ready', await store.now()))
   } catch (error) {
-    await rollBack(door, file, claim, errorText(error))
+    await rollBack(door, file, claim, errorText(error), signal.aborted)
   }
 }
 
@@ -78,17 +93,22 @@ const provision = async (door: Door, file: LockedClaim, earlier: Claim | null, s
  * @param signal ends the create; what it made is taken back
  * @throws LeaseholdError create_failed, claim_refused, lease_ended, and those of `createLease`
  */
-export const createDirect = async (door: Door, input: CreateInput, signal: AbortSignal): Promise<DirectCreated> => {
+export const createDirect = async (door: Door, input: CreateInput, signal: AbortSignal, newID = `lh_${hex(6)}`): Promise<DirectCreated> => {
   const { context, actor } = door
   if (input.fleet !== undefined)
     throw new LeaseholdError('bad_request', 'a fleet needs a coordinator to maintain its warm pool; omit --fleet, or run "leasehold serve"')
   if (input.provider !== undefined && input.backend === undefined) await ensureBackend(door, input.provider)
-  const leaseID = input.leaseID ?? `lh_${hex(6)}`
+  const leaseID = input.leaseID ?? newID
   return underClaim(door, leaseID, async (file) => {
     const earlier = await earlierClaim(door, file)
-    const { warnings } = await (input.leaseID === undefined
-      ? createLease(context, actor, { ...input, leaseID, createAttemptID: `cat_${hex(16)}` })
-      : putLease(context, actor, leaseID, input))
+    const reserve = (key: Pick<CreateInput, 'sshPublicKey'>): Promise<Created> =>
+      input.leaseID === undefined
+        ? createLease(context, actor, { ...input, ...key, leaseID, createAttemptID: `cat_${hex(16)}` })
+        : putLease(context, actor, leaseID, { ...input, ...key })
+    const { warnings } = await reserve({}).catch((error: unknown) => {
+      if (!(error instanceof LeaseholdError && asksForSshKey(error.code, error.message))) throw error
+      return reserve({ sshPublicKey: file.sshPublicKey() })
+    })
     if (earlier === null || !isReady(earlier)) await provision(door, file, earlier, signal)
     const sight = await lookAtBox(door, await loadRecord(door, leaseID))
     // A repeated create finds the lease active in the database, whatever has become of its box.

@@ -15,6 +15,7 @@ import { ensureDefaults } from '../admin/bootstrap.ts'
 import type { EngineContext } from '../context.ts'
 import type { Engine } from '../engine.ts'
 import { leaseFacts } from '../facts.ts'
+import { createAccessRefresh, type AccessRefresh } from '../leases/access.ts'
 import type { PipelineSpec } from '../pipeline.ts'
 import { provisionPipeline, type Furnish } from '../provision/index.ts'
 import { removePipeline } from '../remove/index.ts'
@@ -38,6 +39,7 @@ export interface Door extends Pick<DoorOptions, 'claims' | 'repoRoot'> {
   actor: Actor
   provision: PipelineSpec
   remove: PipelineSpec
+  refreshAccess: AccessRefresh
   /** Seals the audit records. The store stays open. */
   close(): Promise<void>
 }
@@ -70,6 +72,7 @@ export const openDoor = async ({ context, self }: Engine, { claims, user, repoRo
     actor: { name: user, role: 'admin', project: null, onlyLease: null },
     provision: provisionPipeline(context, asDirect(guard)),
     remove: removePipeline(context),
+    refreshAccess: createAccessRefresh(context),
     async close() {
       // All commands seal under one name, so none waits for another that has exited. The chain's fence keeps them apart.
       await sealAll(store, directAddress)

@@ -20,12 +20,12 @@ const dueOf = (table: Due['table'], row: { id: string; due_at: number | null; lo
 const dueRows = ({ instance, removals }: LeaseRecord): Due[] =>
   [...dueOf('instances', instance), ...removals.flatMap((row) => dueOf('removals', row))].toSorted((a, b) => a.at - b.at)
 
-const step = async (door: Door, { table, id }: Due): Promise<void> => {
+const step = async (door: Door, { table, id }: Due, interrupt?: AbortSignal): Promise<void> => {
   const { store, replicaId } = door.context
   const lock = await store.write((tx) => lockRow(tx, table, id, replicaId, lockMs))
   if (!lock) return
   // The claim's lock is the kernel's and does not run out, so this one can't be lost. It is renewed for those who read the row.
-  const held: Held = { ...lock, signal: new AbortController().signal }
+  const held: Held = { ...lock, signal: new AbortController().signal, interrupt }
   const renewal = setInterval(() => void store.write((tx) => extendLocks(tx, table, [held], replicaId, lockMs)).catch(() => {}), renewMs)
   try {
     await (table === 'instances' ? door.provision : door.remove).process(held)
@@ -57,7 +57,7 @@ export const drive = async (door: Door, leaseID: string, { waitMs, signal, until
     const [next] = dueRows(record)
     if (until?.(record) === true || !next || signal?.aborted === true || performance.now() > end + overtimeMs) return record
     const pauseMs = next.at - (await door.context.store.now())
-    if (pauseMs <= 0) await step(door, next)
+    if (pauseMs <= 0) await step(door, next, signal)
     else if (performance.now() + pauseMs > end) return record
     else await sleep(pauseMs, undefined, { signal }).catch(() => {})
   }

@@ -4,6 +4,7 @@ import { decideTouch, type Touch } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLive } from '../../model/lease.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
+import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { boxEnded, guardWarning, lookAtBox, moveLabels, notMoved } from './box.ts'
 import { timeOf, underClaim, type Door } from './door.ts'
@@ -58,5 +59,9 @@ export const touchDirect = (door: Door, leaseID: string, input: DirectTouch): Pr
     await moveLabels(door, record, decision.to, decision.to.lastTouchedAt)
     const place = use?.kind === 'move' ? { repoRoot: door.repoRoot, claimedAt: claimTime(now) } : {}
     file.write(claim, { ...claim, ...place, lastUsedAt: claimTime(now), idleTimeoutSeconds: decision.to.idleSeconds })
-    return { ...(await viewDirect(door, leaseID)), accessWarning: guardWarning(leaseID, sight) }
+    // Other boxes have no address to refresh, and the touch has just shown that they run.
+    if (providerOf(door.context, record.lease.provider).ssh || record.lease.access_warning !== null)
+      await door.refreshAccess(record.lease, record.attempt)
+    const view = await viewDirect(door, leaseID)
+    return { ...view, accessWarning: guardWarning(leaseID, sight) ?? view.accessWarning }
   })

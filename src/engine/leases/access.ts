@@ -50,26 +50,32 @@ const merge = (context: EngineContext, lease: LeaseRow, warning: string | null):
       .execute()
   })
 
-/** @returns what a beat calls once it is durable; it waits for nothing */
-export const createAccessRefresh = (context: EngineContext): ((lease: LeaseRow, attempt: AttemptRow | undefined) => void) => {
+/** Asks the provider now, and stores the box's address and any warning. */
+export const refreshAccess = async (context: EngineContext, lease: LeaseRow, attempt: AttemptRow): Promise<void> => {
+  const identity = identityOf(attempt)
+  const answer = identity && (await ask(context, lease, identity))
+  if (!answer) return
+  const access = answer.address ? JSON.stringify(sshAccess(context, attempt, answer.address)) : attempt.access
+  if (access !== attempt.access) await context.store.write((tx) => updateAttempt(tx, attempt.id, { access }))
+  if (answer.warning !== lease.access_warning) await merge(context, lease, answer.warning)
+}
+
+export type AccessRefresh = (lease: LeaseRow, attempt: AttemptRow | undefined) => Promise<void> | undefined
+
+/** @returns a rate-limited `refreshAccess` for heartbeats. It never rejects, so it need not be awaited. */
+export const createAccessRefresh = (context: EngineContext): AccessRefresh => {
   const lastAsked = new Map<string, number>()
   let working = 0
   return (lease, attempt) => {
-    if (lease.state !== 'active' || context.providers.get(lease.provider)?.refreshAccess === undefined) return
+    if (lease.state !== 'active' || context.providers.get(lease.provider)?.refreshAccess === undefined) return undefined
     const identity = attempt ? identityOf(attempt) : null
     const now = performance.now()
-    if (!attempt || !identity || working >= atOnce || now - (lastAsked.get(lease.id) ?? -Infinity) < everyMs) return
+    if (!attempt || !identity || working >= atOnce || now - (lastAsked.get(lease.id) ?? -Infinity) < everyMs) return undefined
     lastAsked.delete(lease.id)
     lastAsked.set(lease.id, now)
     if (lastAsked.size > remembered) lastAsked.delete(lastAsked.keys().next().value as string)
     working++
-    void ask(context, lease, identity)
-      .then(async (answer) => {
-        if (answer === undefined) return
-        const access = answer.address ? JSON.stringify(sshAccess(context, attempt, answer.address)) : attempt.access
-        if (access !== attempt.access) await context.store.write((tx) => updateAttempt(tx, attempt.id, { access }))
-        if (answer.warning !== lease.access_warning) await merge(context, lease, answer.warning)
-      })
+    return refreshAccess(context, lease, attempt)
       .catch((error: unknown) => context.log.debug({ lease: lease.id, error: errorText(error) }, 'failed to record an access warning'))
       .finally(() => {
         working--

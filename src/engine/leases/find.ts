@@ -12,6 +12,7 @@ import type { Session } from '../../store/store.ts'
 import { mayManageLease, maySeeLease, requireFull, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { requireKnown, requireLabel } from '../known.ts'
+import { refreshAccess } from './access.ts'
 import { leaseToken } from './token.ts'
 import { companionsOf, conditionsOf, marked } from '../report-marks.ts'
 import { leaseViews } from '../views.ts'
@@ -133,7 +134,7 @@ export const settledLease = async (context: EngineContext, leaseId: string, ms: 
  * How the holder reaches into the box by itself. A box that was made before its lease has nothing of that one set inside, so its holder brings it along.
  * @throws LeaseholdError not_found, forbidden, lease_not_ready
  */
-export const accessTo = async (context: EngineContext, actor: Actor, key: string): Promise<AccessAnswer> => {
+export const accessTo = async (context: EngineContext, actor: Actor, key: string, refresh = false): Promise<AccessAnswer> => {
   const now = await context.store.now()
   const { lease, attempt, config, ofFleet } = await context.store.read(async (session) => {
     const row = await resolveLease(session, actor, key, now)
@@ -155,6 +156,10 @@ export const accessTo = async (context: EngineContext, actor: Actor, key: string
       'lease_not_ready',
       `${lease.id} is ${lease.state} and has no box to connect to: ${lease.state === 'provisioning' ? 'wait until it is active' : 'create a new lease'}`,
     )
+  if (refresh && attempt && lease.state === 'active') {
+    await refreshAccess(context, lease, attempt)
+    return accessTo(context, actor, lease.id)
+  }
   const provider = providerOf(context, lease.provider)
   const access = provider.access?.(identity, config) ?? (JSON.parse(attempt?.access ?? 'null') as Access | null)
   if (access === null)

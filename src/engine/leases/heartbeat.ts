@@ -97,7 +97,7 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
     // An earlier end may come before the next tick of the clock.
     if (input.idleTimeoutSeconds != null) signals.wake('expire')
     const { instance, attempts } = await madeFor(answer)
-    refreshAccess(
+    void refreshAccess(
       answer,
       attempts.find((attempt) => attempt.id === instance?.attempt_id),
     )

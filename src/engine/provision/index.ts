@@ -26,6 +26,7 @@ import { remainsOf } from './remains.ts'
 import { takeBackBound } from './bound.ts'
 import { bootRead, pollBoot } from './boot.ts'
 import { choosePlacement, rejectedPlacements } from './place.ts'
+import { prepareBox } from './prepare.ts'
 import { requestOf } from './request.ts'
 
 const throttled: RateReport = { throttled: true, retryAfterMs: null, limit: null, remaining: null, resetMs: null }
@@ -111,6 +112,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
   }
 
   const create = async (held: Held, work: ProvisionWork, provider: Provider, placement: Placement): Promise<void> => {
+    if (!(await prepareBox(context, held, work, provider))) return
     const deadlineMs = provider.createDeadlineSeconds * 1000
     const caller = {
       replicaId: context.replicaId,
@@ -123,7 +125,8 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     // Await nothing between this check and the call: another worker could close the attempt meanwhile.
     if (begun === null || !work.attempt || !stillStands(held)) return
     const firstCall = work.attempt.called_at
-    const request = furnish(requestOf(context, work, begun.attempt, begun.mac, begun.attempt.called_at ?? now), work, now)
+    const calledAt = begun.attempt.called_at ?? now
+    const request = furnish(requestOf(context, work, begun.attempt, begun.mac, calledAt), work, calledAt)
     const outcome = await callCreate(context, provider, work, request, deadlineMs, held)
     await store.write((tx) => {
       if (outcome.kind === 'created') return applyCreated(tx, held, work, outcome)

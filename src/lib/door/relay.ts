@@ -19,7 +19,7 @@ export interface Relay<Target> {
 
 const failedStatus = 125
 
-const say = (text: string): void => void process.stderr.write(`leasehold: ${text}\n`)
+export const say = (text: string): void => void process.stderr.write(`leasehold: ${text}\n`)
 
 const flushed = (output: Output): Promise<unknown> => new Promise((resolve) => process[output].write('', () => setImmediate(resolve)))
 

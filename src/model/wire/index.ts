@@ -73,6 +73,8 @@ export interface LeaseView {
   failureError: string | null
   provisioningResourceMayExist: boolean
   accessWarning: string | null
+  /** What a provisioning lease is waiting for, such as an image pull. */
+  progress?: string
   /** The fleet that it was asked of. */
   fleet: string | null
   /** Present if the lease or its fleet chose a machine. */

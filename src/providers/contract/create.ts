@@ -44,6 +44,14 @@ export interface DirectRequest {
   nowMs: number
 }
 
+export interface PrepareContext extends CallContext {
+  /** Shown to the user who waits for the lease. The part before the first ": " names the step. */
+  progress: (text: string) => void
+}
+
+/** `failed` fails the lease with this code. */
+export type PrepareOutcome = { kind: 'ready' } | { kind: 'failed'; code: string; message: string }
+
 export interface CreateContext extends CallContext {
   /**
    * Await this for each companion (a key pair, an address) as soon as its id is known. The engine stores the id as proof of ownership,

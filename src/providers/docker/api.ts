@@ -18,7 +18,7 @@ export interface ListedContainer {
 export interface Container {
   Id: string
   Name: string
-  State: { Status: string; Running: boolean; Pid: number }
+  State: { Status: string; Running: boolean; Pid: number; ExitCode: number; OOMKilled: boolean }
   Config: { Labels: Labels | null }
   HostConfig: { NetworkMode: string; Tmpfs?: Record<string, string> | null }
   Mounts: { Type: string; Name?: string; Destination: string }[] | null

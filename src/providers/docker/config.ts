@@ -9,8 +9,12 @@ export interface DockerConfig {
   tlsCa: string | null
   tlsCert: string | null
   tlsKey: string | null
-  /** The image that boxes are made of. It must be on the Engine: nothing is pulled. */
+  /** The default image of boxes. */
   image: string
+  /** Other images that every user may choose. */
+  allowedImages?: string[]
+  /** Default: `missing`. */
+  pull?: 'missing' | 'never'
   /** Where a box's volume is mounted, and where commands begin. */
   folder: string
   /** `own`: a network with a way out; `internal`: one without. */
@@ -34,6 +38,8 @@ const keys = [
   'tlsCert',
   'tlsKey',
   'image',
+  'allowedImages',
+  'pull',
   'folder',
   'network',
   'root',
@@ -62,6 +68,12 @@ const numberOr = <T extends number | null>(given: Given, key: keyof DockerConfig
   if (value !== null && (typeof value !== 'number' || !(value >= from && value <= to)))
     throw new ConfigError(`${key} must be a number from ${from} to ${to}`)
   return value as number | T
+}
+
+const imagesOf = (given: unknown): string[] => {
+  const images: unknown = typeof given === 'string' ? given.split(/\s*,\s*/) : given
+  if (Array.isArray(images) && images.every((one): one is string => typeof one === 'string' && one !== '')) return images
+  throw new ConfigError('allowedImages must be a list of image names')
 }
 
 const folderOf = (given: Given): string => {
@@ -98,6 +110,9 @@ export const parseDockerConfig = (config: unknown): DockerConfig => {
     tlsCert: textOr(given, 'tlsCert', null),
     tlsKey: textOr(given, 'tlsKey', null),
     image: textOr(given, 'image', defaults.image),
+    // Stored only when given, so that an older version can still read the backend.
+    ...(given.allowedImages == null ? {} : { allowedImages: imagesOf(given.allowedImages) }),
+    ...(given.pull == null ? {} : { pull: oneOf(given, 'pull', ['missing', 'never']) }),
     folder: folderOf(given),
     network: oneOf(given, 'network', ['own', 'internal']),
     root: oneOf(given, 'root', ['writable', 'readonly']),

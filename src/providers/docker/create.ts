@@ -185,7 +185,7 @@ const imageFor = async (api: Api, { image: name, host }: DockerConfig, signal: A
   if (image === null)
     throw new Refusal(
       'image_missing',
-      `image ${name} is not on the Docker Engine at ${host}, and Leasehold does not pull images: add it ("docker pull ${name}", "docker load", "docker import"), or change the backend's image setting`,
+      `image ${name} is not on the Docker Engine at ${host}, and was not pulled: add it ("docker pull ${name}", "docker load", "docker import"), or choose another image`,
     )
   if (image.Os !== 'linux') throw new Refusal('image_unsupported', `image ${name} is for ${image.Os}, but boxes require Linux`)
   return image
@@ -209,7 +209,7 @@ export const createBox = async (
   let image: Image
   let before: Box | undefined
   try {
-    image = await imageFor(api, config, signal)
+    image = await imageFor(api, { ...config, image: request.machine.image ?? config.image }, signal)
     before = await ownBox({ api, request })
   } catch (error) {
     // Nothing was asked for yet. An earlier call with this token may have made something all the same.

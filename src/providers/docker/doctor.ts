@@ -22,11 +22,12 @@ const checkImage = async (api: Api, config: DockerConfig, signal: AbortSignal): 
   const name = 'docker: image'
   const image = await api.image(config.image, signal)
   if (image !== null && image.Os === 'linux') return ok(name, `boxes use image ${config.image}`)
+  if (image === null && config.pull !== 'never') return ok(name, `image ${config.image} will be pulled for the first box`)
   return image === null
     ? {
         name,
         level: 'error',
-        message: `cannot create boxes: image ${config.image} is not on the Docker Engine, and Leasehold does not pull images`,
+        message: `cannot create boxes: image ${config.image} is not on the Docker Engine, and the backend has pull=never`,
         remedy: `run "docker pull ${config.image}" on that host, or change the backend's image setting`,
       }
     : {

@@ -1,14 +1,15 @@
 /** The door program of a container; see `enter.ts`. */
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import type { Duplex } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseAddress } from '../../lib/docker/address.ts'
-import { type EngineClient, createEngineClient } from '../../lib/docker/client.ts'
+import { type EngineClient, createEngineClient, filters } from '../../lib/docker/client.ts'
 import { isStatus } from '../../lib/docker/errors.ts'
 import { execBegun, exitStatus, runExec, startExec } from '../../lib/docker/exec.ts'
 import { frameReader } from '../../lib/docker/frames.ts'
-import { type Relay, runDoor } from '../../lib/door/relay.ts'
+import { type Relay, runDoor, say } from '../../lib/door/relay.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { enterScript, signalScript } from './scripts.ts'
 
@@ -50,6 +51,20 @@ const keepSize = (client: EngineClient, exec: string): void => {
   }
   process.stdout.on('resize', () => void tell())
   void tell()
+}
+
+/**
+ * Reports an out-of-memory kill. If the container died instead, it waits until the Engine shows that, because `run` asks next.
+ * Without either event the command alone was killed, and the wait times out.
+ */
+const explainKill = async (client: EngineClient, container: string): Promise<void> => {
+  const query = { since: Math.floor(Date.now() / 1000) - 10, filters: filters({ container: [container], event: ['oom', 'die'] }) }
+  const events = await client.stream({ method: 'GET', path: '/events', query, signal: AbortSignal.timeout(2000) })
+  const [first] = (await once(events, 'data')) as [Buffer]
+  if (first.includes('"Action":"oom"')) return say("the command was killed because its box ran out of memory; raise the backend's memoryMb")
+  const running = { filters: filters({ id: [container] }) }
+  const listing = { method: 'GET', path: '/containers/json', query: running, signal: AbortSignal.timeout(5000) } as const
+  while ((await client.call<unknown[]>(listing)).body.length > 0) await pause(50)
 }
 
 /** How long a command may keep writing after SIGPIPE before it is killed. */
@@ -94,7 +109,9 @@ const enter = async (relay: DockerRelay): Promise<number> => {
     if (tty) process.stdin.setRawMode(false)
   }
   const status = await exitStatus(client, id, forever)
-  return killed ? 141 : status
+  if (killed) return 141
+  if (status === 137) await explainKill(client, container).catch(() => {})
+  return status
 }
 
 const why = (error: unknown): string => {

@@ -6,7 +6,7 @@
  * - Labels are the tags. They nominate, and never decide: what has them and was not made with network and volume of a box is reported and left alone.
  * - An Engine says who it is. "Not found" counts only if it is the one that the box was made on.
  *
- * Not in here: pulling images, publishing ports, Swarm. A box is a way to take back, not a sandbox against whoever may use the Engine.
+ * It publishes no ports and does not use Swarm. A box is not a sandbox against anyone who may use the Engine.
  */
 import { addressText } from '../../lib/docker/address.ts'
 import { EngineUnreachable } from '../../lib/docker/errors.ts'
@@ -14,7 +14,7 @@ import type { InstallationId } from '../../model/ids.ts'
 import { oneMember } from '../../model/removal/topology.ts'
 import type { Access } from '../../model/wire/index.ts'
 import type { Provider, ResourceIdentity } from '../contract.ts'
-import { type Api, createApis } from './api.ts'
+import { type Api, type Container, createApis } from './api.ts'
 import { moveClock } from './clock.ts'
 import { type DockerConfig, addressOf, parseDockerConfig } from './config.ts'
 import { createBox } from './create.ts'
@@ -23,6 +23,7 @@ import { checkEngine } from './doctor.ts'
 import { findBoxes, listBoxes } from './list.ts'
 import { type Located, locate } from './locate.ts'
 import { foundOf } from './look.ts'
+import { pullIfMissing } from './pull.ts'
 import { removeBox } from './remove.ts'
 import { scopeNow } from './scope.ts'
 import { clearBox, leftoversOf } from './wipe.ts'
@@ -60,6 +61,14 @@ const manualRemoval = ({ immutableId, facts }: ResourceIdentity, config: DockerC
 const notThere = (located: Exclude<Located, { kind: 'box' }>): string =>
   located.kind === 'unknown' ? located.error : located.kind === 'absent' ? located.proof : located.why
 
+/** What the Engine knows about a container that is not running. @param state undefined: the container does not exist */
+const endText = (state: Container['State'] | undefined): string => {
+  if (state === undefined) return 'its container was removed'
+  if (state.Status !== 'exited') return `its container is ${state.Status}`
+  if (state.OOMKilled) return 'its container ran out of memory'
+  return state.ExitCode === 137 ? 'its container was killed' : `its container exited with status ${state.ExitCode}`
+}
+
 export const createDockerProvider = ({ installation }: DockerProviderOptions = {}): Provider => {
   const apiAt = createApis()
   const open = (given: Record<string, unknown>): { api: Api; config: DockerConfig } => {
@@ -91,7 +100,15 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
       }
     },
     parseConfig: (given) => ({ ...parseDockerConfig(given) }),
+    machineChoices(given) {
+      const { image, allowedImages = [] } = parseDockerConfig(given)
+      return { images: [image, ...allowedImages] }
+    },
 
+    async prepare(machine, given, context) {
+      const { api, config } = open(given)
+      return config.pull === 'never' ? { kind: 'ready' } : pullIfMissing(api, machine.image ?? config.image, context)
+    },
     async create(request, context) {
       if (context.signal.aborted) return { kind: 'rejected', code: 'aborted', message: 'the call was aborted before anything was created' }
       if (installation !== undefined && request.installation !== installation)
@@ -187,11 +204,13 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
     manualRemoval: (resource, given) => manualRemoval(resource, parseDockerConfig(given)),
     access: (resource, given) => access(resource, parseDockerConfig(given)),
     async refreshAccess(resource, given, { signal }) {
-      const located = await locate(open(given).api, resource, signal)
-      const runs = located.kind === 'box' && located.box.container?.State === 'running'
-      return {
-        warning: runs ? null : `cannot enter box ${resource.nativeId}: it is no longer running, and its processes have exited`,
-      }
+      const { api } = open(given)
+      const located = await locate(api, resource, signal)
+      if (located.kind === 'unknown') throw new Error(located.error)
+      const container = located.kind === 'box' ? located.box.container : null
+      if (container?.State === 'running') return { warning: null }
+      const state = container ? (await api.container(container.Id, signal))?.State : undefined
+      return { warning: `cannot enter box ${resource.nativeId}: it is no longer running (${endText(state)})` }
     },
     doctor: (given, { signal }) => {
       const { api, config } = open(given)

@@ -1,9 +1,10 @@
 /** The registry side of one apply: which credentials go with a service, and which digest its tag is pinned to. */
 import { isMap, type JsonMap } from '../../model/prune/document.ts'
-import { hasSameImage, imageOf, mayKeepCredentials, registryOf } from '../../model/prune/image.ts'
+import { anonymousHeader, type Login, type Logins } from '../../lib/docker/logins.ts'
+import { registryOf } from '../../lib/docker/registry.ts'
+import { hasSameImage, imageOf, mayKeepCredentials } from '../../model/prune/image.ts'
 import type { NamedSpec } from '../../providers/swarm/index.ts'
 import type { RecordsContext } from '../records/write.ts'
-import { anonymousHeader, type Login, type Logins } from './logins.ts'
 
 export interface Images {
   /** Why credentials for these images cannot be read; empty if they can, or if none are configured. */

@@ -2,7 +2,7 @@
 import type { Log } from '../../engine/context.ts'
 import type { EngineCalls } from '../../providers/swarm/index.ts'
 import type { Store } from '../../store/store.ts'
-import type { Logins } from '../apply/logins.ts'
+import type { Logins } from '../../lib/docker/logins.ts'
 import type { Identity } from '../controller/identity.ts'
 import type { GitLimits } from '../git/run.ts'
 import type { LimitPolicy } from '../../model/sweep/limits.ts'

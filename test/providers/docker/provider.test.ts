@@ -270,7 +270,7 @@ withDocker('a box on an Engine', () => {
     expect(await create(other)).toMatchObject({ kind: 'rejected', code: 'box_start_failed', message: expect.stringContaining('/bin/sh') })
     for (const { ref } of [request, other]) expect(await boxes.ofRef(ref)).toEqual(none)
     await boxes.call('DELETE', `/images/${image}?force=1`)
-    const checks = await boxes.provider.doctor(missing, context())
+    const checks = await boxes.provider.doctor({ ...missing, pull: 'never' }, context())
     expect(checks.find((check) => check.name === 'docker: image')).toMatchObject({
       level: 'error',
       remedy: expect.stringContaining('docker pull no/such:1'),

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { createEngineClient, type EngineClient } from '../../../src/lib/docker/client.ts'
-import { loginsFrom } from '../../../src/prune/apply/logins.ts'
+import { loginsFrom } from '../../../src/lib/docker/logins.ts'
 import { settle, type Settled } from '../../../src/prune/apply/settle.ts'
 import { recordLabels } from '../../../src/model/prune/record-names.ts'
 import type { RecordsContext } from '../../../src/prune/records/write.ts'

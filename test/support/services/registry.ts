@@ -22,39 +22,51 @@ export interface Registry {
 
 export const registryAvailable = (): boolean => spawnSync('docker-registry', ['--version']).status === 0
 
-/** Each node has its own loopback interface, so each gets a process. They share one storage folder. */
-export const startRegistry = async (swarm: Swarm, nodes: readonly number[]): Promise<Registry> => {
+/** One process for each prefix, such as an `nsenter` command. They share one storage folder. */
+const serve = async (host: string, prefixes: string[][]) => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-registry-'))
   const settings = {
     version: '0.1',
     storage: { filesystem: { rootdirectory: join(folder, 'data') } },
-    http: { addr: registryHost },
+    http: { addr: host },
     auth: { htpasswd: { realm: 'test', path: join(folder, 'htpasswd') } },
   }
   writeFileSync(join(folder, 'htpasswd'), htpasswd)
   writeFileSync(join(folder, 'registry.yml'), JSON.stringify(settings))
-  writeFileSync(join(folder, 'config.json'), JSON.stringify({ auths: { [registryHost]: { auth: btoa(`ci:${registryPassword}`) } } }))
-  const servers = nodes.map((node) => {
-    const args = [`--net=/var/run/netns/${swarm.node(node).hostname}`, 'docker-registry', 'serve', join(folder, 'registry.yml')]
-    const child = spawn('nsenter', args, { stdio: ['ignore', 'ignore', 'pipe'] })
+  writeFileSync(join(folder, 'config.json'), JSON.stringify({ auths: { [host]: { auth: btoa(`ci:${registryPassword}`) } } }))
+  const servers = prefixes.map((prefix) => {
+    const [program, ...args] = [...prefix, 'docker-registry', 'serve', join(folder, 'registry.yml')]
+    const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'] })
     const server = { child, log: '', closed: once(child, 'close') }
     child.stderr.setEncoding('utf8').on('data', (part: string) => void (server.log += part))
     return server
   })
   await until(() => servers.every(({ log }) => log.includes('listening on')), 'the registry listens')
+  const stop = async () => {
+    for (const { child } of servers) child.kill('SIGKILL')
+    await Promise.all(servers.map(({ closed }) => closed))
+    rmSync(folder, { recursive: true, force: true })
+  }
+  return { host, dockerConfig: folder, stop }
+}
+
+export const startLocalRegistry = (port: number) => serve(`127.0.0.1:${port}`, [[]])
+
+/** Each node has its own loopback interface, so each gets a process. */
+export const startRegistry = async (swarm: Swarm, nodes: readonly number[]): Promise<Registry> => {
+  const { dockerConfig, stop } = await serve(
+    registryHost,
+    nodes.map((node) => ['nsenter', `--net=/var/run/netns/${swarm.node(node).hostname}`]),
+  )
   return {
-    dockerConfig: folder,
+    dockerConfig,
+    stop,
     async push(image, name) {
       const target = `${registryHost}/${name}`
       await swarm.docker(['tag', image, target])
-      await swarm.docker(['--config', folder, 'push', target])
+      await swarm.docker(['--config', dockerConfig, 'push', target])
       await swarm.docker(['rmi', target])
       return target
-    },
-    async stop() {
-      for (const { child } of servers) child.kill('SIGKILL')
-      await Promise.all(servers.map(({ closed }) => closed))
-      rmSync(folder, { recursive: true, force: true })
     },
   }
 }

@@ -1,6 +1,9 @@
 /** Registry credentials in Docker's `config.json` and in a credential helper's output. No result quotes its input in an error. */
-import { isMap, type Json, type JsonMap } from './document.ts'
-import { registryName } from './image.ts'
+import { registryName } from './registry.ts'
+
+type JsonMap = Record<string, unknown>
+
+const isMap = (value: unknown): value is JsonMap => typeof value === 'object' && value !== null && !Array.isArray(value)
 
 /** In the Engine's field names. */
 export type RegistryCredential = Partial<Record<'username' | 'password' | 'identitytoken' | 'registrytoken', string>>
@@ -13,7 +16,7 @@ export type ConfiguredLogin =
 
 const parseMap = (text: string): JsonMap | null => {
   try {
-    const value = JSON.parse(text) as Json
+    const value: unknown = JSON.parse(text)
     return isMap(value) ? value : null
   } catch {
     return null
@@ -21,13 +24,13 @@ const parseMap = (text: string): JsonMap | null => {
 }
 
 /** Keys may be URLs, such as `https://index.docker.io/v1/`. Host and port must match exactly. */
-const entryFor = (map: Json | undefined, registry: string): [string, Json] | undefined => {
+const entryFor = (map: unknown, registry: string): [string, unknown] | undefined => {
   const entries = Object.entries(isMap(map) ? map : {})
   const hostOf = (key: string): string => registryName(key.replace(/^https?:\/\//, '').split('/', 1)[0] ?? '')
   return entries.find(([key]) => key === registry) ?? entries.find(([key]) => hostOf(key) === registry)
 }
 
-const helperLogin = (server: string, helper: Json): ConfiguredLogin =>
+const helperLogin = (server: string, helper: unknown): ConfiguredLogin =>
   typeof helper === 'string' && /^[\w.-]+$/.test(helper)
     ? { kind: 'helper', server, helper }
     : { kind: 'invalid', why: `the credential helper for ${server} has an invalid name` }
@@ -42,7 +45,7 @@ const decodeAuth = (auth: string): RegistryCredential | null => {
   }
 }
 
-const inlineLogin = (server: string, entry: Json): ConfiguredLogin => {
+const inlineLogin = (server: string, entry: unknown): ConfiguredLogin => {
   if (!isMap(entry)) return { kind: 'invalid', why: `the entry for ${server} is not an object` }
   const credential: RegistryCredential = {}
   for (const key of ['username', 'password', 'identitytoken', 'registrytoken'] as const) {

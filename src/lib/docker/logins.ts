@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { configuredLogin, helperCredential, type RegistryCredential } from '../../model/prune/docker-config.ts'
+import { configuredLogin, helperCredential, type RegistryCredential } from './config-file.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
 
@@ -38,7 +38,10 @@ const askHelper = (helper: string, server: string, env: Environment, signal: Abo
       if (output.trim() === 'credentials not found in native keychain') return resolve({ kind: 'none' })
       const cause =
         error === null ? 'invalid output' : typeof error.code === 'number' ? `exit status ${error.code}` : (error.code ?? 'killed')
-      resolve({ kind: 'failed', why: `${program} failed (${cause}); check "echo ${server} | ${program} get" as the controller's user` })
+      resolve({
+        kind: 'failed',
+        why: `${program} failed (${cause}); check "echo ${server} | ${program} get" as the user that runs Leasehold`,
+      })
     })
     child.stdin?.on('error', () => {}).end(server)
   })

@@ -1,0 +1,93 @@
+/** The real executable against moto, with a real guest behind the instance. */
+import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { boxAt } from '../cli/boxes/box.ts'
+import { awsCli, withAws } from '../support/aws/suite.ts'
+import { freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
+import { awsWithGuest } from '../support/guest/aws.ts'
+import { guestSuite } from '../support/guest/index.ts'
+import { until } from '../support/until.ts'
+
+withAws('aws', () => {
+  guestSuite('with a guest', () => {
+    let root, aws, box
+    beforeEach(async () => {
+      root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-aws-guest-')))
+      aws = await awsWithGuest(root)
+      box = boxAt(root, null, { ...aws.env, LEASEHOLD_DATA: root })
+    })
+    afterEach(async () => {
+      await killCoordinators()
+      await aws.stop()
+      rmSync(root, { recursive: true })
+    })
+
+    const ok = async (...words) => {
+      const ran = await box.cli(words)
+      expect([ran.status, ran.err]).toEqual([0, expect.any(String)])
+      return ran
+    }
+    const setUp = async (mode) => {
+      if (mode === 'brokered') await startCoordinator({ data: root, port: await freePort(), env: aws.env })
+      await ok(...aws.addBackend)
+    }
+    const nothingIsLeft = async () => {
+      await until(async () => JSON.parse((await ok('list', '--json')).out)[0].cleanup.state === 'gone', 'the deletion is verified', 60_000)
+      const states = awsCli(aws.proxy, 'ec2', 'describe-instances', '--query', 'Reservations[].Instances[].State.Name')
+      const keys = awsCli(aws.proxy, 'ec2', 'describe-key-pairs', '--query', 'KeyPairs')
+      expect([await states, await keys]).toEqual([['terminated'], []])
+      expect([readdirSync(join(root, 'claims')), readdirSync(join(root, 'claim-files'))]).toEqual([[], []])
+    }
+
+    it.each(['brokered', 'direct'])(
+      'runs a command on the synced work tree, %s, and deletes the machine',
+      { timeout: 240_000 },
+      async (mode) => {
+        await setUp(mode)
+        box.write({ 'test.sh': 'echo "$(id -un) in $PWD: $GREETING"; echo "$LEASEHOLD_LEASE_TOKEN" > token; exit 255\n' })
+        const flags = ['--provider', 'aws', '--sync', '-e', 'GREETING=hello', '--download', 'token', '--download-to', root]
+        const { status, out, err } = await box.cli(['run', ...flags, '--', 'sh', 'test.sh'])
+        expect({ status, out, err }).toEqual({
+          status: 255,
+          out: 'ubuntu in /home/ubuntu/work: hello\n',
+          err: expect.not.stringContaining('warning'),
+        })
+        const token = readFileSync(join(root, 'token'), 'utf8').trim()
+        expect(token === '').toBe(mode === 'direct')
+        if (token !== '') expect(JSON.stringify(aws.instance())).not.toContain(token)
+        await nothingIsLeft()
+      },
+    )
+
+    it("enters a fleet's box with the key of its holder", { timeout: 240_000 }, async () => {
+      await setUp('brokered')
+      await ok('fleet', 'create', 'ci', '--backend', 'aws', '--size', '1')
+      await until(async () => (await ok('admin', 'instances', '--json')).out.includes('"idle"'), 'the box is ready', 60_000)
+      expect((await ok('run', '--fleet', 'ci', '--', 'id', '-un')).out).toBe('ubuntu\n')
+      await until(() => aws.instance().terminated, 'the used box is deleted')
+    })
+
+    it('lets the guard end an idle direct machine, whose key and remains cleanup then deletes', { timeout: 240_000 }, async () => {
+      await setUp('direct')
+      const id = 'lh_0123456789ab'
+      for (const _repeat of [1, 2]) await ok('warmup', '--provider', 'aws', '--id', id)
+      expect(statSync(join(root, 'claim-files', id, 'id_ed25519')).mode & 0o777).toBe(0o600)
+      await until(() => existsSync(aws.guest().inGuest('var/lib/leasehold/labels')), 'the guard has read its labels', 80_000)
+      expect((await ok('ssh', id, '--', 'sudo', 'journalctl', '-o', 'cat', '-u', 'leasehold')).out).toContain('leasehold: armed')
+
+      const held = await ok('hold', 'add', id, '--reason', 'test', '--json')
+      expect(held.err).toContain(`will destroy ${aws.instance().id}`)
+      await ok('hold', 'remove', JSON.parse(held.out).id)
+
+      await ok('heartbeat', id, '--idle', '1s')
+      await until(() => !aws.guest().running(), 'the guest has powered off', 80_000)
+      // EC2 terminates an instance that shuts down, if it was launched to.
+      expect(aws.instance().request.get('InstanceInitiatedShutdownBehavior')).toBe('terminate')
+      await awsCli(aws.proxy, 'ec2', 'terminate-instances', '--instance-ids', aws.instance().id)
+      await ok('cleanup')
+      await nothingIsLeft()
+    })
+  })
+})
