@@ -169,7 +169,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
           )
         return notFound(held, work, provider, asked)
       case 'contradiction': {
-        const ids = found.found.map(({ resource }) => resource.nativeId).join(', ')
+        const ids = (found.found ?? []).map(({ resource }) => resource.nativeId).join(', ')
         return store.write((tx) => applyContradiction(tx, held, work, `${verdict.why} (found: ${ids})`))
       }
       case 'one': {
