@@ -11,7 +11,8 @@ import type { SweepMode } from '../../../src/model/settings/sweep.ts'
 import type { Universe } from './universe.ts'
 import type { Watch } from './watch.ts'
 
-const mostLeaps = 3000
+/** Enough for three more sweeps after their backoff has grown to hours. */
+const mostLeaps = 6000
 const longestLeapMs = 600_000
 /** What changed so shortly before a listing may not show in it yet. */
 const longestMarginMs = 20_000
