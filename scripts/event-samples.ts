@@ -111,6 +111,8 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
     { provider: 'process', scope: null },
     { provider: 'process', scope: 'machine:0f3a' },
   ],
+  'host.requested': [{ type: 'mac2.metal', zone: 'us-east-1a' }],
+  'host.allocated': [{ cloudId: 'h-0123456789abcdef0', adopted: false }],
   'backend.updated': [{ settings: ['regions'] }],
   'backend.deleted': [{}],
   'applications.loaded': [

@@ -22,6 +22,7 @@ import { backendRoutes, projectRoutes } from './routes/projects.ts'
 import { readRoutes } from './routes/reads.ts'
 import { serviceRoutes } from './routes/service.ts'
 import { fleetRoutes } from './routes/fleets.ts'
+import { hostRoutes } from './routes/hosts.ts'
 import { freezeRoutes, holdRoutes } from './routes/stops.ts'
 import { auditRoutes } from './routes/audit.ts'
 import { cloudRoutes } from './routes/clouds.ts'
@@ -232,6 +233,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     projectRoutes,
     backendRoutes,
     fleetRoutes,
+    hostRoutes,
     holdRoutes,
     freezeRoutes,
     installationRoutes,

@@ -4,6 +4,7 @@ import type { BackendView } from '../model/wire/index.ts'
 import { providerNames } from '../providers/registry.ts'
 import { definePolicy } from './support/backend-policy.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
+import { defineTest } from './support/backend-test.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, keyValue, withConnection, withJson } from './support/options.ts'
@@ -13,6 +14,7 @@ export const define = (command: Command, cli: Cli): void => {
   defineAdd(command.command('add'), cli)
   defineUpdate(command.command('update'), cli)
   definePolicy(command.command('policy'), cli, settingsOf)
+  defineTest(command.command('test'), cli)
 
   const list = command
     .command('list')

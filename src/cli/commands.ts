@@ -14,6 +14,7 @@ const administration: readonly Entry[] = [
     direct: true,
     load: () => import('./installation.ts'),
   },
+  { name: 'hosts', summary: 'Allocate, list or release Mac dedicated hosts', load: () => import('./hosts.ts') },
   { name: 'project', summary: 'Create, list or delete projects', load: () => import('./project.ts') },
   { name: 'token', summary: 'Create, list or revoke API tokens', load: () => import('./token.ts') },
   { name: 'simulate', summary: 'Change the simulated cloud and inject faults', load: () => import('./simulate.ts') },
@@ -47,7 +48,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
   'Operate:': [
     { name: 'serve', summary: 'Run the coordinator', load: () => import('./serve/command.ts') },
     { name: 'doctor', summary: 'Check this machine, the coordinator and its providers', load: () => import('./doctor.ts') },
-    { name: 'backend', summary: 'Add, list or remove backends', direct: true, load: () => import('./backend.ts') },
+    { name: 'backend', summary: 'Add, change, test or remove backends', direct: true, load: () => import('./backend.ts') },
     { name: 'fleet', summary: 'Manage warm pools of boxes', load: () => import('./fleet.ts') },
     {
       name: 'admin',

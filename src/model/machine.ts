@@ -22,7 +22,7 @@ export interface MachineChoices {
 /** One candidate for a create attempt. */
 export interface Placement {
   location: string
-  /** The provider's own details, such as a type and a zone. They are shown to users. */
+  /** The provider's own details, such as a type and a zone. They are shown to users. `host` is the id of a dedicated host. */
   choice: Record<string, string>
 }
 

@@ -16,7 +16,15 @@ import type { MachineChoices, MachineSpec, Placement } from '../model/machine.ts
 import type { Topology } from '../model/removal/topology.ts'
 import type { Access, DoctorCheck } from '../model/wire/index.ts'
 import type * as Change from './contract/change.ts'
-import type { CreateContext, CreateOutcome, CreateRequest, OperationOutcome, PrepareContext, PrepareOutcome } from './contract/create.ts'
+import type {
+  CreateContext,
+  CreateOutcome,
+  CreateRequest,
+  DedicatedHosts,
+  OperationOutcome,
+  PrepareContext,
+  PrepareOutcome,
+} from './contract/create.ts'
 import type { FindOutcome, InspectOutcome, InspectRequest, ListingItem, ReadOutcome, ScopeOutcome } from './contract/read.ts'
 import type { CallContext, Config, ResourceIdentity } from './contract/resource.ts'
 
@@ -85,7 +93,8 @@ export interface Provider extends Timing {
   /** What a lease may choose on this backend. Default: only the region. */
   machineChoices?(config: Config): MachineChoices
   /** Where to try to create this machine, in order; each attempt uses one. Default: `machine.region`, or else the first location. */
-  placements?(machine: MachineSpec, config: Config): Placement[]
+  placements?(machine: MachineSpec, config: Config, freeHosts: readonly ResourceIdentity[]): Placement[]
+  readonly hosts?: DedicatedHosts
   /** Why the service would refuse these user labels; null if it accepts them. Checked before a lease is reserved. */
   labelProblem?(labels: Readonly<Record<string, string>>): string | null
   /** Slow work before `create` that leaves nothing to delete, such as pulling an image. It is aborted when the box is no longer wanted. */

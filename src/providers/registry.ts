@@ -1,5 +1,6 @@
 /** Every provider of this program. Commands read this list without loading any provider. */
 import type { InstallationId } from '../model/ids.ts'
+import type { MachineSpec } from '../model/machine.ts'
 import type { ProviderDefaults } from '../model/settings/provider.ts'
 import type { Provider } from './contract.ts'
 
@@ -13,6 +14,8 @@ export interface ProviderOptions {
 export interface ProviderDescriptor extends ProviderDefaults {
   /** Its boxes cost money, and take minutes to create and delete. */
   cloud?: true
+  /** The cheapest machine that can run a command, for `backend test`. */
+  smallest?: MachineSpec
   /** Imports the provider's module. A cloud provider imports its SDK later still, on its first request. */
   load(options: ProviderOptions): Promise<Provider>
 }
@@ -28,6 +31,7 @@ export const providerRegistry: readonly ProviderDescriptor[] = [
   {
     name: 'aws',
     cloud: true,
+    smallest: { type: 't3.micro', diskGB: 8 },
     callsPerSecond: 20,
     sweepIntervalSeconds: 3600,
     load: async ({ installation }) => (await import('./aws/index.ts')).createAwsProvider({ installation }),

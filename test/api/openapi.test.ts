@@ -68,6 +68,10 @@ describe('/openapi.json', () => {
         'GET /v1/backends',
         'POST /v1/backends',
         'PATCH /v1/backends/{name}',
+        'GET /v1/backends/{name}/resources',
+        'GET /v1/admin/mac-hosts',
+        'POST /v1/admin/mac-hosts',
+        'DELETE /v1/admin/mac-hosts/{id}',
         'DELETE /v1/backends/{name}',
         'GET /v1/fleets',
         'POST /v1/fleets',
@@ -162,6 +166,7 @@ describe('/openapi.json', () => {
       if (operation.requestBody?.required) required.push(path)
     }
     expect(required.toSorted()).toEqual([
+      '/v1/admin/mac-hosts',
       '/v1/backends',
       '/v1/findings/{id}/dismiss',
       '/v1/findings/{id}/resolve',

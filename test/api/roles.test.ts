@@ -97,6 +97,10 @@ const matrix: readonly [method: string, path: string, body: object | undefined, 
   ['DELETE', '/v1/tokens/tk_0', undefined, admins],
   ['POST', '/v1/backends', { name: 'x', provider: 'nimbus' }, admins],
   ['PATCH', '/v1/backends/nothing', {}, admins],
+  ['GET', '/v1/backends/nothing/resources?ref=a', undefined, admins],
+  ['GET', '/v1/admin/mac-hosts', undefined, admins],
+  ['POST', '/v1/admin/mac-hosts', { type: 'mac2.metal', zone: 'a' }, admins],
+  ['DELETE', '/v1/admin/mac-hosts/nothing', undefined, admins],
   ['DELETE', '/v1/backends/nothing', undefined, admins],
   ['POST', '/v1/projects', { name: 'default' }, ['all-admin']],
   ['DELETE', '/v1/projects/nothing', undefined, ['all-admin']],
@@ -123,7 +127,7 @@ describe('roles and routes', () => {
   test('the matrix has every route of the document but the public ones', async () => {
     const document = bench().api.swagger() as { paths: Record<string, object> }
     const isIn = (method: string, path: string): boolean =>
-      matrix.some(([asked, url]) => asked === method && new RegExp(`^${path.replaceAll(/\{[^}]+\}/g, '[^/]+')}$`).test(url))
+      matrix.some(([asked, url]) => asked === method && new RegExp(`^${path.replaceAll(/\{[^}]+\}/g, '[^/]+')}(\\?|$)`).test(url))
     const left = Object.entries(document.paths).flatMap(([path, operations]) =>
       Object.keys(operations).flatMap((method) => (isIn(method.toUpperCase(), path) ? [] : [path])),
     )

@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { fakeHosts } from '../support/aws/hosts.ts'
 import { isolated } from '../support/aws/moto.ts'
 import { newAwsAccount, withAws } from '../support/aws/suite.ts'
 import { freePort, killCoordinators, leasehold, request, startCoordinator } from '../support/coordinator.ts'
@@ -94,8 +95,25 @@ withAws('provider aws in the CLI and the API', () => {
     const config = { enabled: true, mode: 'report', intervalSeconds: 3600, graceSeconds: 60, regions }
     const { body } = await sweep('POST')
     expect(body).toMatchObject({ config, sweep: { backend: 'ec2', outcome: 'clean' } })
-    expect(body.sweep.cells).toHaveLength(12)
+    expect(body.sweep.cells).toHaveLength(14)
     expect((await sweep('GET')).body).toMatchObject({ config, lastRun: { backend: 'ec2' } })
+  })
+
+  it('spends nothing on a host or a backend test without --yes, and then manages the host', async () => {
+    const proxy = await account()
+    const hosts = fakeHosts(proxy)
+    const { url } = await startCoordinator({ data, port: await freePort(), env: proxy.env })
+    const run = (line: string) => cli({ ...isolated, LEASEHOLD_URL: url }, ...line.split(' '))
+    await run('backend add ec2 --provider aws --set macHosts=true')
+    const allocate = 'admin hosts allocate --backend ec2 --type mac2.metal --zone us-east-1a'
+    for (const line of [allocate, 'backend test ec2'])
+      expect(await run(line)).toMatchObject({ status: 2, stderr: expect.stringMatching(/costs money.*--yes/) })
+    expect(proxy.calls.filter(({ action }) => !/^(Describe|Get)/.test(action))).toEqual([])
+
+    expect((await run(`${allocate} --yes`)).stdout).toContain(`Allocated host ${hosts[0].id}`)
+    expect((await run('admin hosts list')).stdout).toMatch(/mac2\.metal +us-east-1a +available .*automatic release is off/)
+    expect((await run(`explain ${hosts[0].id}`)).stdout).toContain('admin hosts list')
+    expect((await run(`admin hosts release ${hosts[0].id}`)).stdout).toContain('after its first 24 hours')
   })
 
   it('refuses to sweep when the sweep is disabled', async () => {

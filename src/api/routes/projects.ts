@@ -2,6 +2,7 @@
 import { Type } from 'typebox'
 import {
   addBackend,
+  backendResources,
   createProject,
   deleteBackend,
   deleteProject,
@@ -11,7 +12,7 @@ import {
 } from '../../engine/admin/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { backendBody, backendChangeBody, byName, ofProject, projectBody } from '../schemas/admin.ts'
-import { answer, nothing, ref, withoutNulls } from '../schemas/kinds.ts'
+import { answer, closed, nothing, ref, text, textOrNull, withoutNulls } from '../schemas/kinds.ts'
 import { Backend, Project } from '../schemas/views.ts'
 
 export const projectRoutes = (app: Api, { context }: Wiring): void => {
@@ -99,6 +100,26 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
       reply.code(201)
       return { backend }
     },
+  )
+  app.get(
+    '/v1/backends/:name/resources',
+    {
+      schema: {
+        operationId: 'listBackendResources',
+        summary: "List the resources with one ref in a backend's account",
+        description: 'Lists the whole account, as a sweep does.',
+        tags,
+        params: byName,
+        querystring: closed({ ...ofProject.properties, ref: text({ minLength: 1, maxLength: 100 }) }),
+        response: answers({
+          200: answer('The resources that exist.', {
+            resources: Type.Array(closed({ kind: text(), location: text(), id: text() })),
+            incomplete: textOrNull({ description: 'Why the listing may have missed some; null if it is complete.' }),
+          }),
+        }),
+      },
+    },
+    ({ actor, params, query }) => backendResources(context, actor, params.name, query),
   )
   app.patch(
     '/v1/backends/:name',

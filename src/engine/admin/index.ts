@@ -28,3 +28,4 @@ export { createToken, hashOfToken, listTokens, revokeToken, tokenPrefix, type To
 export { dropPlan } from './plan-drop.ts'
 export { approvePlan, getPlan, listPlans, makePlans } from './plans.ts'
 export { updateBackend } from './backend-update.ts'
+export { backendResources } from './backend-resources.ts'

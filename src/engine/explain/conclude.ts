@@ -88,6 +88,17 @@ const concludeActive = (owner: Owner): Conclusion => {
         next: [step(`explain ${instance.project}/${instance.fleet}`, 'check the fleet')],
       },
     }
+  if (instance?.host_zone != null)
+    return {
+      ...tracked,
+      text: 'This is a dedicated host.',
+      heldBack: [],
+      change: 'its release',
+      outlook: {
+        result: 'Will be released on request, or once it is idle if automatic release is on.',
+        next: [step('admin hosts list', 'see when it will be released')],
+      },
+    }
   if (lease === null)
     return {
       ...tracked,

@@ -43,6 +43,7 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
       ...set,
       state: !done ? 'provisioning' : waits ? 'idle' : 'busy',
       ...unlocked(!done ? tx.now + bootPollMs(tx.now - (attempt.called_at ?? tx.now)) : waits ? tx.now + upkeepMs : null),
+      ...(instance.host_zone === null ? {} : { idle_since: tx.now }),
       // Counted from before the call, so that the box outlives it.
       ...(fleet === null
         ? {}
@@ -54,7 +55,7 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
   const cloudId = attempt.native_id ?? attempt.ref
   if (!lease) {
     const about = { project: instance.project, targets: [...(fleet ? [fleetTarget(fleet)] : []), instanceTarget(instance)] }
-    return appendEvents(tx, [event(tx, 'fleet.box-ready', { cloudId, adopted }, about)])
+    return appendEvents(tx, [event(tx, instance.host_zone === null ? 'fleet.box-ready' : 'host.allocated', { cloudId, adopted }, about)])
   }
   if (keeps) {
     const until = lease.retain_until ?? tx.now + retainSeconds * 1000

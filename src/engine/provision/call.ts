@@ -70,7 +70,7 @@ export const beginCall = async (
     called_by: caller.replicaId,
     deadline_at: tx.now + caller.deadlineMs,
     ...(calledAt === null
-      ? { called_at: tx.now, mac_key: key?.id ?? null, location, choice: JSON.stringify(choice) }
+      ? { called_at: tx.now, mac_key: key?.id ?? null, location, choice: JSON.stringify(choice), host: choice['host'] ?? null }
       : { repeats: repeats + 1, absent_since: null, absent_count: 0 }),
   }
   await updateAttempt(tx, id, values)
@@ -137,7 +137,7 @@ export const applyRejected = async (
   if (!fresh) return
   if (members.length > 0) await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt, cause: 'leftover', members }])
   const rejected = [...rejectedPlacements(fresh), placementOf(attempt)]
-  const next = rejection === null ? undefined : nextPlacement(placementsOf(provider, fresh, attempt), rejected, [])
+  const next = rejection === null ? undefined : nextPlacement(await placementsOf(tx, provider, fresh, attempt), rejected, [])
   if (next === undefined || fresh.wanted.kind !== 'wanted') {
     const tried = rejected.length > 1 ? ` (tried ${rejected.map(placementText).join('; ')})` : ''
     return giveUp(tx, held, work, outcome.code, error + tried)

@@ -15,6 +15,7 @@ import { admit } from '../budget/admit.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { attemptFacts } from '../facts.ts'
 import { isFleetUpkeep, tendFleetBox } from '../fleet/upkeep.ts'
+import { tendHost } from '../hosts/upkeep.ts'
 import { wakeFleet } from '../fleet/wake.ts'
 import { stillStands, type Held, type PipelineSpec } from '../pipeline.ts'
 import { createReach, type Reach, type Unreached } from '../reach.ts'
@@ -25,7 +26,7 @@ import { loadProvision, type ProvisionWork } from './load.ts'
 import { remainsOf } from './remains.ts'
 import { takeBackBound } from './bound.ts'
 import { bootRead, pollBoot } from './boot.ts'
-import { choosePlacement, rejectedPlacements } from './place.ts'
+import { choosePlacement, needsHost, rejectedPlacements } from './place.ts'
 import { prepareBox } from './prepare.ts'
 import { requestOf } from './request.ts'
 
@@ -45,7 +46,7 @@ const callCreate = async (
   // An SSH box is polled even if it is ready, because only a read reports its address.
   const create = async (signal: AbortSignal): Promise<CreateOutcome> => {
     const outcome = await provider.create(request, { signal, record })
-    return outcome.kind === 'created' && provider.ssh ? { ...outcome, ready: false } : outcome
+    return outcome.kind === 'created' && provider.ssh && !request.isHost ? { ...outcome, ready: false } : outcome
   }
   let creating: Promise<CreateOutcome> | undefined
   try {
@@ -80,11 +81,13 @@ const lookUp = async (provider: Provider, work: ProvisionWork, attempt: AttemptR
   }
 }
 
-const noPlacement = {
+const noPlacement = (onHost: boolean): CreateOutcome & { kind: 'rejected' } => ({
   kind: 'rejected',
   code: 'no_placement',
-  message: 'the backend has no region, zone or type for this machine; check its settings',
-} as const
+  message: onHost
+    ? 'this machine needs a free dedicated host of its type; see "leasehold admin hosts list", or add one with "leasehold admin hosts allocate"'
+    : 'the backend has no region, zone or type for this machine; check its settings',
+})
 
 const stepOf = (provider: Provider, work: ProvisionWork, now: number): NextStep => {
   const { attempt, wanted } = work
@@ -155,7 +158,8 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     const asked = { callEnded: caller !== null && (await store.read((session) => isKnownDead(session, caller))), at: await store.now() }
     const found = await lookUp(provider, work, work.attempt, held)
     const unclear = found.kind === 'incomplete' ? found : null
-    const owners = (found.found ?? []).filter((one) => one.resource.kind === provider.ownerKind)
+    const isHost = work.instance.host_zone !== null
+    const owners = (found.found ?? []).filter((one) => one.resource.kind === (isHost ? provider.hosts?.kind : provider.ownerKind))
     const verdict = judgeLookUp(owners, work.attempt.token, work.instance.ref, context.installation.installation_id)
     // What is found by ref and token is what it is, whatever else can't be read; where nothing is, nobody knows (I5).
     if (unclear !== null && verdict.kind !== 'one')
@@ -175,7 +179,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
       case 'one': {
         const why = await context.keyring.whyNotOurs(verdict.candidate, work.attempt.mac_key)
         if (why !== null) return store.write((tx) => applyContradiction(tx, held, work, why))
-        const ready = !provider.ssh && bootRead(provider, verdict.candidate).kind === 'ready'
+        const ready = isHost || (!provider.ssh && bootRead(provider, verdict.candidate).kind === 'ready')
         return store.write((tx) => applyFound(tx, held, work, verdict.candidate, verdict.adoptable, ready))
       }
     }
@@ -188,7 +192,8 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     // Nothing that has ended is made again, whatever made it due (I9).
     if (work.instance.state === 'terminated') return store.write((tx) => putOff(tx, held, work, null))
     const provider = providerOf(context, work.instance.provider)
-    const upkeep = isFleetUpkeep(work.instance)
+    const isHost = work.instance.host_zone !== null && work.attempt?.outcome === 'bound'
+    const upkeep = isHost || isFleetUpkeep(work.instance)
     const { attempt } = work
     const step = stepOf(provider, work, now)
     const operation = callOf[step.kind]
@@ -202,14 +207,14 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
       if (work.lease) signals.changed(work.lease.id)
       return
     }
-    if (upkeep) return tendFleetBox(context, held, work, provider)
+    if (upkeep) return (isHost ? tendHost : tendFleetBox)(context, held, work, provider)
     const placement =
       step.kind === 'call' && attempt ? await store.read((session) => choosePlacement(session, provider, work, attempt, now)) : undefined
     if (operation !== undefined && attempt) await admit(context, provider, { ...attempt, ...placement }, operation)
     switch (step.kind) {
       case 'call':
         if (placement) await create(held, work, provider, placement)
-        else await store.write((tx) => applyRejected(tx, held, work, provider, noPlacement))
+        else await store.write((tx) => applyRejected(tx, held, work, provider, noPlacement(needsHost(provider, work))))
         break
       case 'look-up':
         await find(held, work, provider)

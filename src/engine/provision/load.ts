@@ -67,7 +67,7 @@ const assemble = async (session: Session, instance: InstanceRow, lease: LeaseRow
     attempts,
     attempt: attempts.at(-1),
     config: JSON.parse((await findBackend(session, instance.project, instance.backend))?.config ?? '{}') as Record<string, unknown>,
-    wanted: wantedBy(lease, fleet, now),
+    wanted: instance.host_zone === null ? wantedBy(lease, fleet, now) : { kind: 'wanted', replayable: true },
   }
 }
 

@@ -1,18 +1,34 @@
 /** Chooses where an attempt creates its box. */
 import { capacityMemoryMs, nextPlacement, type Placement } from '../../model/machine.ts'
 import type { Provider } from '../../providers/contract.ts'
-import { placementOf, rejectedSince, type AttemptRow } from '../../store/attempts.ts'
+import { identityOf, placementOf, rejectedSince, type AttemptRow } from '../../store/attempts.ts'
+import { listHostRecords } from '../../store/hosts.ts'
 import { machineOf } from '../../store/instances.ts'
 import type { Session } from '../../store/store.ts'
 import type { ProvisionWork } from './load.ts'
 
-export const placementsOf = (provider: Provider, { instance, config }: ProvisionWork, attempt: AttemptRow): Placement[] =>
-  provider.placements?.(machineOf(instance), config) ?? [placementOf(attempt)]
+export const needsHost = (provider: Provider, { instance, config }: ProvisionWork): boolean =>
+  instance.host_zone === null && provider.hosts?.isNeeded(machineOf(instance), config) === true
+
+export const placementsOf = async (
+  session: Session,
+  provider: Provider,
+  work: ProvisionWork,
+  attempt: AttemptRow,
+): Promise<Placement[]> => {
+  const { instance, config } = work
+  const machine = machineOf(instance)
+  if (instance.host_zone !== null) return [{ location: attempt.location, choice: { type: machine.type ?? '', zone: instance.host_zone } }]
+  const hosts = needsHost(provider, work) ? await listHostRecords(session, instance.project) : []
+  const free = hosts.filter((host) => host.instance.backend === instance.backend && host.instance.state === 'idle' && !host.hasOpenAttempt)
+  const identities = free.flatMap((host) => identityOf(host.attempt) ?? [])
+  return provider.placements?.(machine, config, identities) ?? [placementOf(attempt)]
+}
 
 export const rejectedPlacements = ({ attempts }: ProvisionWork): Placement[] =>
   attempts.filter((one) => one.rejection !== null).map(placementOf)
 
-/** An attempt keeps the placement of its first call. Undefined if the backend has no placement left, as after a change of its settings. */
+/** An attempt keeps the placement of its first call. Undefined if there is none left to try. */
 export const choosePlacement = async (
   session: Session,
   provider: Provider,
@@ -21,7 +37,7 @@ export const choosePlacement = async (
   now: number,
 ): Promise<Placement | undefined> => {
   if (attempt.choice !== null || attempt.called_at !== null) return placementOf(attempt)
-  const placements = placementsOf(provider, work, attempt)
+  const placements = await placementsOf(session, provider, work, attempt)
   const lacking = placements.length > 1 ? await rejectedSince(session, attempt.scope, now - capacityMemoryMs) : []
   return nextPlacement(placements, rejectedPlacements(work), lacking)
 }

@@ -24,6 +24,8 @@ export interface PlaceholderFor {
   fleet: string | null
   /** Of an adopted box, which has one already. */
   ref?: Ref
+  /** Makes it a dedicated host. */
+  hostZone?: string
 }
 
 /** Whose it is, as the ledger keeps it for ever (orphans U17). */
@@ -57,6 +59,7 @@ export const insertPlaceholder = async (
       gave_up_at: null,
       fleet: wanted.fleet,
       machine: machineColumn(machine),
+      host_zone: wanted.hostZone ?? null,
       served: wanted.leaseId === null ? 0 : 1,
       due_at: tx.now,
       lock_owner: null,

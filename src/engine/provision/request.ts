@@ -13,7 +13,7 @@ import { lifetimeMs, type ProvisionWork } from './load.ts'
 const labelsOf = ({ instance, lease, fleet }: ProvisionWork): Record<string, string> => {
   const own = JSON.parse((fleet ?? lease)?.labels ?? '{}') as Record<string, string>
   if (fleet) return fleetLabels({ fleet: fleet.name, provider: instance.provider, createdAtMs: instance.created_at }, own)
-  if (!lease) return {}
+  if (!lease) return { leasehold: 'true', created_by: 'leasehold' }
   const facts = {
     leaseId: lease.id,
     slug: lease.slug,
@@ -51,6 +51,7 @@ export const requestOf = (
     project: instance.project,
     ...placementOf(attempt),
     machine: machineOf(instance),
+    ...(instance.host_zone === null ? {} : { isHost: true }),
     labels: labelsOf(work),
     secretEnvironment: hasToken ? { LEASEHOLD_LEASE_TOKEN: leaseToken(context.installation.secret, lease.id) } : {},
     ...(provider.ssh ? { ssh: { hostKey: hostKeyOf(context, attempt), authorizedKey: lease?.ssh_key ?? null } } : {}),

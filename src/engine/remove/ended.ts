@@ -19,6 +19,9 @@ export type RemovalCause =
   | 'admin'
   | 'wipe-failed'
   | 'fleet-died'
+  | 'host-idle'
+  | 'host-released'
+  | 'host-vanished'
   | FleetRemovalCause
   | ReasonOf<'orphan'>
 

@@ -189,7 +189,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
       const { config, attempt } = work
       const instanceId = attempt.instance_id
       const madeAt = attempt.opened_at
-      if (recorded && !machineVanished(work.removal))
+      if (recorded && recorded.kind !== provider.hosts?.kind && !machineVanished(work.removal))
         await rearm(context, { provider, identity: recorded, config, instanceId, madeAt, held, table: 'removals' })
       return store.write((tx) => applyHeld(tx, held, work, holder))
     }

@@ -13,6 +13,8 @@ export interface SweepSettings {
   intervalMs: Setting<number>
   graceMs: Setting<number>
   reportEveryMs: Setting<number>
+  /** In delete mode, idle dedicated hosts are released too. */
+  releasesHosts?: true
 }
 
 export type Environment = Readonly<Record<string, string | undefined>>
@@ -28,6 +30,8 @@ export interface SweepVariable {
   text: string
   fallback: string
 }
+
+const hostSwitch = 'LEASEHOLD_AWS_MAC_HOST_SWEEP_RELEASE'
 
 const ofAll: readonly SweepVariable[] = [
   {
@@ -46,6 +50,7 @@ const ofAll: readonly SweepVariable[] = [
     fallback: '900',
   },
   { name: `${prefix}REPORT_EVERY_SECONDS`, text: 'How often an open finding is reported again; 0: at every sweep.', fallback: '86400' },
+  { name: hostSwitch, text: 'On: in `delete` mode, also release idle Mac dedicated hosts.', fallback: 'off' },
 ]
 
 const ofOne = (provider: string): SweepVariable[] => [
@@ -158,7 +163,10 @@ export const sweepSettings = (environment: Environment, defaults: ProviderDefaul
   if (!grace.ok) return grace
   const report = read('REPORT_EVERY_SECONDS', null, 'allowed', defaultReportEveryMs)
   if (!report.ok) return report
+  const hosts = readSwitch(environment, hostSwitch)
+  if (!hosts.ok) return hosts
   const settings: SweepSettings = {
+    ...(hosts.value?.value === true ? { releasesHosts: true } : {}),
     mode: mode.mode,
     intervalMs: interval.value as Setting<number>,
     graceMs: grace.value as Setting<number>,

@@ -311,3 +311,9 @@ export interface DoctorCheck {
   /** What to do about it; null when ok. */
   remedy: string | null
 }
+
+export interface BackendResources {
+  resources: { kind: string; location: string; id: string }[]
+  /** Why the listing may have missed some; null if it is complete. */
+  incomplete: string | null
+}

@@ -39,6 +39,7 @@ export interface AwsConfig extends Required<Timing> {
   sshCidrs: string[]
   privateAddress: boolean
   elasticIp: boolean
+  macHosts: boolean
   user: string
   metadataUrl: string
   pageSize: number
@@ -118,6 +119,7 @@ export const parseAwsConfig = (given: unknown): AwsConfig => {
     sshCidrs: [...new Set((read.list('sshCidrs', cidr) ?? ['0.0.0.0/0']).map(canonicalCidr))],
     privateAddress: read.flag('privateAddress') ?? false,
     elasticIp: read.flag('elasticIp') ?? false,
+    macHosts: read.flag('macHosts') ?? false,
     user: read.text('user', [loginNamePattern, 'a login name']) ?? 'ubuntu',
     metadataUrl: read.text('metadataUrl', url) ?? 'http://169.254.169.254',
     pageSize: read.integer('pageSize', 5, 500) ?? 500,

@@ -12,9 +12,10 @@ import { inRegion, zonesIn, type AwsConfig } from './config.ts'
 import { AwsError, hasCode, rated } from './errors.ts'
 import { guestOf } from './guest.ts'
 import { disksOf, resolveImage } from './image.ts'
+import { allocateHost, macImage, macUserData } from './hosts.ts'
 import { byId, byTag, byToken, eventually } from './lookup.ts'
 import { groupsFor } from './network.ts'
-import { describeInstance, identityOf, tagList, tokenName } from './resources.ts'
+import { describeInstance, identityOf, isMac, tagList, tokenName } from './resources.ts'
 
 /** Each region in turn, in it each type, and for each type each subnet or zone. With neither, EC2 chooses the zone. */
 export const placementsOf = (machine: MachineSpec, config: AwsConfig): Placement[] =>
@@ -43,6 +44,7 @@ export interface Launch {
 
 export const launchRequest = ({ config }: Ec2, { choice, image, diskGB, groups, tags, instanceTags }: Launch): RunInstancesRequest => {
   const spot = choice['market'] === 'spot'
+  const onHost = choice['host'] === undefined ? {} : { HostId: choice['host'], Tenancy: 'host' as const }
   return {
     MinCount: 1,
     MaxCount: 1,
@@ -58,7 +60,7 @@ export const launchRequest = ({ config }: Ec2, { choice, image, diskGB, groups, 
         DeleteOnTermination: true,
       },
     ],
-    Placement: choice['zone'] === undefined ? undefined : { AvailabilityZone: choice['zone'] },
+    Placement: choice['zone'] === undefined ? undefined : { AvailabilityZone: choice['zone'], ...onHost },
     MetadataOptions: { HttpTokens: 'required', HttpEndpoint: 'enabled', InstanceMetadataTags: 'enabled', HttpPutResponseHopLimit: 1 },
     InstanceInitiatedShutdownBehavior: 'terminate',
     InstanceMarketOptions: spot
@@ -154,8 +156,8 @@ const prepare = async (ec2: Ec2, request: CreateRequest, context: CreateContext)
   if (!config.regions.includes(region))
     throw new AwsError('refused', 'location_unknown', `the backend has no region ${region}; use one of ${config.regions.join(', ')}`)
   const choice = { ...placementsOf({ ...machine, region }, config)[0]?.choice, ...request.choice }
-  const UserData = Buffer.from(cloudInit(request, guestOf(config))).toString('base64')
-  const image = await resolveImage(ec2, choice['type'] ?? '', machine.image ?? config.image, context)
+  const UserData = Buffer.from(isMac(choice['type']) ? macUserData(request) : cloudInit(request, guestOf(config))).toString('base64')
+  const image = await resolveImage(ec2, choice['type'] ?? '', machine.image ?? (isMac(choice['type']) ? macImage : config.image), context)
   const groups = await groupsFor(ec2, choice['subnet'], context)
   const tags = { Name: request.name, ...attemptTags(request) }
   const instanceTags = direct ? guardTags({}, direct.nowMs) : backstopTags(request.maximumLifetimeSeconds)
@@ -168,6 +170,7 @@ export const createInstance = async (
   request: CreateRequest,
   context: CreateContext,
 ): Promise<CreateOutcome> => {
+  if (request.isHost) return allocateHost(signIn, request, context, rejection)
   let stage: 'reading' | 'creating' | 'launched' = 'reading'
   let resource = null
   try {

@@ -24,7 +24,10 @@ const failures: readonly [RegExp, Failure][] = [
   [/^(?:RequestLimitExceeded|Throttling(?:Exception)?|RequestThrottled|RequestResourceCountExceeded)$/, 'throttled'],
   [/^(?:UnauthorizedOperation|AccessDenied(?:Exception)?)$/, 'denied'],
   [/^(?:AuthFailure|InvalidClientTokenId|SignatureDoesNotMatch|ExpiredToken(?:Exception)?|RequestExpired)$/, 'credentials'],
-  [/^(?:Insufficient\w*Capacity|InsufficientFreeAddressesInSubnet|Unsupported|UnfulfillableCapacity|SpotMaxPriceTooLow)$/, 'capacity'],
+  [
+    /^(?:Insufficient\w*Capacity|InsufficientFreeAddressesInSubnet|Unsupported|UnfulfillableCapacity|SpotMaxPriceTooLow|InvalidHostState)$/,
+    'capacity',
+  ],
   [/LimitExceeded$|^Max\w+Exceeded$/, 'quota'],
 ]
 

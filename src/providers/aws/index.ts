@@ -8,6 +8,7 @@ import { defaultTiming, fallbackRegion, parseAwsConfig, type AwsConfig } from '.
 import { createInstance, placementsOf } from './create.ts'
 import { checkBackend } from './doctor.ts'
 import { AwsError, rated } from './errors.ts'
+import { dedicatedHosts, needsHost, onHosts } from './hosts.ts'
 import { policiesOf } from './policy.ts'
 import { findInstances, inspectGroup, listRegions, readResource } from './read.ts'
 import { manualRemoval, removalFailure, removeResource } from './remove.ts'
@@ -113,7 +114,11 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
       const { types, allowedTypes, image, allowedImages, diskGB, maxDiskGB } = configOf(given)
       return { types: [...types, ...allowedTypes], images: [image, ...allowedImages], maxDiskGB: Math.max(diskGB, maxDiskGB), spot: true }
     },
-    placements: (machine, given) => placementsOf(machine, configOf(given)),
+    placements(machine, given, freeHosts) {
+      const placements = placementsOf(machine, configOf(given))
+      return needsHost(machine, configOf(given)) ? onHosts(placements, freeHosts) : placements
+    },
+    hosts: dedicatedHosts(configOf),
     labelProblem,
     create: (request, context) => createInstance(() => open(request.config, context), request, context),
     async find(ref, given, context, attempt) {

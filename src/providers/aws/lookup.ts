@@ -36,9 +36,14 @@ const byFilter = (ec2: Ec2, kind: Kind, filter: string, valueOf: (item: Describe
 export const byId = async (ec2: Ec2, kind: Kind, id: string, context: CallContext): Promise<Described | undefined> =>
   (await byFilter(ec2, kind, sources[kind].idFilter, ({ found }) => found.resource.immutableId)(id, context))[0]
 
-/** Finds an attempt's instance or key pair, whatever its tags are. */
-export const byToken = (ec2: Ec2, kind: 'instance' | 'key-pair', attemptToken: string, context: CallContext): Promise<Described[]> => {
-  const filter = kind === 'instance' ? 'client-token' : 'key-name'
+/** Finds an attempt's instance, key pair or host, whatever its tags are. */
+export const byToken = (
+  ec2: Ec2,
+  kind: 'instance' | 'key-pair' | 'dedicated-host',
+  attemptToken: string,
+  context: CallContext,
+): Promise<Described[]> => {
+  const filter = kind === 'key-pair' ? 'key-name' : 'client-token'
   return byFilter(ec2, kind, filter, ({ found }) => tokenName(found.fixedAttemptToken ?? ''))(tokenName(attemptToken), context)
 }
 

@@ -7,8 +7,9 @@ import { sharedTag } from './network.ts'
 import { deletions } from './remove.ts'
 import { kinds, sources, type Kind } from './resources.ts'
 
-/** The kinds that this backend creates. */
-export const createdKinds = (config: AwsConfig): Kind[] => kinds.filter((kind) => kind !== 'elastic-ip' || config.elasticIp)
+/** The kinds that this backend creates for a lease. Hosts must stay out: `doctor` tries to delete these, and ReleaseHosts has no dry run. */
+export const createdKinds = (config: AwsConfig): Kind[] =>
+  kinds.filter((kind) => kind !== 'dedicated-host' && (kind !== 'elastic-ip' || config.elasticIp))
 
 const partitionOf = (region = ''): string => (region.startsWith('us-gov-') ? 'aws-us-gov' : region.startsWith('cn-') ? 'aws-cn' : 'aws')
 
@@ -29,6 +30,7 @@ export const policiesOf = (config: AwsConfig): AccessPolicy[] => {
   const has = (source: 'RequestTag' | 'ResourceTag', tag: string) => ({ Null: { [`aws:${source}/${tag}`]: 'false' } })
   const ifAddress = <T>(...items: T[]): T[] => (config.elasticIp ? items : [])
   const ifGroup = <T>(...items: T[]): T[] => (config.securityGroups.length === 0 ? items : [])
+  const ifMac = <T>(...items: T[]): T[] => (config.macHosts ? items : [])
   const creates: Action[] = ['RunInstances', 'ImportKeyPair', ...ifAddress<Action>('AllocateAddress')]
   const owned = ['instance', 'volume', 'network-interface', 'spot-instances-request', ...ifAddress('elastic-ip')]
 
@@ -45,7 +47,9 @@ export const policiesOf = (config: AwsConfig): AccessPolicy[] => {
     ),
     allow('CreateTagged', creates, [...owned, 'key-pair'], has('RequestTag', ownerTag.ref)),
     allow('LaunchFrom', ['RunInstances'], ['image', 'snapshot', 'subnet', 'security-group', 'key-pair']),
-    allow('TagOnCreate', ['CreateTags'], '*', { StringEquals: { 'ec2:CreateAction': [...creates, ...ifGroup('CreateSecurityGroup')] } }),
+    allow('TagOnCreate', ['CreateTags'], '*', {
+      StringEquals: { 'ec2:CreateAction': [...creates, ...ifGroup('CreateSecurityGroup'), ...ifMac('AllocateHosts')] },
+    }),
     allow(
       'ChangeTagged',
       ['CreateTags', 'DeleteTags', ...ifAddress<Action>('AssociateAddress'), ...ifGroup<Action>('ModifyNetworkInterfaceAttribute')],
@@ -67,6 +71,10 @@ export const policiesOf = (config: AwsConfig): AccessPolicy[] => {
         ['security-group'],
         has('ResourceTag', sharedTag),
       ),
+    ),
+    ...ifMac(
+      allow('AllocateTaggedHosts', ['AllocateHosts'], ['dedicated-host'], has('RequestTag', ownerTag.ref)),
+      allow('UseTaggedHosts', ['RunInstances', 'ReleaseHosts'], ['dedicated-host'], has('ResourceTag', ownerTag.ref)),
     ),
     {
       Sid: 'FirstSpotLaunch',

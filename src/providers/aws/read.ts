@@ -24,6 +24,7 @@ export const idPrefixes: Record<Kind, string> = {
   'elastic-ip': 'eipalloc',
   'key-pair': 'key',
   volume: 'vol',
+  'dedicated-host': 'h',
 }
 const kindOfId = (id: string): Kind | undefined => kinds.find((kind) => new RegExp(`^${idPrefixes[kind]}-[0-9a-z]+$`).test(id))
 
@@ -60,7 +61,7 @@ export const readResource = async (account: Account, resource: ResourceIdentity,
   }
 }
 
-/** Instances with the ref's tag in every region, and the attempt's instance by its client token, which survives the loss of its tags. */
+/** Instances with the ref's tag in every region, and the attempt's instance or host by its client token, which survives the loss of its tags. */
 export const findInstances = async (
   account: Account,
   regions: readonly string[],
@@ -71,7 +72,8 @@ export const findInstances = async (
   const tagged = [...new Set([...regions, ...(attempt ? [attempt.location] : [])])].map((region) =>
     byTag(account.in(region), 'instance', 'ref', ref, context),
   )
-  const own = attempt ? [byToken(account.in(attempt.location), 'instance', attempt.attemptToken, context)] : []
+  const owners = ['instance', 'dedicated-host'] as const
+  const own = attempt ? owners.map((kind) => byToken(account.in(attempt.location), kind, attempt.attemptToken, context)) : []
   return living((await Promise.all([...tagged, ...own])).flat())
 }
 

@@ -4,6 +4,7 @@ import type { CallContext, RemoveOutcome, ResourceIdentity } from '../contract.t
 import type { Account, Action, Ec2 } from './client.ts'
 import type { AwsConfig } from './config.ts'
 import { AwsError, hasCode, rated } from './errors.ts'
+import { releaseHost } from './hosts.ts'
 import { byId } from './lookup.ts'
 import { clientTokens, locate, tokenKey } from './read.ts'
 import { isKind, type Kind } from './resources.ts'
@@ -24,6 +25,7 @@ export const deletions: Record<Kind, { action: Action; input: (id: string) => ob
   'elastic-ip': { action: 'ReleaseAddress', input: (id) => ({ AllocationId: id }), command: 'release-address --allocation-id' },
   'key-pair': { action: 'DeleteKeyPair', input: (id) => ({ KeyPairId: id }), command: 'delete-key-pair --key-pair-id' },
   volume: { action: 'DeleteVolume', input: (id) => ({ VolumeId: id }), command: 'delete-volume --volume-id' },
+  'dedicated-host': { action: 'ReleaseHosts', input: (id) => ({ HostIds: [id] }), command: 'release-hosts --host-ids' },
 }
 
 export const manualRemoval = ({ kind, nativeId, location }: ResourceIdentity, { profile }: AwsConfig): string =>
@@ -53,6 +55,7 @@ const withoutTerminating = async (ec2: Ec2, resource: ResourceIdentity, context:
 
 export const removeResource = async (account: Account, resource: ResourceIdentity, context: CallContext): Promise<RemoveOutcome> => {
   const { ec2, kind } = locate(account, resource)
+  if (kind === 'dedicated-host') return releaseHost(ec2, resource.immutableId, context)
   const settled = kind === 'instance' ? await withoutTerminating(ec2, resource, context) : null
   if (settled) return settled
   const { action, input } = deletions[kind]

@@ -9,7 +9,7 @@ import { workFolder } from '../cloud/user-data.ts'
 import type { CallContext, FoundResource, ListedResource, ResourceIdentity } from '../contract.ts'
 import type { Action, Ec2 } from './client.ts'
 
-export const kinds = ['instance', 'spot-request', 'network-interface', 'elastic-ip', 'key-pair', 'volume'] as const
+export const kinds = ['instance', 'spot-request', 'network-interface', 'elastic-ip', 'key-pair', 'volume', 'dedicated-host'] as const
 export type Kind = (typeof kinds)[number]
 export const isKind = (kind: string): kind is Kind => kinds.includes(kind as Kind)
 
@@ -47,7 +47,7 @@ interface Details extends Partial<Omit<ListedResource, 'resource' | 'tags' | 'cr
 }
 
 const goingStates = ['shutting-down', 'deleting']
-const goneStates = ['terminated', 'deleted', 'closed', 'cancelled', 'failed']
+const goneStates = ['terminated', 'deleted', 'closed', 'cancelled', 'failed', 'released', 'released-permanent-failure']
 const existenceOf = (state: string): FoundResource['existence'] =>
   goneStates.includes(state) ? 'gone' : goingStates.includes(state) ? 'going' : 'exists'
 
@@ -81,8 +81,12 @@ const guardOf = (instance: Sdk.Instance, state: string): GuardState => {
     : { kind: 'armed' }
 }
 
+export const isMac = (type = ''): boolean => /^mac.*\.metal$/.test(type)
+const macLogin = { user: 'ec2-user', folder: '/Users/ec2-user/work' }
+
 export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described => {
-  const { user, privateAddress } = ec2.config
+  const { privateAddress } = ec2.config
+  const login = isMac(instance.InstanceType) ? macLogin : { user: ec2.config.user, folder: workFolder(ec2.config.user) }
   const state = instance.State?.Name ?? 'unknown'
   const volumes = (instance.BlockDeviceMappings ?? []).map(({ Ebs }) => ({ id: Ebs?.VolumeId, cascades: Ebs?.DeleteOnTermination }))
   const interfaces = (instance.NetworkInterfaces ?? []).map((one) => ({
@@ -105,7 +109,7 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
     reportOnly: kept ? `${kept.id} is attached to it and is not set to be deleted on termination` : null,
     readiness,
     ...(readiness === 'failed' ? { readinessReason: instance.StateReason?.Message ?? `the instance is ${state}` } : {}),
-    ...(host ? { address: { host, port: 22, user, folder: workFolder(user) } } : {}),
+    ...(host ? { address: { host, port: 22, ...login } } : {}),
     ...(isDirect(tagMap(instance.Tags)) ? { guard: guardOf(instance, state) } : {}),
   })
   return { found, instance }
@@ -185,6 +189,28 @@ export const sources: Record<Kind, Source> = {
         describe(ec2, 'key-pair', { id, tags, providerState: 'available', created: CreateTime, fixedAttemptToken: tokenIn(KeyName) }),
       )
       return { items }
+    },
+  },
+  'dedicated-host': {
+    action: 'DescribeHosts',
+    idFilter: 'host-id',
+    // EC2 has no filter by id or tag value for hosts. An account has few, so a lookup reads them all and picks its own.
+    async page(ec2, { Filters, ...paging }, context) {
+      const Filter = Filters.filter(({ Name }) => Name === 'tag-key')
+      const { Hosts = [], NextToken } = await ec2.send('DescribeHosts', { ...paging, ...(Filter.length > 0 ? { Filter } : {}) }, context)
+      const items = Hosts.map(({ HostId: id, Tags: tags, State = 'unknown', Instances: [first] = [], ...host }) =>
+        describe(ec2, 'dedicated-host', {
+          id,
+          tags,
+          providerState: State,
+          created: host.AllocationTime,
+          facts: { type: host.HostProperties?.InstanceType ?? '', zone: host.AvailabilityZone ?? '' },
+          fixedAttemptToken: tokenIn(host.ClientToken),
+          inUse: first ? `instance ${first.InstanceId} is on it` : State === 'pending' ? 'EC2 is scrubbing it' : null,
+          reportOnly: 'a dedicated host is released only through its record',
+        }),
+      )
+      return { items, next: NextToken }
     },
   },
   volume: {

@@ -30,6 +30,8 @@ export interface CreateRequest {
     /** The holder's public key. Null for a fleet's box, which gets one through `grant`. */
     authorizedKey: string | null
   }
+  /** Allocate a dedicated host of the `type` in the `zone` of `choice`, instead of a box. It is `ready` at once. */
+  isHost?: true
   /** The backstop: the box ends itself this long after its creation, even if no coordinator is left. */
   maximumLifetimeSeconds: number
   /** Makes it a direct box, whose guard replaces the backstop. Never set for a brokered box. */
@@ -75,3 +77,13 @@ export type CreateOutcome = Rated &
 
 /** The state of a long-running create or delete. */
 export type OperationOutcome = Rated & ({ kind: 'running' | 'done' } | { kind: 'failed'; why: string } | { kind: 'unknown'; error: string })
+
+/** For machines that run only on a host that was allocated beforehand. A host is created, read and removed like any other resource. */
+export interface DedicatedHosts {
+  kind: string
+  /** How long a host must stay allocated. */
+  minimumSeconds: number
+  isNeeded(machine: MachineSpec, config: Config): boolean
+  /** The location of a new host, or why the backend cannot allocate it. */
+  locate(type: string, zone: string, config: Config): { location: string } | { refused: string }
+}

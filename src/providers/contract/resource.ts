@@ -73,6 +73,8 @@ export interface FoundResource {
   readinessReason?: string
   /** Of a machine of an `ssh` provider, which is not ready without one. */
   address?: SshAddress
+  /** Of a dedicated host: why it is not free, such as an instance on it. */
+  inUse?: string | null
   /** Every label or tag. Null means unreadable, which is different from none. */
   labels?: Record<string, string> | null
   /** Of a direct box, whose reads must also include `labels`, even after it has stopped. */

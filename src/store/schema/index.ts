@@ -135,6 +135,10 @@ export interface InstancesTable extends Due {
   not_found_since: Generated<number | null>
   /** JSON: a `MachineSpec`; null: the backend's default. */
   machine: Generated<string | null>
+  /** Set if the instance is a dedicated host. */
+  host_zone: Generated<string | null>
+  /** Since when every read has shown the host empty. */
+  idle_since: Generated<number | null>
 }
 export interface LeasesTable extends Due {
   id: LeaseId
@@ -239,6 +243,8 @@ export interface AttemptsTable {
   operation: Generated<string | null>
   /** JSON: the SSH access, stored when the box is ready. */
   access: Generated<string | null>
+  /** The native id of the dedicated host that it was placed on. */
+  host: Generated<string | null>
 }
 export interface RemovalsTable extends Due {
   /** The provider's handle for the delete that it accepted last. */

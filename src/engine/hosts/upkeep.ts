@@ -1,0 +1,59 @@
+/** Reads each dedicated host periodically, and orders its release once it has been idle for long enough. */
+import { upkeepMs } from '../../model/fleet.ts'
+import { hostReleaseAt } from '../../model/host.ts'
+import { heldBy, resourceKey } from '../../model/removal/index.ts'
+import type { Provider } from '../../providers/contract.ts'
+import { identityOf } from '../../store/attempts.ts'
+import { unlocked } from '../../store/due.ts'
+import { hostRecord, type HostRecord } from '../../store/hosts.ts'
+import { readObstacles } from '../../store/obstacles.ts'
+import type { Session } from '../../store/store.ts'
+import type { EngineContext } from '../context.ts'
+import { lookAt } from '../fleet/look.ts'
+import type { Held } from '../pipeline.ts'
+import { reload, type ProvisionWork } from '../provision/load.ts'
+import { openRemovals } from '../remove/open.ts'
+
+/** The create's deadline is the latest time at which the host can have been allocated. */
+export const releasableAt = ({ providers }: EngineContext, { instance, attempt }: HostRecord): number =>
+  attempt.deadline_at + (providers.get(instance.provider)?.hosts?.minimumSeconds ?? 0) * 1000
+
+/** @returns the time from which the host is released, in ms; or why it is kept */
+export const releaseAt = async (context: EngineContext, session: Session, host: HostRecord, now: number): Promise<number | string> => {
+  const { instance, attempt } = host
+  const { holds, frozenScopes } = await readObstacles(session, now)
+  const resourceKeys = [resourceKey(instance.provider, attempt.location, attempt.native_id ?? '')]
+  const target = { resourceKeys, instanceId: instance.id, leaseId: null, project: instance.project, scope: attempt.scope }
+  const by = heldBy({ ...target, madeAt: attempt.opened_at, issuedAt: instance.created_at }, holds, frozenScopes)
+  if (by !== null) return `its release is blocked by ${by}`
+  const { mode, graceMs, releasesHosts } = context.sweepSettings(instance.provider)
+  return hostReleaseAt(
+    { ...host, releasableAt: releasableAt(context, host), idleSince: instance.idle_since },
+    { deletes: mode.value === 'delete', releasesHosts: releasesHosts === true, graceMs: graceMs.value },
+  )
+}
+
+export const tendHost = async (context: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
+  const { attempt } = work
+  const identity = attempt ? identityOf(attempt) : null
+  if (!attempt || !identity) return
+  const look = await lookAt(context, work, attempt, provider, identity, held.signal)
+  await context.store.write(async (tx) => {
+    const fresh = await reload(tx, held, work)
+    if (!fresh) return
+    const isIdle = look.kind === 'ours' && (look.found.inUse ?? null) === null
+    // A failed read neither counts as idle nor restarts the grace period.
+    const idleSince = isIdle ? (fresh.instance.idle_since ?? tx.now) : look.kind === 'unknown' ? fresh.instance.idle_since : null
+    const instance = { ...fresh.instance, idle_since: idleSince }
+    const at = isIdle ? await releaseAt(context, tx, await hostRecord(tx, instance), tx.now) : null
+    const cause = look.kind === 'ended' ? 'host-vanished' : typeof at === 'number' && at <= tx.now ? 'host-idle' : null
+    const goesOn = instance.state === 'idle' && cause === null
+    await tx.db
+      .updateTable('instances')
+      .set({ ...unlocked(goesOn ? tx.now + upkeepMs : null), idle_since: idleSince })
+      .where('id', '=', instance.id)
+      .execute()
+    if (instance.state === 'idle' && cause !== null) await openRemovals(tx, [{ instance, lease: null, attempt, cause }])
+  })
+  context.signals.wake('remove')
+}
