@@ -269,7 +269,9 @@ const decide = async (
   const absentKinds = continues && !young ? (topology?.companions.filter(lacks) ?? []) : []
   const gone = [...accounted.map(({ kind, nativeId }) => ({ kind, nativeId })), ...absentKinds.map((kind) => ({ kind, nativeId: null }))]
   const shape: Shape<Member> =
-    topology === undefined ? { kind: 'exact', members } : shapeOf(topology, members, { entrance: found ? 'found' : 'ended', gone })
+    topology === undefined
+      ? { kind: 'exact', members }
+      : shapeOf(topology, members, { entrance: found ? 'found' : 'ended', gone, recorded: companionsOf(work.attempt) })
   const missing = missingOf(work, provider, members, shape, reads).filter((one) => !gone.some((other) => other.kind === one.kind))
   if (shape.kind === 'exact' && missing.length === 0) return { kind: 'bind', members: shape.members, before: earlier, absent, absentKinds }
   const why = shape.kind === 'exact' ? `the group is incomplete: ${missing.map(missingText).join(', ')} is gone` : shape.why

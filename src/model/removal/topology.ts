@@ -34,6 +34,8 @@ export interface ShapeQuestion {
   entrance: 'found' | 'ended'
   /** What is known to be gone: proved by a removal of the same attempt, or acknowledged by a person. `nativeId` null: only the kind is known. */
   gone: readonly { kind: string; nativeId: string | null }[]
+  /** The companions that the attempt recorded. A group may have several of one kind only if all are among them. */
+  recorded?: readonly { nativeId: string }[] | undefined
 }
 
 export type Shape<M extends ShapeMember = ShapeMember> =
@@ -98,8 +100,11 @@ export const shapeOf = <M extends ShapeMember>(topology: Topology, members: read
     if (why !== null) return { kind: 'refused', why }
   }
   for (const kind of topology.companions.length === 0 ? [] : topology.order) {
-    const [first, second] = members.filter((member) => member.kind === kind)
-    if (first && second) return { kind: 'refused', why: `the group has a second ${kind}: ${named(first)} and ${named(second)}` }
+    const ofKind = members.filter((member) => member.kind === kind)
+    const [first, second] = ofKind
+    const areRecorded = ofKind.every((member) => question.recorded?.some(({ nativeId }) => nativeId === member.nativeId))
+    if (first && second && !areRecorded)
+      return { kind: 'refused', why: `the group has a second ${kind}: ${named(first)} and ${named(second)}` }
   }
   const { sorted, ring } = inOrder(topology, members)
   if (ring.length > 0) {

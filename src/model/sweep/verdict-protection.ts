@@ -42,7 +42,7 @@ export const shapeOfGroup = (
   if (topology === undefined) return { kind: 'exact', members: group.owner ? members.filter((one) => one.seen === group.owner) : members }
   const attempt = evidence?.attempts.find((one) => one.token === group.token)
   const gone = goneBefore((evidence?.removals ?? []).filter((removal) => removal.attemptId === attempt?.id))
-  return shapeOf(topology, members, { entrance: 'found', gone })
+  return shapeOf(topology, members, { entrance: 'found', gone, recorded: attempt?.companions })
 }
 
 /** orphans R91: the newest removal of what this attempt made, where a person ended it without proof. */

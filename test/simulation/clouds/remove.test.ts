@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { createLeaseChecks } from '../../../src/engine/leases/check.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
+import { identityOf } from '../../../src/providers/simulated/found.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, type Case } from '../cases/support.ts'
@@ -86,6 +87,24 @@ eachStore('deleting a machine on a cloud', (open) => {
       await one.advanceInSteps(2, 30)
       expect(one.running()).toEqual(records ? [] : addresses)
     })
+  })
+
+  it.each([true, false])('deletes a group with a second disk only if its create recorded both: %s', async (records) => {
+    const one = await start({ group: 'full' })
+    const create = one.provider.create.bind(one.provider)
+    give(one, {
+      async create(made, context) {
+        const outcome = await create(made, context)
+        const [machine, disk] = ['machine', 'disk'].map((kind) => one.cloud.all().find((resource) => resource.kind === kind))
+        const [second] = one.cloud.launch([{ ...disk, token: made.attemptToken }]).resources
+        one.cloud.attach({ member: second.id, target: machine.id, onEnd: 'keep' })
+        for (const each of records ? [disk, second] : [disk]) await context.record(identityOf(each, outcome.resource.scope))
+        return outcome
+      },
+    })
+    await release(one, await one.lease())
+    await one.advanceInSteps(5, 30)
+    expect(one.running()).toHaveLength(records ? 0 : 5)
   })
 
   describe('a long-running delete', () => {
