@@ -6,7 +6,7 @@ import { wholeKey } from '../model/removal/member-key.ts'
 import { forUpdate, rowsIn } from './bulk.ts'
 import type { Selectable, Updateable } from 'kysely'
 import type { AttemptId, ScopeId } from '../model/ids.ts'
-import type { AttemptsTable } from './schema/index.ts'
+import type { AttemptsTable } from './schema/attempts.ts'
 import type { Session, Store, Tx } from './store.ts'
 
 export type AttemptRow = Selectable<AttemptsTable>

@@ -4,7 +4,7 @@ import { among, rowsIn } from './bulk.ts'
 import { unlocked, wakeRow } from './due.ts'
 import type { AttemptId, RemovalId } from '../model/ids.ts'
 import { isOpenRemoval, isOverRemoval } from '../model/removal/index.ts'
-import type { RemovalsTable } from './schema/index.ts'
+import type { RemovalsTable } from './schema/attempts.ts'
 import type { Session, Tx } from './store.ts'
 
 export type RemovalRow = Selectable<RemovalsTable>
