@@ -1,17 +1,37 @@
 /** The `aws` provider and its real SDK against an in-memory EC2: the requests and memory of a large sweep, and the requests of a mass expiry. */
 import { execFile } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
+import { createToken } from '../../src/engine/admin/index.ts'
 import { sweepsOff } from '../../src/model/settings/sweep.ts'
 import { fakeEc2, regionOf, transportTo } from '../support/aws/fake.ts'
+import { isolated } from '../support/aws/moto.ts'
+import { freePort, request, startCoordinator } from '../support/coordinator.ts'
 import type { BenchDatabase, Row } from './shared.ts'
 
-const inChild = async (script: string, ...args: string[]) => {
-  // The flag with which bin/leasehold starts every command.
-  const flags = ['--max-semi-space-size=16', '--no-warnings', new URL(script, import.meta.url).pathname]
-  return JSON.parse((await promisify(execFile)(process.execPath, [...flags, ...args])).stdout)
+/** Sweeps in a real coordinator, whose peak memory includes its API server and the SDK. */
+const sweepInCoordinator = async ({ name, target }: Omit<BenchDatabase, 'drop'>, token: string) => {
+  const data = name === 'sqlite' ? dirname(target) : mkdtempSync(join(tmpdir(), 'leasehold-bench-'))
+  const env = { ...isolated, LEASEHOLD_LEASE_CHECK_SECONDS: '3600' }
+  const coordinator = await startCoordinator({ data, port: await freePort(), env, ...(name === 'sqlite' ? {} : { databaseUrl: target }) })
+  try {
+    const { sweep } = (await request(coordinator, token, 'POST', '/v1/admin/aws-orphan-sweep')).body
+    if (sweep?.outcome !== 'clean') throw new Error(`the sweep was not clean: ${JSON.stringify(sweep)}`)
+    const status = readFileSync(`/proc/${coordinator.process.pid}/status`, 'utf8')
+    return {
+      listed: sweep.counts.listed,
+      pages: sweep.cells.reduce((total, cell) => total + cell.pages, 0),
+      peakMegabytes: Math.round(Number(/VmHWM:\s+(\d+) kB/.exec(status)[1]) / 1024),
+    }
+  } finally {
+    await coordinator.stop()
+    if (name !== 'sqlite') rmSync(data, { recursive: true })
+  }
 }
 
 const sizeOf = (fallback: number): number => Number(process.env['LEASEHOLD_BENCH_AWS'] ?? fallback)
@@ -19,7 +39,7 @@ const sum = (requests: Iterable<[string, number]>, pattern: RegExp): number =>
   [...requests].reduce((total, [action, count]) => total + (pattern.test(action) ? count : 0), 0)
 
 export const awsSweep = async (database: BenchDatabase): Promise<Row[]> => {
-  const { leaseMany, openAwsEngine } = await import('./aws-world.ts')
+  const { admin, leaseMany, openAwsEngine } = await import('./aws-world.ts')
   const [count, regions] = [sizeOf(10_000), ['us-east-1', 'us-west-2', 'eu-west-1', 'ap-south-1']]
   const fake = fakeEc2(regions)
   const server = createServer(
@@ -37,10 +57,11 @@ export const awsSweep = async (database: BenchDatabase): Promise<Row[]> => {
   })
   await engine.start()
   await leaseMany(engine, count, { regions, endpoint, batchMilliseconds: 20 }, 7200)
+  const { secret } = await createToken(engine.context, admin, { name: 'bench', role: 'admin' })
   await engine.stop()
   await engine.context.store.close()
   fake.requests.clear()
-  const figures = await inChild('./aws-sweep-run.ts', database.target).finally(() => server.close())
+  const figures = await sweepInCoordinator(database, secret).finally(() => server.close())
   const what = `${count} instances with volumes, interfaces and key pairs in 4 regions`
   const requests = sum(fake.requests, /^Describe/)
   return [{ bench: 'aws sweep', database: database.name, what, target: 'one request a page, 300 MB', figures: { ...figures, requests } }]
@@ -50,7 +71,8 @@ export const awsSweep = async (database: BenchDatabase): Promise<Row[]> => {
 export const awsExpiry = async (database: BenchDatabase): Promise<Row[]> => {
   if (database.name !== 'sqlite') return []
   const count = sizeOf(1000)
-  const { seconds, throttled, requests } = await inChild('./aws-expiry-run.ts', database.target, String(count))
+  const args = ['--no-warnings', join(import.meta.dirname, 'aws-expiry-run.ts'), database.target, String(count)]
+  const { seconds, throttled, requests } = JSON.parse((await promisify(execFile)(process.execPath, args)).stdout)
   const sent = (pattern: RegExp): number => sum(Object.entries(requests), pattern)
   return [
     {

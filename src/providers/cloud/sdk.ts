@@ -1,4 +1,11 @@
+import { setFlagsFromString } from 'node:v8'
 import { ConfigError } from '../contract.ts'
+
+/** By default V8 lets the heap grow to four times its live size. With an SDK's code and parsed pages, that costs a large sweep about 80 MB. */
+const limitHeapGrowth = <T>(sdk: T): T => {
+  setFlagsFromString('--heap-growing-percent=50')
+  return sdk
+}
 
 /**
  * Imports a cloud's SDK on first use. The SDKs are optional peer dependencies, so a missing one gets an error with the command to install it.
@@ -7,7 +14,7 @@ import { ConfigError } from '../contract.ts'
 export const lazySdk = <T>(cloud: string, packages: readonly string[], load: () => Promise<T>): (() => Promise<T>) => {
   let loaded: Promise<T> | undefined
   return () =>
-    (loaded ??= load().catch((error: unknown) => {
+    (loaded ??= load().then(limitHeapGrowth, (error: unknown) => {
       loaded = undefined
       if ((error as { code?: string }).code !== 'ERR_MODULE_NOT_FOUND') throw error
       throw new ConfigError(
