@@ -68,7 +68,11 @@ withAws('provider aws in the CLI and the API', () => {
     expect(new Set(proxy.calls.map(({ region }) => region))).toEqual(new Set(['eu-west-1']))
   })
 
-  it.each([[['--region', 'eu-middle-9'], /eu-middle-9.*us-east-1/]])('gives one error for run %j', async (flags, message) => {
+  it.each([
+    [['--type', 't3.enormous'], /t3\.enormous does not exist/],
+    [['--image', 'ami-0123456789abcdef0'], /was not found in us-east-1/],
+    [['--region', 'eu-middle-9'], /eu-middle-9.*us-east-1/],
+  ])('gives one error for run %j', async (flags, message) => {
     const proxy = await account()
     const { status, stderr } = await cli(proxy.env, 'run', '--provider', 'aws', ...flags, '--', 'true')
     expect([status === 0, stderr.split('\n').filter((line) => message.test(line)).length]).toEqual([false, 1])

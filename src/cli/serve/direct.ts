@@ -52,10 +52,17 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
   const rates = readRateSettings(cli.io.environment)
   const store = await openDatabase(folder, settings.data.origin)
   cli.atEnd.push(() => store.close())
+  // A failed create becomes the command's own error, so its event is not also a warning.
+  let isCreating = false
   const engine = await createEngine({
     store,
     providers: await loadProviders({ dataFolder: data, boxesFolder: folder, installation: (await installationOf(store)).installation_id }),
-    log: { ...silentLog, error: (_fields, message) => cli.warn(message) },
+    log: {
+      ...silentLog,
+      error(fields: { event?: string }, message) {
+        if (!isCreating || fields.event !== 'lease.failed') cli.warn(message)
+      },
+    },
     version: packageVersion(),
     eventsTtlMs: settings.eventsTtlSeconds.value * 1000,
     callsPerSecond: (provider) => rates.get(provider)?.value ?? null,
@@ -89,7 +96,10 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
     settings,
     client: directClient(door, answer),
     direct: {
-      create: (input, signal, newID) => answer(createDirect(door, input, signal, newID)),
+      create(input, signal, newID) {
+        isCreating = true
+        return answer(createDirect(door, input, signal, newID)).finally(() => (isCreating = false))
+      },
       touch: (leaseID, input) => answer(touchDirect(door, leaseID, input)),
       lockRun: (leaseID) => answer(underClaim(door, leaseID, (file) => file.lockRun())),
       cleanup: (input) => answer(cleanupDirect(door, input)),

@@ -52,8 +52,12 @@ export const awsError = (error: unknown, action: string, region: string): AwsErr
   const { name = 'Error', code: system, $metadata } = error as { name?: string; code?: string; $metadata?: { httpStatusCode?: number } }
   const status = $metadata?.httpStatusCode ?? 0
   const code = (system ?? name).replace(/^(?:Client|Server)\./, '')
-  // A 4xx status proves a refusal only if AWS sent it. A proxy's error page has no AWS error code.
-  const isRefusal = status >= 400 && status < 500 && status !== 408 && !/^(?:\w*Error|Unknown)$/.test(code)
+  // Without an AWS error code the answer may be a proxy's error page, which proves nothing whatever its status.
+  if (status > 0 && /^(?:(?:Syntax|Type)?Error|Unknown(?:Error)?)$/.test(code)) {
+    const message = `${action} in ${region} got HTTP ${status} with a body that is not from AWS. Check the region's name, the endpoint and any proxy`
+    return new AwsError('failed', 'InvalidResponse', message, action)
+  }
+  const isRefusal = status >= 400 && status < 500 && status !== 408
   const failure = failures.find(([pattern]) => pattern.test(code))?.[1] ?? (isRefusal ? 'refused' : 'failed')
   return new AwsError(failure, code, explain(failure, code, errorText(error).replace(/\.$/, ''), action, region), action)
 }

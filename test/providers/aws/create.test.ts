@@ -96,7 +96,10 @@ withAws('creating an EC2 instance', () => {
   it('does not take the error page of a proxy for a refusal by EC2', async () => {
     world = await awsWorld()
     world.proxy.inject(({ action }) => (action === 'RunInstances' ? { status: 403, body: '<html>Forbidden</html>' } : undefined))
-    expect((await world.provider.create(world.request(), context())).kind).toBe('uncertain')
+    expect(await world.provider.create(world.request(), context())).toMatchObject({
+      kind: 'uncertain',
+      message: expect.stringContaining('not from AWS'),
+    })
   })
 
   it.each([
