@@ -8,7 +8,7 @@ import { hex } from '../../lib/ids.ts'
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
 import type { Access, AccessAnswer, LeaseView } from '../../model/wire/index.ts'
 import type { ClaimStore } from '../../store/claims.ts'
-import { download } from '../transfer/download.ts'
+import { download, hideFromGit } from '../transfer/download.ts'
 import type { Box } from '../transfer/in-box.ts'
 import type { Transfer } from '../transfer/options.ts'
 import { syncTree } from '../transfer/sync.ts'
@@ -119,16 +119,17 @@ const boxOf = (visit: Visit, entrance: Entrance, signal: AbortSignal): Box => ({
 const sync = async (visit: Visit, entrance: Entrance, signal: AbortSignal): Promise<Entrance> => {
   const { cli, flags, claims, lease, transfer } = visit
   const { access } = entrance
-  if (transfer.tree === null || (access.kind !== 'ssh' && access.kind !== 'docker')) return entrance
+  if (transfer.readTree === null || (access.kind !== 'ssh' && access.kind !== 'docker')) return entrance
+  const tree = transfer.readTree()
   const record = claims.privateFiles(lease.id).synced
-  const syncing = syncTree(boxOf(visit, entrance, signal), transfer.tree, record, flags['id'] !== undefined)
+  const syncing = syncTree(boxOf(visit, entrance, signal), tree, record, flags['id'] !== undefined)
   try {
     visit.say(await cli.waiting(flags, 'Syncing files', syncing))
   } catch (error) {
     signal.throwIfAborted()
     throw failure(`--sync failed, so the command was not run: ${messageOf(error)}`)
   }
-  return { ...entrance, access: { ...access, folder: posix.join(access.folder, transfer.tree.prefix) } }
+  return { ...entrance, access: { ...access, folder: posix.join(access.folder, tree.prefix) } }
 }
 
 /** @returns whether it succeeded */
@@ -142,6 +143,8 @@ const fetchDownloads = async (visit: Visit, entrance: Entrance): Promise<boolean
   } catch (error) {
     cli.say(`--download failed: ${error instanceof Interrupted ? 'it was interrupted' : messageOf(error)}`)
     return false
+  } finally {
+    if (transfer.downloadTo === null) hideFromGit(folder)
   }
 }
 

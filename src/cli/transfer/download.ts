@@ -1,6 +1,6 @@
 /** `--download`: copies paths out of a box. The box is not trusted: only regular files and folders below the requested paths are written. */
-import { mkdirSync } from 'node:fs'
-import { posix } from 'node:path'
+import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
+import { join, posix } from 'node:path'
 import type { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import type { ReadEntry } from 'tar'
@@ -12,6 +12,14 @@ export const relativePath = (path: string): string | null =>
   path === '' || path.startsWith('/') || path.split('/').includes('..') ? null : posix.normalize(path).replace(/\/$/, '')
 
 const isWithin = (path: string, folder: string): boolean => folder === '.' || path === folder || path.startsWith(`${folder}/`)
+
+/** Keeps a new download folder out of commits and of the next `--sync`. An empty one is deleted. */
+export const hideFromGit = (folder: string): void => {
+  if (!existsSync(folder)) return
+  const names = readdirSync(folder)
+  if (names.length === 0) rmdirSync(folder)
+  else if (!names.includes('.gitignore')) writeFileSync(join(folder, '.gitignore'), '*\n')
+}
 
 /** GNU tar would otherwise interpret backslashes in names. */
 const packScript = 'TAR_OPTIONS=--no-unquote exec tar -cf - "$@"'

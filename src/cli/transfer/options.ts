@@ -10,8 +10,8 @@ import { readWorkTree, type WorkTree } from './work-tree.ts'
 
 export interface Transfer {
   variables: Record<string, string>
-  /** Null without `--sync`. */
-  tree: WorkTree | null
+  /** Null without `--sync`. It reads the tree again, which may have changed while the box was created. */
+  readTree: (() => WorkTree) | null
   downloads: string[]
   /** Null: a new folder. */
   downloadTo: string | null
@@ -58,10 +58,12 @@ export const readTransfer = (flags: Flags, io: Io): Transfer => {
   if (limit !== undefined && !flags['sync']) throw usageError('--sync-limit requires --sync')
   if (to !== undefined && list('download').length === 0) throw usageError('--download-to requires --download')
   if (to === '') throw usageError('--download-to must not be empty')
+  const readTree = flags['sync'] ? () => readWorkTree(io, limit ?? 500e6) : null
+  readTree?.()
   return {
     variables: Object.fromEntries(list('env').map((entry) => variableOf(entry, io.environment))),
     downloads: list('download').map(downloadOf),
     downloadTo: to === undefined ? null : resolve(io.folder, to),
-    tree: flags['sync'] ? readWorkTree(io, limit ?? 500e6) : null,
+    readTree,
   }
 }

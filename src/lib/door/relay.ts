@@ -1,5 +1,6 @@
 /** What the door programs of remote boxes share: arguments, signals, output and the exit status. `spawn.ts` starts them. */
 import type { Readable } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { passedSignals } from './spawn.ts'
 
 export type Output = 'stdout' | 'stderr'
@@ -18,6 +19,7 @@ export interface Relay<Target> {
 }
 
 const failedStatus = 125
+const lastSignalMs = 10_000
 
 export const say = (text: string): void => void process.stderr.write(`leasehold: ${text}\n`)
 
@@ -34,9 +36,11 @@ export const runDoor = async <Target>(enter: (relay: Relay<Target>) => Promise<n
   const receive = (signal: NodeJS.Signals): void => {
     passing = passing.then(async () => (await started.promise)(signal)).catch(() => {})
   }
+  // `run` reports each signal once, whether it was sent to `run` or to the whole group.
   process.on('message', receive)
-  // `run` reports each signal once, whether it was sent to `run` or to the whole group. Without `run`, this process has to listen.
-  for (const signal of passedSignals) process.on(signal, () => process.connected || receive(signal))
+  for (const signal of passedSignals) process.on(signal, () => {})
+  // Once `run` has exited, this process must not keep its terminal or pipes.
+  process.once('disconnect', () => void Promise.race([passing, sleep(lastSignalMs)]).then(() => process.exit(failedStatus)))
 
   const failures = new Map<Output, NodeJS.ErrnoException>()
   const paused = new Set<Readable>()

@@ -80,8 +80,9 @@ const enter = async (relay: DockerRelay): Promise<number> => {
     await runExec(client, container, { command: words, user: '0:0', folder: '/' }, forever).catch(() => undefined)
   }
   const words = ['/bin/sh', '-c', enterScript, 'leasehold', name, ...command]
+  const size = tty ? { _lh_rows: String(process.stdout.rows), _lh_columns: String(process.stdout.columns) } : {}
   // The container's own user is root, which runs its timer.
-  const spec = { command: words, folder, user: user ?? '0:0', env: variables, tty, stdin: true }
+  const spec = { command: words, folder, user: user ?? '0:0', env: { ...variables, ...size }, tty, stdin: true }
   const { id, stream } = await startExec(client, container, spec, forever)
   relay.passSignals(pass)
   // The Engine keeps reading a command's output after its client has left, so the command never sees a broken pipe by itself.

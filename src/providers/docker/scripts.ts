@@ -101,7 +101,9 @@ _lh_lease=$LEASEHOLD_LEASE_ID _lh_token=$LEASEHOLD_LEASE_TOKEN
 # shellcheck disable=SC1091
 . ${privateFolder}/env || exit 125
 [ -z "$_lh_token" ] || export LEASEHOLD_LEASE_ID="$_lh_lease" LEASEHOLD_LEASE_TOKEN="$_lh_token"
-unset _lh_name _lh_lease _lh_token
+# The Engine accepts the terminal's size only after the command has started.
+[ -z "$_lh_rows" ] || stty rows "$_lh_rows" cols "$_lh_columns" 2> /dev/null
+unset _lh_name _lh_lease _lh_token _lh_rows _lh_columns
 ${lookUpCommand}
 exec "$@"
 `

@@ -24,6 +24,7 @@ const enter = async ({ target, command, variables, tty, passSignals, write, onLo
   const env = { ...process.env, [variablesName]: `:\n${exportLines(variables)}` }
   const words = ['/bin/sh', '-c', wrapperScript, 'leasehold', tag, target.folder, ...command]
   const child = ssh(target, words, [tty ? 'inherit' : 'pipe', 'pipe', 'pipe'], tty, env)
+  process.on('exit', () => child.kill('SIGKILL'))
   if (child.stdin) process.stdin.on('error', () => child.stdin?.end()).pipe(child.stdin.on('error', () => {}))
   const state: { started: boolean; status: number | null } = { started: false, status: null }
   const open = new Set<Output>(['stdout', 'stderr'])

@@ -106,6 +106,13 @@ guestSuite('run on an SSH box', () => {
     expect((await box.sh('cat ~/starts')).out).toBe('once\n')
   })
 
+  it('lets go of its pipes when run is killed', async () => {
+    const { child, ended, printed } = box.start([...box.prefix, 'sh', '-c', 'echo ready; sleep 600'])
+    await printed('ready')
+    child.kill('SIGKILL')
+    expect(await ended).toEqual({ status: 'SIGKILL', out: 'ready\n', err: '' })
+  })
+
   it('is not confused by a login script that prints', async () => {
     await box.sh('sed -i "1i echo welcome" ~/.bashrc')
     expect(await box.sh('echo ran', ['--download', '.gitignore', '--download-to', join(root, 'to')])).toMatchObject({

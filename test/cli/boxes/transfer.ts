@@ -30,7 +30,7 @@ export const passesVariablesAndDownloads = (box) => {
     const script = `mkdir -p out/deep; echo 1 > out/deep/a; echo 2 > 'back\\n *'; ln out/deep/a out/hard; ln -s /etc out/link; chmod 4755 out/hard; exit 3`
     const { status, err } = await box().sh(script, ['--download', 'out/', '--download', 'out/deep', '--download', './back\\n *'])
     const [, folder] = /downloaded 3 files to (.*\/leasehold-[\w-]+); skipped 1 link/.exec(err) ?? [err]
-    expect([status, tree(folder)]).toEqual([3, ['back\\n *', 'out/deep/a', 'out/hard']])
+    expect([status, tree(folder)]).toEqual([3, ['.gitignore', 'back\\n *', 'out/deep/a', 'out/hard']])
     expect(statSync(join(folder, 'out/hard')).mode & 0o7100).toBe(0o100)
     rmSync(folder, { recursive: true })
   })

@@ -79,7 +79,7 @@ export const behavesAsWithoutRun = (box) => {
   })
 
   it('passes the terminal, its size and Ctrl-C', async () => {
-    const command = `trap 'echo got; exit 5' INT; until [ "$(stty size)" = '33 77' ]; do sleep 0.1; done; echo ready; while :; do sleep 0.1; done`
+    const command = `trap 'echo got; exit 5' INT; stty size; echo ready; while :; do sleep 0.1; done`
     const { status, out } = await both(async (prefix) => {
       const line = `stty rows 33 cols 77; exec ${[...prefix, 'sh', '-c', command].map(quote).join(' ')}`
       const { child, ended, printed } = box().start(['script', '-qec', line, '/dev/null'])
@@ -87,7 +87,7 @@ export const behavesAsWithoutRun = (box) => {
       child.stdin.write('\x03')
       return ended
     })
-    expect([status, out]).toEqual([5, 'ready\r\n^Cgot\r\n'])
+    expect([status, out]).toEqual([5, '33 77\r\nready\r\n^Cgot\r\n'])
   })
 
   it('shows a command its own processes in /proc', async () => {

@@ -10,6 +10,7 @@ import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { createDockerProvider } from '../../../src/providers/docker/index.ts'
 import { boxAt } from '../../cli/boxes/box.ts'
 import { executable, freePort, killCoordinators, startCoordinator } from '../../support/coordinator.ts'
+import { startDockerProxy } from '../../support/docker-proxy.ts'
 import { openOperator } from '../../support/operator.ts'
 import { dockerEngine, withDocker } from '../../support/services/docker-suite.ts'
 import { registryPassword, startLocalRegistry } from '../../support/services/registry.ts'
@@ -78,6 +79,17 @@ withDocker('a Docker box without preparation', () => {
     const instances = async () => JSON.parse((await box.cli(['list', '--json'])).out).map(({ instanceID }) => instanceID)
     const state = async () => JSON.parse((await box.cli(['admin', 'instances', (await instances())[0], '--json'])).out).state
     await until(async () => (await state()) === 'terminated', 'the create has ended')
+  })
+
+  it('gives the remedy when the Engine has no network addresses left', async () => {
+    const proxy = await startDockerProxy(engine.host)
+    onTestFinished(() => proxy.close())
+    const message = 'could not find an available, non-overlapping IPv4 address pool among the defaults to assign to the network'
+    proxy.lies.push({ when: /networks\/create/, status: 404, body: { message } })
+    const ran = await box.cli(['run', '--provider', 'docker', '--image', engine.image, '--', 'true'], {
+      env: { LEASEHOLD_DOCKER_HOST: proxy.host },
+    })
+    expect(ran).toMatchObject({ status: 125, err: expect.stringMatching(/default-address-pools.*no resources remain/) })
   })
 
   it('says when a command ran out of memory', async () => {

@@ -111,10 +111,6 @@ const programs = [
   'false',
   'true',
   'tar',
-  'stat',
-  'xargs',
-  'rmdir',
-  'ln',
   'yes',
 ]
 
