@@ -85,7 +85,9 @@ export const behavesAsWithoutRun = (box) => {
       const { child, ended, printed } = box().start(['script', '-qec', line, '/dev/null'])
       await printed('ready')
       child.stdin.write('\x03')
-      return ended
+      const result = await ended
+      // The terminal may already be restored when the last line is written, and then adds a carriage return.
+      return { ...result, out: result.out.replace(/\r+\n$/, '\r\n') }
     })
     expect([status, out]).toEqual([5, '33 77\r\nready\r\n^Cgot\r\n'])
   })
