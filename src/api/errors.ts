@@ -3,7 +3,7 @@ import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify'
 import type { Log } from '../engine/context.ts'
 import { errorText, redact } from '../lib/redact.ts'
 import { LeaseholdError } from '../model/errors.ts'
-import { isDatabaseUnavailable } from '../store/unavailable.ts'
+import { diskProblem, isDatabaseUnavailable } from '../store/unavailable.ts'
 
 export const largestBody = 256 * 1024
 
@@ -28,7 +28,8 @@ const known = (error: unknown): LeaseholdError | null => {
   // What came in broken has a status; a client that goes away in the middle of its body looks like a broken connection otherwise.
   const refusal = error instanceof Error ? translate(error as FastifyError) : null
   if (refusal !== null) return refusal
-  return isDatabaseUnavailable(error) ? new LeaseholdError('database_unavailable', 'the database is unavailable; retry in a moment') : null
+  if (!isDatabaseUnavailable(error)) return null
+  return new LeaseholdError('database_unavailable', `the database is unavailable; ${diskProblem(error) ?? 'retry in a moment'}`)
 }
 
 export const createErrorHandler =

@@ -13,10 +13,29 @@ const poolMessages = [
   'Query read timeout',
 ]
 
+const sqliteCode = (error: unknown): number => {
+  const { code, errcode } = (error ?? {}) as { code?: unknown; errcode?: unknown }
+  return code === 'ERR_SQLITE_ERROR' && typeof errcode === 'number' ? errcode & 0xff : 0
+}
+
+/** SQLite cannot use its file. */
+export const isStorageError = (error: unknown): boolean => sqlite.has(sqliteCode(error))
+
+/** The cause and the next step if the disk is at fault, otherwise null. SQLite reports some full disks and quotas as I/O errors. */
+export const diskProblem = (error: unknown): string | null => {
+  if (!(error instanceof Error)) return null
+  const { code } = error as { code?: unknown }
+  if (sqliteCode(error) === 13 || code === '53100') return 'its disk is full. Free some space, then retry'
+  if (sqliteCode(error) === 10) return 'its disk is full or failing. Check the disk, then retry'
+  return error.message.startsWith('failed to flush writes')
+    ? 'its disk is full or failing. Fix the disk, then restart the coordinator'
+    : null
+}
+
 export const isDatabaseUnavailable = (error: unknown): boolean => {
   if (!(error instanceof Error)) return false
-  const { code, errcode, severity } = error as { code?: unknown; errcode?: unknown; severity?: unknown }
-  if (code === 'ERR_SQLITE_ERROR') return typeof errcode === 'number' && sqlite.has(errcode & 0xff)
+  const { code, severity } = error as { code?: unknown; severity?: unknown }
+  if (isStorageError(error) || diskProblem(error) !== null) return true
   if (typeof code === 'string' && sockets.has(code)) return true
   if (typeof code === 'string' && severity !== undefined && postgres.test(code)) return true
   return poolMessages.some((text) => error.message.startsWith(text)) || error.message === 'the store is closed'

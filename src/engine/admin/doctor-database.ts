@@ -3,6 +3,7 @@ import { sql } from 'kysely'
 import { errorText } from '../../lib/redact.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import type { Session, Store } from '../../store/store.ts'
+import { diskProblem } from '../../store/unavailable.ts'
 
 const name = 'database'
 const ok = (message: string): DoctorCheck => ({ name, level: 'ok', message, remedy: null })
@@ -53,6 +54,12 @@ export const checkDatabase = async (store: Store): Promise<{ check: DoctorCheck;
   try {
     return { check: await (store.dialect === 'sqlite' ? checkSqlite(store) : checkPostgres(store)), answers: true }
   } catch (error) {
+    const disk = diskProblem(error)
+    if (disk !== null)
+      return {
+        check: { name, level: 'error', message: `${store.description} is not writable: ${errorText(error)}`, remedy: disk },
+        answers: false,
+      }
     const message = `${store.description} is unreachable: ${errorText(error)}`
     return { check: { name, level: 'error', message, remedy: 'start the database, or correct LEASEHOLD_DATABASE_URL' }, answers: false }
   }

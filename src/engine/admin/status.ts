@@ -103,6 +103,8 @@ export const databaseTrouble = async ({ store }: EngineContext): Promise<string 
     store.dialect === 'postgresql' ? sql`update installation set installation_id = installation_id where false` : sql`select 1 as one`
   try {
     await store.read((session) => probe.execute(session.db))
+    // SQLite still reads from a full disk. Every transaction writes the clock row, so an empty one tests the disk.
+    if (store.dialect === 'sqlite' && store.outages?.()) await store.write(async () => {})
     return null
   } catch (error) {
     return errorText(error)

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { closeSync, mkdirSync, openSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite'
+import { rollBackIfOpen, waitWhenBusy } from '../../lib/sqlite.ts'
 
 const formatVersion = 2
 
@@ -56,8 +57,9 @@ export class Database {
     this.path = path
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
     closeSync(openSync(path, 'a', 0o600))
-    this.#handle = new DatabaseSync(path, { timeout: 5000 })
+    this.#handle = new DatabaseSync(path)
     try {
+      waitWhenBusy(this.#handle)
       useJournal(this.#handle)
       this.transaction(() => {
         this.#prepareFile()
@@ -101,7 +103,7 @@ export class Database {
       this.#handle.exec('commit')
       return value
     } catch (error) {
-      if (this.#handle.isTransaction) this.#handle.exec('rollback')
+      rollBackIfOpen(this.#handle)
       throw error
     }
   }

@@ -1,6 +1,7 @@
 /** One `node:sqlite` handle with a statement cache. */
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite'
 import type { CompiledQuery, QueryResult } from 'kysely'
+import { waitWhenBusy } from '../../lib/sqlite.ts'
 import { storable } from '../values.ts'
 
 const cacheSize = 500
@@ -51,7 +52,8 @@ export class SqliteConnection {
   readonly #statements = new Map<string, Prepared>()
 
   constructor(path: string, options: { readOnly?: boolean } = {}) {
-    this.handle = new DatabaseSync(path, { readOnly: options.readOnly ?? false, timeout: 5000 })
+    this.handle = new DatabaseSync(path, { readOnly: options.readOnly ?? false })
+    waitWhenBusy(this.handle)
   }
 
   prepare(text: string): StatementSync {

@@ -1,10 +1,13 @@
 /** The embedded database: one file, WAL, every commit flushed to the disk. */
 import { chmodSync, closeSync, existsSync, openSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { rollBackIfOpen } from '../../lib/sqlite.ts'
 import { migrateWithin } from '../migrate.ts'
 import { kyselyOn } from '../connection.ts'
 import type { Migration } from '../migrations/migration.ts'
 import type { Db, Session, Store, Tx } from '../store.ts'
+import { isStorageError } from '../unavailable.ts'
+import { setUpCheckpoints } from './checkpoint.ts'
 import { SqliteClock } from './clock.ts'
 import { SqliteConnection } from './connection.ts'
 import { LogFlush, syncData, type Sync } from './flush.ts'
@@ -33,11 +36,16 @@ class SqliteStore implements Store {
   #broken: Error | null = null
   #closed = false
   readonly #path: string
+  readonly #afterCommit: () => void
+  #outages = 0
+  readonly outages = (): number => this.#outages
 
   constructor(path: string, writer: SqliteConnection) {
     this.description = `SQLite file ${path}`
     this.#path = path
     this.#writer = writer
+    const { version } = writer.prepare('select sqlite_version() as version').get() as { version: string }
+    this.#afterCommit = isFile(path) ? setUpCheckpoints(writer.handle, path, version) : () => {}
     this.#reader = new SqliteConnection(path, { readOnly: true })
     this.#writerDb = kyselyOn('sqlite', async (query) => this.#writer.execute(query))
     this.#readerDb = kyselyOn('sqlite', async (query) => this.#reader.execute(query))
@@ -50,7 +58,7 @@ class SqliteStore implements Store {
       await migrateWithin(this.#writerDb, 'sqlite', migrations)
       this.#writer.handle.exec('commit')
     } catch (error) {
-      if (this.#writer.handle.isTransaction) this.#writer.handle.exec('rollback')
+      rollBackIfOpen(this.#writer.handle)
       throw error
     }
     // A database in memory has nothing to flush.
@@ -114,10 +122,12 @@ class SqliteStore implements Store {
         for (const waiting of group) settle.push(await this.#runOne(waiting, tx, group.length > 1))
         this.#writer.handle.exec('commit')
       } catch (error) {
-        if (this.#writer.handle.isTransaction) this.#writer.handle.exec('rollback')
+        rollBackIfOpen(this.#writer.handle)
         throw error
       }
+      this.#afterCommit()
     } catch (error) {
+      if (isStorageError(error)) this.#outages += 1
       settle.length = 0
       for (const waiting of group) settle.push(() => waiting.reject(error))
     }
@@ -133,6 +143,7 @@ class SqliteStore implements Store {
     try {
       await this.#flush?.done()
     } catch (error) {
+      this.#outages += 1
       this.#broken ??= new Error(`failed to flush writes to ${this.description}; fix the disk, then restart`, { cause: error })
       for (const waiting of group) waiting.reject(this.#broken)
       return
@@ -140,7 +151,7 @@ class SqliteStore implements Store {
     for (const done of settle) done()
   }
 
-  /** One failing body takes back its own statements and nobody else's. */
+  /** A failing body rolls back only its own statements. A storage error fails the whole group, because SQLite may have ended the transaction. */
   async #runOne(waiting: Waiting, tx: Tx, shared: boolean): Promise<() => void> {
     if (!shared) {
       const value = await waiting.body(tx)
@@ -152,6 +163,7 @@ class SqliteStore implements Store {
       this.#writer.handle.exec('release one')
       return () => waiting.resolve(value as never)
     } catch (error) {
+      if (isStorageError(error)) throw error
       this.#writer.handle.exec('rollback to one; release one')
       return () => waiting.reject(error)
     }
@@ -194,8 +206,8 @@ const openWriter = async (path: string): Promise<SqliteConnection> => {
   try {
     await switchToWal(writer)
     writer.handle.exec('pragma synchronous = full; pragma foreign_keys = on')
-    // The defaults, 2 MB of pages and a checkpoint every 4 MB of log, have a crowd of removals read and write the same pages of its indexes over and over.
-    writer.handle.exec('pragma cache_size = -32768; pragma wal_autocheckpoint = 8192')
+    // With the default of 2 MB, many concurrent removals read the same index pages over and over.
+    writer.handle.exec('pragma cache_size = -32768')
     return writer
   } catch (error) {
     writer.close()
