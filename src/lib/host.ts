@@ -1,6 +1,6 @@
 /**
  * Facts of this host. All reads are of `/proc` and take microseconds, so they are synchronous. On anything but Linux the
- * functions answer null (`machineId` too: macOS has no such file); nothing throws at import.
+ * functions answer null (`findMachineId` too: macOS has no such file); nothing throws at import.
  *
  * Only "no such file" and "no such process" are absence. Any other failed read (no descriptor left, an I/O error) throws: taken for
  * absence, it would make a living process a dead one.
@@ -40,16 +40,6 @@ export const findMachineId = (paths: readonly string[] = ['/etc/machine-id', '/v
     if (id && /^[0-9a-f]{32}$/.test(id)) return id
   }
   return null
-}
-
-/** As `findMachineId`; throws an error that says what to do where there is none. */
-export const machineId = (paths?: readonly string[]): string => {
-  const id = findMachineId(paths)
-  if (id === null)
-    throw new Error(
-      'no machine id found in /etc/machine-id or /var/lib/dbus/machine-id; run systemd-machine-id-setup or dbus-uuidgen --ensure',
-    )
-  return id
 }
 
 /** A new one for each boot: what was recorded under another is surely dead. Null where the system does not say. */

@@ -85,6 +85,11 @@ describe('environment variables', () => {
     expect((await config('', { LEASEHOLD_HTTP_PORT: '80' })).err).toContain('unknown environment variable LEASEHOLD_HTTP_PORT')
   })
 
+  it('may name a PostgreSQL socket', async () => {
+    expect((await config('', { LEASEHOLD_DATABASE_URL: 'postgres://u:p@/db?host=/run/postgresql' })).status).toBe(0)
+    expect((await config('', { LEASEHOLD_DATABASE_URL: 'mysql://u:p@/db' })).status).toBe(2)
+  })
+
   it('are trimmed, except for paths', async () => {
     const expected = await config('', { LEASEHOLD_PORT: '7500', LEASEHOLD_TOKEN: 'abc', LEASEHOLD_LOG_LEVEL: 'info' })
     expect(await config('', { LEASEHOLD_PORT: '7500\r', LEASEHOLD_TOKEN: 'abc\n', LEASEHOLD_LOG_LEVEL: ' INFO' })).toEqual(expected)

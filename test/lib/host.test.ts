@@ -8,7 +8,6 @@ import {
   bootId,
   findMachineId,
   innermostPid,
-  machineId,
   parseStat,
   pidNamespaceInode,
   procIsOwn,
@@ -39,14 +38,13 @@ describe('a line of /proc/P/stat', () => {
 })
 
 describe('the machine id', () => {
-  it('comes from the first file that holds one, and its absence is an error that says what to do', () => {
+  it('comes from the first file that holds one', () => {
     const folder = mkdtempSync(join(tmpdir(), 'leasehold-host-'))
     const [bad, good] = [join(folder, 'bad'), join(folder, 'good')]
     writeFileSync(bad, 'uninitialized\n')
     writeFileSync(good, '0123456789abcdef0123456789abcdef\n')
-    expect(machineId([join(folder, 'none'), bad, good])).toBe('0123456789abcdef0123456789abcdef')
+    expect(findMachineId([join(folder, 'none'), bad, good])).toBe('0123456789abcdef0123456789abcdef')
     expect(findMachineId([bad])).toBeNull()
-    expect(() => machineId([bad])).toThrow(/systemd-machine-id-setup/)
     rmSync(folder, { recursive: true })
   })
 })

@@ -23,6 +23,8 @@ export interface CoordinatorOptions {
   env?: Record<string, string>
   /** Missing: `serve`. */
   command?: readonly string[]
+  /** A command that ends by executing its arguments. */
+  wrapper?: readonly string[]
 }
 
 export interface Coordinator {
@@ -66,7 +68,8 @@ export const startCoordinator = async (options: CoordinatorOptions): Promise<Coo
     ...(options.databaseUrl ? { LEASEHOLD_DATABASE_URL: options.databaseUrl } : {}),
     ...options.env,
   })
-  const child = spawn(executable, options.command ?? ['serve'], { env, cwd: options.data, stdio: ['ignore', 'ignore', 'pipe'] })
+  const [program, ...args] = [...(options.wrapper ?? []), executable, ...(options.command ?? ['serve'])]
+  const child = spawn(program, args, { env, cwd: options.data, stdio: ['ignore', 'ignore', 'pipe'] })
   running.add(child)
   child.once('exit', () => running.delete(child))
   let log = ''

@@ -15,7 +15,8 @@ export type Self = Omit<ReplicaRow, 'started_at' | 'alive_at' | 'stopped_at' | '
 export const describeSelf = (id: string, version: string, settings: ReplicaSettings): Self => ({
   id,
   host: hostname(),
-  machine_id: findMachineId() ?? `unknown-${id}`,
+  // Without a machine id, replicas of the same boot still recognize each other.
+  machine_id: findMachineId() ?? `unknown-${bootId() ?? id}`,
   boot_id: bootId() ?? `unknown-${id}`,
   pid_namespace: pidNamespaceInode('self') ?? `unknown-${id}`,
   pid: process.pid,

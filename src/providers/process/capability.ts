@@ -1,6 +1,6 @@
 /** What this machine can do for boxes, found by trying once. */
 import { execFile } from 'node:child_process'
-import { bootId, findMachineId, isLinux, procIsOwn } from '../../lib/host.ts'
+import { bootId, isLinux, procIsOwn } from '../../lib/host.ts'
 import type { ProcessConfig } from './config.ts'
 import type { BoxMode } from './words.ts'
 
@@ -71,7 +71,6 @@ export const createNamespaceProbe = (): (() => Promise<Namespaces>) => {
 export const unsupportedHere = (): string | null => {
   if (!isLinux) return `process boxes need Linux's /proc to be identified and deleted reliably; this platform is ${process.platform}`
   if (bootId() === null || !procIsOwn()) return '/proc is missing or belongs to another PID namespace; mount /proc for this namespace'
-  if (findMachineId() === null) return 'this machine has no id in /etc/machine-id; run systemd-machine-id-setup'
   return null
 }
 

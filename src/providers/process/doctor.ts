@@ -5,6 +5,7 @@ import type { DoctorCheck } from '../../model/wire/index.ts'
 import { type Namespaces, unsupportedHere } from './capability.ts'
 import type { ProcessConfig } from './config.ts'
 import { boxesFolder } from './folder.ts'
+import { checkKillMode } from './systemd.ts'
 import { readTable } from './table.ts'
 import { errorText } from './words.ts'
 
@@ -94,5 +95,5 @@ export const checkHost = async (
       },
     ]
   const namespaces = config.mode === 'session' ? ({ kind: 'impossible', why: 'not tried' } as const) : await probe()
-  return [checkNamespaces(config, namespaces), await checkProc(signal), await checkFolder(dataFolder)]
+  return [checkNamespaces(config, namespaces), await checkProc(signal), await checkFolder(dataFolder), ...(await checkKillMode(signal))]
 }

@@ -3,10 +3,11 @@ import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { passedSignals } from '../../lib/door/spawn.ts'
-import { bootId, findMachineId, pidNamespaceInode, procIsOwn } from '../../lib/host.ts'
+import { bootId, pidNamespaceInode, procIsOwn } from '../../lib/host.ts'
 import { exportLines } from '../../lib/shell-variables.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { ownProcOptions } from './capability.ts'
+import { knownMachineId } from './machine.ts'
 
 export interface EnterOptions {
   /** Default: the box's own folder, `home/`. */
@@ -53,7 +54,7 @@ const recordedInit = (folder: string): string[] | null => {
 }
 
 const check = (access: Access & { kind: 'namespace' | 'session' }): void => {
-  if (findMachineId() !== access.machineID) throw new BoxUnreachableError('the box is on another machine')
+  if (knownMachineId(join(access.folder, '..', '..')) !== access.machineID) throw new BoxUnreachableError('the box is on another machine')
   if (bootId() !== access.bootID) throw new BoxUnreachableError('the box no longer exists because the machine was restarted')
   if (!procIsOwn()) throw new BoxUnreachableError('cannot enter a box from here: /proc belongs to another PID namespace')
   const [boot, inode, pid] = recordedInit(access.folder) ?? []

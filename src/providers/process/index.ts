@@ -11,7 +11,6 @@
  *
  * Not in here: limits on memory, files or network. A box is a way to take back, not a sandbox: what runs in it runs as the coordinator's user.
  */
-import { machineId } from '../../lib/host.ts'
 import type { InstallationId, ScopeId } from '../../model/ids.ts'
 import { oneMember } from '../../model/removal/topology.ts'
 import type { Access } from '../../model/wire/index.ts'
@@ -28,6 +27,7 @@ import { initStateOf } from './inspect.ts'
 import { listBoxResources } from './list.ts'
 import { locate } from './locate.ts'
 import { findBoxes, readBoxOf } from './look.ts'
+import { ensureMachineId } from './machine.ts'
 import { removeBox } from './remove.ts'
 import { clearBox, leftoversOf } from './wipe.ts'
 import { errorText, localLocation, ownerKind, providerName } from './words.ts'
@@ -39,7 +39,6 @@ export interface ProcessProviderOptions {
   installation?: InstallationId
 }
 
-const scopeHere = (): ScopeId => `machine:${machineId()}` as ScopeId
 const configOf = (config: Record<string, unknown>): ProcessConfig => parseProcessConfig(config)
 
 const access = (dataFolder: string, resource: ResourceIdentity): Access => {
@@ -63,6 +62,7 @@ const manualRemoval = (dataFolder: string, resource: ResourceIdentity): string =
 /** Boxes as PID namespaces of this machine, or as sessions where there can be none. */
 export const createProcessProvider = ({ dataFolder, installation }: ProcessProviderOptions): Provider => {
   const namespaces = createNamespaceProbe()
+  const scopeHere = (): ScopeId => `machine:${ensureMachineId(dataFolder)}` as ScopeId
   return {
     name: providerName,
     ownerKind,
@@ -84,7 +84,7 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
 
     async scope() {
       try {
-        const id = machineId()
+        const id = ensureMachineId(dataFolder)
         return { kind: 'known', scope: `machine:${id}` as ScopeId, description: `this machine (${id})` }
       } catch (error) {
         return { kind: 'unknown', error: errorText(error) }

@@ -62,14 +62,15 @@ ip link set lo up
 mount -t tmpfs tmpfs /run
 mount -t overlay overlay -o "lowerdir=$LOWER,upperdir=upper,workdir=work" root
 systemd-nspawn --boot --directory=root --machine=guest --register=no --keep-unit --resolv-conf=off --link-journal=no --console=read-only \
-  --bind="$PWD/sockets:/sockets"`
+  --bind="$PWD/sockets:/sockets" $BINDS`
 
 /**
  * Returns at once, while the guest boots.
  * @param ports loopback ports of this machine that the guest reaches under the same numbers
+ * @param binds read-only mounts, as `source:target`
  * @param pollSeconds how often the guest reads its tags
  */
-export const startGuest = async (userData, { ports = [] as number[], pollSeconds = 1 } = {}) => {
+export const startGuest = async (userData, { ports = [] as number[], pollSeconds = 1, binds = [] as string[] } = {}) => {
   const folder = mkdtempSync(join(tmpdir(), 'lh-guest-'))
   const inGuest = (path) => join(folder, 'upper', path)
   const files = {
@@ -104,7 +105,12 @@ export const startGuest = async (userData, { ports = [] as number[], pollSeconds
   const namespaces = ['--net', '--pid', '--uts', '--ipc', '--mount-proc', '--fork', '--kill-child']
   const child = spawn('setpriv', ['--pdeathsig=KILL', 'unshare', ...namespaces, 'sh', '-ec', boot, 'boot', ...groups], {
     cwd: folder,
-    env: { ...process.env, LOWER: rootFiles, PATH: `${process.env.PATH}:/usr/sbin:/sbin` },
+    env: {
+      ...process.env,
+      LOWER: rootFiles,
+      BINDS: binds.map((one) => `--bind-ro=${one}`).join(' '),
+      PATH: `${process.env.PATH}:/usr/sbin:/sbin`,
+    },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   let output = ''
