@@ -211,7 +211,7 @@ export const eventCodes = {
   ),
   'host.requested': entry<{ type: string; zone: string }>('info', (p) => `Dedicated host requested: ${p.type} in ${p.zone}`),
   'host.allocated': entry<{ cloudId: string; adopted: boolean }>('info', (p) => `Dedicated host ${p.cloudId} allocated`),
-  'backend.updated': entry<{ settings: string[] }>('info', (p) => `Backend updated: ${p.settings.join(', ')}`),
+  'backend.updated': entry<{ settings: string }>('info', (p) => `Backend updated: ${p.settings}`),
   'backend.deleted': entry<Record<never, never>>('info', () => 'Backend deleted and draining'),
   'applications.loaded': entry<{ applications: number; source: string; commit: string | null }>(
     'info',

@@ -46,7 +46,9 @@ export const updateBackend = async (
     const isDefault = change.isDefault ?? before.is_default === 1
     if (!(await update(tx, before, JSON.stringify(config), isDefault))) refuse('in_use', 'another request changed it meanwhile; retry')
     const settings = [...Object.keys(change.config ?? {}), ...(change.isDefault === undefined ? [] : ['default'])]
-    await appendEvents(tx, [event(tx, 'backend.updated', { settings }, { project, actor: actor.name, targets: [backendTarget(before)] })])
+    await appendEvents(tx, [
+      event(tx, 'backend.updated', { settings: settings.join(', ') }, { project, actor: actor.name, targets: [backendTarget(before)] }),
+    ])
     return backendView((await findBackend(tx, project, name)) as BackendRow)
   })
 }
