@@ -177,6 +177,13 @@ describe('the documents', () => {
     expect(links.filter(({ path }) => !isPackaged(path))).toEqual([])
   })
 
+  it("name the Docker daemon as the exception where the README promises that a command's processes are deleted", () => {
+    const promise = read('README.md')
+      .split('\n\n')
+      .find((paragraph) => paragraph.includes('deleted with the box'))
+    expect(promise).toMatch(/Docker daemon are\s+not/)
+  })
+
   it('are all listed in the README', () => {
     const listed = new Set(linksIn('README.md', read('README.md')).map(({ path }) => path))
     expect(documents.filter((file) => file.startsWith('docs/') && !listed.has(file))).toEqual([])
