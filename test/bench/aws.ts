@@ -6,12 +6,14 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { createToken } from '../../src/engine/admin/index.ts'
 import { sweepsOff } from '../../src/model/settings/sweep.ts'
 import { fakeEc2, regionOf, transportTo } from '../support/aws/fake.ts'
 import { isolated } from '../support/aws/moto.ts'
 import { freePort, request, startCoordinator } from '../support/coordinator.ts'
+import { until } from '../support/until.ts'
 import type { BenchDatabase, Row } from './shared.ts'
 
 /** Sweeps in a real coordinator, whose peak memory includes its API server and the SDK. */
@@ -20,8 +22,12 @@ const sweepInCoordinator = async ({ name, target }: Omit<BenchDatabase, 'drop'>,
   const env = { ...isolated, LEASEHOLD_LEASE_CHECK_SECONDS: '3600' }
   const coordinator = await startCoordinator({ data, port: await freePort(), env, ...(name === 'sqlite' ? {} : { databaseUrl: target }) })
   try {
-    const { sweep } = (await request(coordinator, token, 'POST', '/v1/admin/aws-orphan-sweep')).body
-    if (sweep?.outcome !== 'clean') throw new Error(`the sweep was not clean: ${JSON.stringify(sweep)}`)
+    const latest = async () => {
+      await sleep(1000)
+      return (await request(coordinator, token, 'GET', '/v1/admin/aws-orphan-sweep')).body.lastRun
+    }
+    const sweep = await until(latest, 'the first scheduled sweep ends', 300_000)
+    if (sweep.outcome !== 'clean') throw new Error(`the sweep was not clean: ${JSON.stringify(sweep)}`)
     const status = readFileSync(`/proc/${coordinator.process.pid}/status`, 'utf8')
     return {
       listed: sweep.counts.listed,

@@ -154,6 +154,7 @@ export const fakeEc2 = (regionNames: readonly string[], { shutdownMs = 0 } = {})
             .join(''),
         })
       case 'DescribeAddresses':
+      case 'DescribeHosts':
       case 'DescribeSpotInstanceRequests':
         return ok()
       default:
