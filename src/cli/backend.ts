@@ -57,7 +57,11 @@ export const define = (command: Command, cli: Cli): void => {
     const { body } = await client.call<{ backend?: BackendView }>('DELETE', `/v1/backends/${segment(name)}`, {
       query: { project: settings.project.value },
     })
-    cli.show(flags, body.backend ?? body, () => `Removed backend ${name}.\n`)
+    cli.show(
+      flags,
+      body.backend ?? body,
+      () => `Removed backend ${name}. It stays listed as draining until its remaining resources are gone.\n`,
+    )
   })
 }
 

@@ -94,7 +94,7 @@ const defineRelease = (command: Command, cli: Cli): void => {
   act(command, async (flags, id = '') => {
     const { client } = await cli.session(flags)
     const { host } = (await client.call<{ host: HostView }>('DELETE', `${path}/${segment(id)}`)).body
-    const when = Date.parse(host.releasableAt) > cli.io.now() ? ` after its first 24 hours, by ${host.releasableAt}` : ''
+    const when = Date.parse(host.releasableAt) > cli.io.now() ? ' after its first 24 hours; see "leasehold admin hosts list"' : ''
     cli.show(flags, host, () => (host.state === 'releasing' ? `Releasing host ${id}${when}.\n` : `Host ${id} is no longer allocated.\n`))
   })
 }

@@ -79,7 +79,8 @@ export const run = async (cli: Cli, flags: Flags, words: string[]): Promise<numb
     const { status, unasked, downloadFailed } = visited
     const inspect = downloadFailed || (flags['keepOnFailure'] === true && status !== 0 && unasked)
     if (reused || flags['keep'] || inspect) await markReady(cli, session, lease)
-    if (reused) say(cli, flags, `lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${name}"`)
+    if (hasEnded(lease)) say(cli, flags, `the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
+    else if (reused) say(cli, flags, `lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${name}"`)
     else if (flags['keep']) say(cli, flags, keptText(session, lease, name))
     else if (inspect) cli.say(notReleasedText(lease, name))
     else await releaseAfterRun({ ...release, wait: flags['wait'] !== false, quiet: flags['quiet'] === true })
@@ -106,7 +107,7 @@ const notReleasedText = (lease: LeaseView, name: string): string =>
 
 /** A direct box that stays is idle from now on (leases R98). Never throws: the command's status stands. */
 const markReady = async (cli: Cli, { direct }: Session, lease: LeaseView): Promise<void> => {
-  await direct?.touch(lease.id, { state: 'ready' }).catch((error: unknown) => cli.warn(messageOf(error)))
+  if (!hasEnded(lease)) await direct?.touch(lease.id, { state: 'ready' }).catch((error: unknown) => cli.warn(messageOf(error)))
 }
 
 /** 125 for what is not the command's fault nor bad input's, so that it can't be taken for the command's own status. */
@@ -137,9 +138,13 @@ const create = async (cli: Cli, session: Session, keeper: ClaimKeeper, flags: Fl
 
 const reuse = async (cli: Cli, { client, direct }: Session, keeper: ClaimKeeper, flags: Flags): Promise<LeaseView> => {
   const lease = await getLease(client, flags['id'] as string, keeper.store)
+  const isRetained = lease.releaseDeletesServer === false && lease.cleanup.state === 'none'
+  if (isRetained && flags['entersRetained']) return lease
   if (hasEnded(lease)) {
     await keeper.settle(lease)
-    throw new CliError(`lease ${lease.id} (${lease.slug}) has ended (state ${lease.state})`)
+    throw new CliError(
+      `lease ${lease.id} (${lease.slug}) has ended (state ${lease.state})${isRetained ? `; "leasehold ssh ${lease.id}" enters its retained box` : ''}`,
+    )
   }
   if (lease.state === 'provisioning')
     throw new CliError(`lease ${lease.id} is not ready yet; wait with "leasehold status ${lease.id} --wait"`)

@@ -10,7 +10,7 @@ const loginShell = ['/bin/sh', '-c', 'exec "${SHELL:-/bin/sh}" -l']
 export const define = (command: Command, cli: Cli): void => {
   command
     .description(
-      "Open a shell in a lease's box, or run a command there. Works on every kind of box, and renews the lease while it is open.",
+      "Open a shell in a lease's box, or run a command there. Works on every kind of box, including a retained one, and renews the lease while it is open.",
     )
     .usage('[options] <id|slug> [-- command [arguments...]]')
     .argument('<id|slug>')
@@ -21,6 +21,6 @@ export const define = (command: Command, cli: Cli): void => {
   examples(command, 'ssh brave-otter', 'ssh brave-otter -- tail -f build.log')
   command.addHelpText('after', '\nExits like "leasehold run". The lease is not released.')
   act(command, async (flags, id = '', ...words) => {
-    cli.exitCode = await run(cli, { ...flags, id }, words.length > 0 ? words : loginShell)
+    cli.exitCode = await run(cli, { ...flags, id, entersRetained: true }, words.length > 0 ? words : loginShell)
   })
 }

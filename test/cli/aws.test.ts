@@ -7,6 +7,7 @@ import { fakeHosts } from '../support/aws/hosts.ts'
 import { isolated } from '../support/aws/moto.ts'
 import { newAwsAccount, withAws } from '../support/aws/suite.ts'
 import { freePort, killCoordinators, leasehold, request, startCoordinator } from '../support/coordinator.ts'
+import { until } from '../support/until.ts'
 
 let data: string
 beforeEach(() => void (data = mkdtempSync(join(tmpdir(), 'leasehold-aws-cli-'))))
@@ -118,6 +119,10 @@ withAws('provider aws in the CLI and the API', () => {
     expect((await run('admin hosts list')).stdout).toMatch(/mac2\.metal +us-east-1a +available .*automatic release is off/)
     expect((await run(`explain ${hosts[0].id}`)).stdout).toContain('admin hosts list')
     expect((await run(`admin hosts release ${hosts[0].id}`)).stdout).toContain('after its first 24 hours')
+    await until(
+      async () => /Will be deleted at [^]*at least 24 hours/.test((await run(`explain ${hosts[0].id}`)).stdout),
+      'the wait is explained',
+    )
   })
 
   it('refuses to sweep when the sweep is disabled', async () => {

@@ -61,6 +61,28 @@ withAws('aws', () => {
       },
     )
 
+    it.each(['brokered', 'direct'])(
+      'enters a retained box, and does not wait for a terminated one, %s',
+      { timeout: 240_000 },
+      async (mode) => {
+        await setUp(mode)
+        const [kept, lost] = ['lh_00000000000a', 'lh_00000000000b']
+        const boot = aws.proxy.onLaunch
+        aws.proxy.onLaunch = () => {}
+        const { cloudID } = JSON.parse((await ok('warmup', '--provider', 'aws', '--id', lost, '--json')).out)
+        await awsCli(aws.proxy, 'ec2', 'terminate-instances', '--instance-ids', cloudID)
+        const { status, err } = await box.cli(['run', '--id', lost, '--', 'true'])
+        expect([status, err]).toEqual([125, expect.stringMatching(/is terminated|no longer exists/)])
+        expect(err).not.toContain('waiting for SSH')
+
+        aws.proxy.onLaunch = boot
+        await ok('warmup', '--provider', 'aws', '--id', kept)
+        expect((await ok('stop', kept, '--retain')).out).toContain('keeps running')
+        expect((await ok('ssh', kept, '--', 'id', '-un')).out).toBe('ubuntu\n')
+        await ok('stop', kept)
+      },
+    )
+
     it("enters a fleet's box with the key of its holder", { timeout: 240_000 }, async () => {
       await setUp('brokered')
       await ok('fleet', 'create', 'ci', '--backend', 'aws', '--size', '1')

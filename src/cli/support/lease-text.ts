@@ -76,6 +76,15 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
     ['scope', lease.scope],
     ['instance', `${lease.instanceID} (ref ${lease.ref})`],
     ['resource', lease.cloudID],
+    ['location', lease.location],
+    [
+      'machine',
+      lease.machine === undefined
+        ? null
+        : Object.entries(lease.machine)
+            .map((entry) => entry.join('='))
+            .join(', '),
+    ],
     ['created', time(lease.createdAt, now)],
     ['last heartbeat', time(lease.lastTouchedAt, now)],
     [hasEnded(lease) ? 'would have expired' : 'expires', time(lease.expiresAt, now)],
@@ -83,6 +92,7 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
     ['keep', lease.keep ? 'yes' : null],
     ['labels', labelsText(lease.labels)],
     ['ended', time(lease.endedAt, now)],
+    ['retained', lease.retainedAt !== null && cleanup.state === 'none' ? `the box keeps running until "leasehold stop ${lease.id}"` : null],
     ['reminder due', time(lease.retainUntil, now)],
     ['failure', lease.failureCode === null ? null : `${lease.failureCode}: ${lease.failureError ?? ''}`],
     ['may exist', lease.provisioningResourceMayExist ? 'yes: the result of the create call is unknown' : null],

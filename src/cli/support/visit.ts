@@ -19,6 +19,7 @@ import { patiently } from './http.ts'
 import { Interrupted, type Interrupts } from './interrupts.ts'
 import type { BoxDoor, EnterOptions } from './io.ts'
 import { explainEnd } from './lease-end.ts'
+import { hasEnded } from './lease-text.ts'
 import { checkAccess, leasePath } from './leases.ts'
 import type { Session } from './session.ts'
 import { type Ended, superviseCommand } from './supervise.ts'
@@ -87,12 +88,17 @@ const connect = async (visit: Visit, signal: AbortSignal): Promise<Entrance> => 
     signal.throwIfAborted()
     if (!problem) return entrance
     if (!problem.retry) throw cannotEnter(visit, problem.why)
+    // A reused box has booted already, so a warning from its provider means that waiting will not help.
+    const ended =
+      visit.flags['id'] !== undefined && tries % 10 === 0 ? (await checkAccess(visit.session.client, visit.lease)).accessWarning : null
+    if (ended !== null) throw cannotEnter(visit, ended)
     if (performance.now() > deadline)
       throw cannotEnter(
         visit,
         `no SSH connection within ${formatDuration(limitMs)} (${problem.why}). Check that this machine can reach the box and is in the backend's sshCidrs`,
       )
-    if (tries === 0) visit.say(`waiting for SSH (${problem.why})`)
+    if (tries === 0)
+      visit.say(visit.lease.fleet === null ? `waiting for SSH (${problem.why})` : 'waiting for the box to install the SSH key')
     await sleep(Math.min(500 * (tries + 1), 3000), undefined, { signal }).catch(() => signal.throwIfAborted())
   }
 }
@@ -163,18 +169,21 @@ export const visitBox = async (visit: Visit): Promise<Visited> => {
     const text = (await explainEnd(session.client, lease, command, Date.now())) ?? (await otherwise())
     if (text !== null) cli.warn(text)
   }
-  const beats = keepBeating(
-    session.client,
-    lease,
-    (why) => {
-      if (running) told ??= tell('running', () => `lease ${lease.id} ended while the command was running: ${why}`)
-      else leaseEnded.abort(failure(`lease ${lease.id} ended before the command started: ${why}`))
-    },
-    (error, last) => cli.warn(`heartbeat failed, retrying; lease ${last.id} may expire at ${last.expiresAt}: ${messageOf(error)}`),
-  )
+  // A retained box has no lease left to renew.
+  const beats = hasEnded(lease)
+    ? null
+    : keepBeating(
+        session.client,
+        lease,
+        (why) => {
+          if (running) told ??= tell('running', () => `lease ${lease.id} ended while the command was running: ${why}`)
+          else leaseEnded.abort(failure(`lease ${lease.id} ended before the command started: ${why}`))
+        },
+        (error, last) => cli.warn(`heartbeat failed, retrying; lease ${last.id} may expire at ${last.expiresAt}: ${messageOf(error)}`),
+      )
   try {
     const connected = await cli.waiting(flags, 'Connecting to the box', connect(visit, early))
-    await session.direct?.touch(lease.id, { state: 'running' })
+    if (beats) await session.direct?.touch(lease.id, { state: 'running' })
     const entrance = await sync(visit, connected, early)
     early.throwIfAborted()
     const variables = Object.keys(transfer.variables).length > 0 ? { variables: transfer.variables } : {}
@@ -182,12 +191,12 @@ export const visitBox = async (visit: Visit): Promise<Visited> => {
     running = true
     const ended = await superviseCommand(child, entrance.access, entrance.door, interrupts, visit.say)
     // A command may catch the signal that ends its box and exit with any status, but rarely with 0.
-    if (ended.unasked && ended.status !== 0) told ??= tell('ended', () => whyBoxEnded(visit, ended.status))
+    if (beats && ended.unasked && ended.status !== 0) told ??= tell('ended', () => whyBoxEnded(visit, ended.status))
     await told
     // An interrupted run has no result to keep.
     const wanted = transfer.downloads.length > 0 && (ended.unasked || ended.status === 0)
     return { ...ended, downloadFailed: wanted && !(await fetchDownloads(visit, entrance)) }
   } finally {
-    beats.stop()
+    beats?.stop()
   }
 }

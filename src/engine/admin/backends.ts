@@ -8,6 +8,7 @@ import type { Config, Provider, ScopeOutcome } from '../../providers/contract.ts
 import { findBackend, insertBackend, listBackends as list, markBackendDeleted, type BackendRow } from '../../store/backends.ts'
 import { forUpdate } from '../../store/bulk.ts'
 import { listFleets } from '../../store/fleets.ts'
+import { listHostRecords } from '../../store/hosts.ts'
 import { appendEvents } from '../../store/events.ts'
 import { rememberScope } from '../../store/scopes.ts'
 import type { Tx } from '../../store/store.ts'
@@ -138,6 +139,16 @@ const refuseForFleets = async (tx: Tx, project: string, backend: string): Promis
   throw new LeaseholdError('in_use', `backend "${backend}" is used by fleet ${names.join(', ')}; run "leasehold fleet delete" first`)
 }
 
+/** A host is billed until it is released, which draining does not do. */
+const refuseForHosts = async (tx: Tx, project: string, backend: string): Promise<void> => {
+  const hosts = (await listHostRecords(tx, project)).filter(
+    ({ instance }) => instance.backend === backend && instance.state !== 'terminating',
+  )
+  if (hosts.length === 0) return
+  const ids = hosts.map(({ instance, attempt }) => attempt.native_id ?? instance.id).join(', ')
+  throw new LeaseholdError('in_use', `backend "${backend}" has dedicated hosts (${ids}); run "leasehold admin hosts release" first`)
+}
+
 /**
  * Marks it draining: it takes no new lease, and its row stays until nothing of ours is left there (orphans R34, R100). Deleting twice changes nothing.
  * @throws LeaseholdError forbidden, not_found, in_use while live leases or fleets are on it
@@ -169,6 +180,7 @@ export const deleteBackend = async (context: EngineContext, actor: Actor, name: 
         `backend "${name}" has live leases (${live.map((one) => one.id).join(', ')}${live.length === 5 ? ', …' : ''}); release them first`,
       )
     await refuseForFleets(tx, project, name)
+    await refuseForHosts(tx, project, name)
     await markBackendDeleted(tx, project, name)
     await appendEvents(tx, [event(tx, 'backend.deleted', {}, { project, actor: actor.name, targets: [backendTarget(known)] })])
     return (await findBackend(tx, project, name)) as BackendRow

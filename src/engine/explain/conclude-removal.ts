@@ -174,6 +174,14 @@ export const concludeRemoval = (removal: RemovalRow, stops: readonly HeldBack[],
         next: [step(`hold add ${removal.lease_id ?? removal.instance_id} --reason TEXT`, 'keep them')],
       },
     }
+  if (removal.state !== 'verifying' && removal.failures === 0 && removal.error !== null)
+    return {
+      ...base,
+      text: 'Deletion is waiting, and resumes automatically.',
+      heldBack: [{ what: removal.error, until: null }],
+      change: 'the end of the wait',
+      outlook: underWay(removal, `Will be deleted ${removal.retry_at === null ? 'when the wait ends' : `at ${stamp(removal.retry_at)}`}.`),
+    }
   if (removal.state === 'verifying') {
     const what = 'verification of the deletion'
     const next = removal.lock_owner === null ? `; next check at ${stamp(removal.due_at)}` : ''

@@ -85,7 +85,7 @@ const noPlacement = (onHost: boolean): CreateOutcome & { kind: 'rejected' } => (
   kind: 'rejected',
   code: 'no_placement',
   message: onHost
-    ? 'this machine needs a free dedicated host of its type; see "leasehold admin hosts list", or add one with "leasehold admin hosts allocate"'
+    ? 'this machine cannot be a spot instance, and needs a free dedicated host of its type; see "leasehold admin hosts list", or add one with "leasehold admin hosts allocate"'
     : 'the backend has no region, zone or type for this machine; check its settings',
 })
 

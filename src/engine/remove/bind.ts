@@ -236,8 +236,11 @@ const decide = async (
   const reads = await readAll(tools, work, provider, known, held.signal)
   const stopped = stoppedByReads(tools, held, work, reads)
   if (stopped !== null) return stopped
-  // Companions may be invisible for as long as the machine.
-  const young = (await tooYoungUntil(store, work, provider)) !== null
+  // Companions may be invisible for as long as the machine, unless they were recorded and the machine is known to be terminated.
+  const isTerminated = [...reads.values()].some(
+    ({ identity, judged }) => judged.kind === 'absent' && judged.terminated !== undefined && isRecordedMachine(work.attempt, identity),
+  )
+  const young = !(isTerminated && work.attempt.members !== null) && (await tooYoungUntil(store, work, provider)) !== null
   const seen = await lookAt(tools, held, work, provider, reads)
   if (seen.kind === 'failed') return settleBy(() => tools.failed({ held, work, ...seen }))
   const { members } = seen

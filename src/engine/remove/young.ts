@@ -6,6 +6,7 @@ import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
 import type { BoundMember } from '../../model/removal/group.ts'
 import { wholeKey } from '../../model/removal/member-key.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
+import { identityOf } from '../../store/attempts.ts'
 import { answeredMembers } from '../../store/audit.ts'
 import { stillHeld, unlocked } from '../../store/due.ts'
 import type { Store, Tx } from '../../store/store.ts'
@@ -59,9 +60,11 @@ export const readJudged = async (
   const isConfirmed = judged.terminated !== undefined || (endsWithMachine && machineVanished(work.removal))
   if (until === null || isConfirmed) return judged
   const answered = await store.read((session) => answeredMembers(session, work.removal.id))
-  return answered.has(wholeKey(identity)) || takenAlong(boundMembers(work.removal), answered).has(identity.nativeId)
-    ? judged
-    : { kind: 'unseen', until }
+  if (answered.has(wholeKey(identity)) || takenAlong(boundMembers(work.removal), answered).has(identity.nativeId)) return judged
+  // A member that is deleted with its machine is gone if someone else has terminated that.
+  const machine = isRecordedCascade(work.attempt, identity) ? identityOf(work.attempt) : null
+  const read = machine && (await readMember(keyring, work, provider, machine, signal))
+  return read?.kind === 'absent' && read.terminated !== undefined ? judged : { kind: 'unseen', until }
 }
 
 export const applyUnseen = async (tx: Tx, held: Held, { removal }: RemovalWork, until: number): Promise<void> => {

@@ -85,7 +85,8 @@ const resolveCredentials = async (config: AwsConfig, region: string): Promise<Cr
   try {
     return await provider()
   } catch (error) {
-    const what = source.profile ? ` for profile ${source.profile}` : ''
+    const profile = source.profile ?? process.env['AWS_PROFILE']
+    const what = profile ? ` for profile ${profile}` : ''
     const cause = errorText(error).replace(/\.$/, '')
     throw new AwsError('credentials', 'NoCredentials', `no usable AWS credentials were found${what} (${cause}). ${signInAdvice}`)
   }

@@ -1,7 +1,7 @@
 /** Mac dedicated hosts, through the engine. */
 import { execFileSync } from 'node:child_process'
 import { afterEach, describe, expect, it } from 'vitest'
-import { addBackend, addHold, listFindings } from '../../../src/engine/admin/index.ts'
+import { addBackend, addHold, deleteBackend, listFindings } from '../../../src/engine/admin/index.ts'
 import { allocateHost, listHosts, releaseHost } from '../../../src/engine/hosts/requests.ts'
 import { accessTo, createLease, getLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
@@ -179,7 +179,9 @@ withAws('Mac hosts', () => {
   it('schedules a requested release for the end of the first 24 hours, without a failure', async () => {
     const one = await open({})
     const host = await one.allocate()
+    await expect(deleteBackend(one.context, root, 'ec2')).rejects.toThrow(host.cloudID)
     await releaseHost(one.context, root, host.cloudID)
+    await deleteBackend(one.context, root, 'ec2')
     await one.pass(60, 3)
     expect(await one.view()).toMatchObject({ state: 'releasing', detail: expect.stringContaining('at least 24 hours') })
     expect([one.sent('ReleaseHosts'), await one.findings()]).toEqual([1, []])

@@ -98,6 +98,14 @@ withAws('leases on aws', () => {
     await elapseUntil(w.engine, 5000, 'the key pairs of the rejected attempts are deleted', async () => (await w.leftovers()).length === 0)
   })
 
+  it('deletes the key pair and address at once when a new instance was terminated by hand', async () => {
+    const w = await open({ elasticIp: true, visibilitySeconds: 3000 })
+    const lease = await w.lease()
+    await w.ec2.terminateInstances({ InstanceIds: [lease.cloudID] })
+    await w.release(lease.id)
+    expect([await w.leftovers(), await w.findings()]).toEqual([[], []])
+  })
+
   it('fails on a quota with one message and leaves nothing', async () => {
     const w = await open({ elasticIp: true })
     w.proxy.refuse(/^RunInstances$/, 'VcpuLimitExceeded')

@@ -37,6 +37,19 @@ eachStore('deleting a machine on a cloud', (open) => {
       expect(await chain(one)).not.toContainEqual(expect.stringMatching(/^proof/))
     })
 
+    it.each([
+      ['reports the machine as terminated', 3600, 'gone'],
+      ['only fails to find the machine', 0, 'preparing'],
+    ])('of a new machine that someone else deleted, if the provider %s', async (_how, terminatedSeconds, state) => {
+      const one = await start({ ...cascading, startSeconds: 10, terminatedSeconds })
+      const lease = await settled(one, await request(one))
+      one.cloud.end(lease.cloudID ?? '')
+      one.hooks.read = async ({ kind }, real) => (kind === 'machine' ? real() : { kind: 'absent', proof: 'not found', contradictions: [] })
+      await release(one, lease)
+      await one.advanceInSteps(3, 5)
+      expect(await removalOf(one)).toMatchObject({ state })
+    })
+
     it('need no token of their own', async () => {
       const one = await start(cascading)
       report(one, ({ resource, attachedTo }) => (resource.kind === 'disk' && attachedTo ? { fixedAttemptToken: null } : {}))
