@@ -40,14 +40,14 @@ it(`leaves nothing and no open finding after ${leases} leases and ${kills} kills
   const everywhere = { effect: 'slow', count: null, page: null, location: null, kind: null } as const
   cloud.addFault({ ...everywhere, operation: 'create', lengthMs: 1_500 })
   for (const operation of ['get', 'delete'] as const) cloud.addFault({ ...everywhere, operation, lengthMs: 300 })
-  const deleteCalls = () => cloud.faults().find(({ operation }) => operation === 'delete')?.struck ?? 0
   const create = (ttlSeconds: number) => call('POST', '/v1/leases', { backend: 'sim', ttlSeconds, createAttemptID: `cat_${hex(16)}` })
 
   for (let round = 0; round < kills; round++) {
     const half = Array.from({ length: Math.ceil(leases / kills / 2) })
-    const before = deleteCalls()
+    // One delete call of each round hangs, so that the kill is certain to interrupt one.
+    const hang = cloud.addFault({ ...everywhere, operation: 'delete', effect: 'hang', count: 1, lengthMs: 600_000 })
     await Promise.all(half.map(() => create(3)))
-    await until(() => deleteCalls() > before, 'a delete call is in flight', 60_000)
+    await until(() => !cloud.faults().some(({ id }) => id === hang.id), 'a delete call is in flight', 60_000)
     await Promise.all(half.map(() => create(4)))
     await sleep(round * 30)
     await coordinator.kill()
@@ -61,9 +61,11 @@ it(`leaves nothing and no open finding after ${leases} leases and ${kills} kills
   expect([cloud.all(), counts.findings, review.resources]).toEqual([[], 0, 0])
   expect(counts.instances['terminated']).toBeGreaterThanOrEqual(leases)
   const database = new DatabaseSync(join(started.data, 'leasehold.db'), { readOnly: true })
-  const unanswered = database.prepare("select 1 from audit where kind = 'proof' and body like '%had no answer%'").all()
+  const unanswered = database
+    .prepare("select 1 from audit i where kind = 'intent' and not exists (select 1 from audit where intent_id = i.id)")
+    .all()
   database.close()
-  expect(unanswered.length, 'kills during a delete call').toBeGreaterThan(0)
+  expect(unanswered.length, 'kills during a delete call').toBeGreaterThanOrEqual(kills)
 })
 
 it('leases on backend local again once a database from another machine is adopted', { timeout: 60_000 }, async () => {
