@@ -33,7 +33,7 @@ describe('lease release and stop', () => {
     [['lease', 'release', '--no-delete'], { delete: false }],
     [['stop'], { delete: true }],
     [['release'], { delete: true }],
-  ])('%j sends %j (leases R30)', async (words, body) => {
+  ])('%j sends %j', async (words, body) => {
     const { id } = await warm()
     await box.run([...words, id])
     expect(coordinator.calls('POST', /\/release$/).map((seen) => seen.body)).toEqual([body])
@@ -44,7 +44,7 @@ describe('lease release and stop', () => {
     expect([status, err, coordinator.calls('POST', /\/release$/)]).toEqual([2, expect.stringContaining('--delete and --no-delete'), []])
   })
 
-  it('stop drops the claim only after the removal is proved (leases R39)', async () => {
+  it('stop drops the claim only after the deletion is verified', async () => {
     const { id } = await warm()
     coordinator.removal = ['removing', 'removing', 'verifying', 'gone']
     let during: Claim[] | null = null
@@ -89,7 +89,7 @@ describe('lease release and stop', () => {
   })
 
   const id = 'lh_0123456789ab'
-  it('stop says at once who closed the removal and what is left, and is exit 1 (orphans R91)', async () => {
+  it('stop says at once who closed the removal and what is left, and is exit 1', async () => {
     const closed = cleanup('closed', { removalID: 'rm_1', closedBy: 'pat', mayBeLeft: ['nic nic-2 in sim-a', 'ip ip-3 in sim-a'] })
     coordinator.leases.set(id, leaseView({ state: 'failed', endedAt: '2030-01-01T00:00:00.000Z' }))
     coordinator.override = ({ method }) =>
@@ -104,7 +104,7 @@ describe('lease release and stop', () => {
     expect(coordinator.calls('GET', /leases/)).toHaveLength(1)
   })
 
-  it('stop says at once that a try came to where a person is needed, and waits for one that may still succeed (leases R80)', async () => {
+  it('stop says at once that a removal needs manual review, and waits for one that may still succeed', async () => {
     const failed = (attempts: number) => cleanup('failed', { removalID: 'rm_1', error: 'its group is incomplete', attempts })
     coordinator.leases.set(id, leaseView({ state: 'released', endedAt: '2030-01-01T00:00:00.000Z', cleanup: failed(1) }))
     let looks = 0

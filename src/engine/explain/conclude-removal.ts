@@ -65,7 +65,7 @@ const lastFailure = (removal: RemovalRow): HeldBack => ({
   until: removal.retry_at,
 })
 
-/** orphans R91: an orphan by our own rows, whatever a sweep has seen of it. */
+/** Once retries are exhausted, the records alone make the resource an orphan, whether or not a sweep has seen it. */
 const concludeGivenUp = (removal: RemovalRow, stops: readonly HeldBack[], mode: SweepMode): Conclusion => ({
   verdict: 'orphan',
   reason: 'orphan.gave-up',

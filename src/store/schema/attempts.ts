@@ -27,7 +27,7 @@ export interface AttemptsTable {
   immutable_id: string | null
   facts: string | null
   error: string | null
-  /** The key of its keyed tag; null: none was written. */
+  /** The key that signed its tag; null if no signed tag was written. */
   mac_key: Generated<string | null>
   /** Looks that found nothing, in a row, and the first of them. */
   absent_since: number | null
@@ -52,7 +52,7 @@ export interface RemovalsTable extends Due {
   operation: Generated<string | null>
   id: RemovalId
   version: number
-  /** The attempt whose resource is taken back; it holds the recorded identity. */
+  /** The attempt whose resource is deleted. It has the recorded identity. */
   attempt_id: AttemptId
   instance_id: InstanceId
   lease_id: LeaseId | null
@@ -94,7 +94,7 @@ export interface RemovalsTable extends Due {
   stopped: string | null
   /** JSON list of `Acknowledged`: absences that a person answers for. */
   acknowledged: Generated<string>
-  /** Quick tries in a row of the member whose turn it is (leases R87). */
+  /** Consecutive quick retries of the current member, which do not count as failures. */
   tries: Generated<number>
   /** When a sweep first began it; null: none did. */
   begun_at: number | null
