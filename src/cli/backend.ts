@@ -115,8 +115,10 @@ const defineUpdate = (command: Command, cli: Cli): void => {
     const { client, settings } = await cli.session(flags)
     const body = { config: Object.fromEntries(settingsOf(flags)), ...(flags['default'] ? { isDefault: true } : {}) }
     const request = { body, query: { project: settings.project.value } }
-    const { backend } = (await client.call<{ backend: BackendView }>('PATCH', `/v1/backends/${segment(name)}`, request)).body
-    cli.show(flags, backend, () => `Updated backend ${backend.name}.\n`)
+    const path = `/v1/backends/${segment(name)}`
+    const { backend, warnings } = (await client.call<{ backend: BackendView; warnings?: string[] }>('PATCH', path, request)).body
+    for (const warning of warnings ?? []) cli.warn(warning)
+    cli.show(flags, { ...backend, warnings }, () => `Updated backend ${backend.name}.\n`)
   })
 }
 

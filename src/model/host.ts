@@ -1,4 +1,5 @@
-/** When a dedicated host is released without a request. */
+/** When a dedicated host is idle, free for a lease, and released without a request. */
+import type { InstanceState } from './wire/index.ts'
 
 export interface HostFacts {
   /** The end of its minimum allocation period, in ms. */
@@ -26,3 +27,24 @@ export const hostReleaseAt = (host: HostFacts, { deletes, releasesHosts, graceMs
   if (!deletes) return 'sweeps are not in delete mode'
   return Math.max(host.releasableAt, Math.max(host.idleSince, host.lastAttemptEndedAt ?? 0) + graceMs)
 }
+
+/** Checked again just before an automatic release, because the settings may have changed since it was ordered. Null: nothing blocks it. */
+export const hostReleaseBlockedBy = ({ deletes, releasesHosts }: HostPolicy): string | null => {
+  if (!releasesHosts) return 'the switch for automatic host release, which is off'
+  return deletes ? null : 'the sweep mode, which is not delete'
+}
+
+/** `other`: the host is in use, has been released, or does not match its record. */
+export type HostRead = 'empty' | 'failed' | 'other'
+
+/** A failed read neither starts nor restarts the grace period. */
+export const idleSinceAfter = (read: HostRead, idleSince: number | null, now: number): number | null => {
+  if (read === 'failed') return idleSince
+  return read === 'empty' ? (idleSince ?? now) : null
+}
+
+/** The hosts on which a lease of `backend` may be placed. */
+export const freeHosts = <Host extends { instance: { backend: string; state: InstanceState }; hasOpenAttempt: boolean }>(
+  hosts: readonly Host[],
+  backend: string,
+): Host[] => hosts.filter(({ instance, hasOpenAttempt }) => instance.backend === backend && instance.state === 'idle' && !hasOpenAttempt)

@@ -69,6 +69,25 @@ withAws('provider aws in the CLI and the API', () => {
     expect(new Set(proxy.calls.map(({ region }) => region))).toEqual(new Set(['eu-west-1']))
   })
 
+  it('reports rejected credentials once in doctor', async () => {
+    const proxy = await account()
+    proxy.refuse(/^GetCallerIdentity$/, 'ExpiredToken', { status: 403 })
+    const { status, stdout } = await cli(proxy.env, 'doctor', '--provider', 'aws')
+    expect([status, stdout.match(/credentials have expired/g)?.length]).toEqual([1, 1])
+  })
+
+  it('warns when an update removes a region that is in use', async () => {
+    const proxy = await account()
+    fakeHosts(proxy)
+    const { url } = await startCoordinator({ data, port: await freePort(), env: proxy.env })
+    const run = (line: string) => cli({ ...isolated, LEASEHOLD_URL: url }, ...line.split(' '))
+    await run('backend add ec2 --provider aws --set regions=us-east-1 --set macHosts=true')
+    await run('admin hosts allocate --backend ec2 --type mac2.metal --zone us-east-1a --yes')
+    const { stdout, stderr } = await run('backend update ec2 --set regions=eu-west-1 --json')
+    expect(JSON.parse(stdout)).toMatchObject({ name: 'ec2', warnings: [expect.stringContaining('us-east-1')] })
+    expect(stderr).toContain('warning: region us-east-1 was removed')
+  })
+
   it.each([
     [['--type', 't3.enormous'], /t3\.enormous does not exist/],
     [['--image', 'ami-0123456789abcdef0'], /was not found in us-east-1/],

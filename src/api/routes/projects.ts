@@ -12,7 +12,7 @@ import {
 } from '../../engine/admin/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { backendBody, backendChangeBody, byName, ofProject, projectBody } from '../schemas/admin.ts'
-import { answer, closed, nothing, ref, text, textOrNull, withoutNulls } from '../schemas/kinds.ts'
+import { answer, closed, may, nothing, ref, text, textOrNull, withoutNulls } from '../schemas/kinds.ts'
 import { Backend, Project } from '../schemas/views.ts'
 
 export const projectRoutes = (app: Api, { context }: Wiring): void => {
@@ -132,12 +132,18 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
         params: byName,
         querystring: ofProject,
         body: backendChangeBody,
-        response: answers({ 200: answer('The backend.', { backend: ref(Backend) }) }),
+        response: answers({
+          200: answer('The backend.', {
+            backend: ref(Backend),
+            warnings: may(Type.Array(text(), { description: 'One for each removed region that still has leases or undeleted resources.' })),
+          }),
+        }),
       },
     },
-    async ({ actor, params, body, query }) => ({
-      backend: await updateBackend(context, actor, params.name, withoutNulls(body), query.project),
-    }),
+    async ({ actor, params, body, query }) => {
+      const { warnings, ...backend } = await updateBackend(context, actor, params.name, withoutNulls(body), query.project)
+      return { backend, ...(warnings ? { warnings } : {}) }
+    },
   )
   app.delete(
     '/v1/backends/:name',

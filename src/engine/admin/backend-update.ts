@@ -1,10 +1,12 @@
 /** Changes a backend's settings. The account must stay the same, because every record of the backend refers to it. */
+import { counted } from '../../lib/counted.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { BackendView } from '../../model/wire/index.ts'
-import type { Config } from '../../providers/contract.ts'
+import type { Config, Provider } from '../../providers/contract.ts'
 import { findBackend, listBackends, updateBackend as update, type BackendRow } from '../../store/backends.ts'
 import { appendEvents } from '../../store/events.ts'
+import type { Session } from '../../store/store.ts'
 import { projectFor, requireAdmin, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { refuseBackend } from '../known.ts'
@@ -18,6 +20,30 @@ export interface BackendChange {
   isDefault?: boolean
 }
 
+/** One warning for each region that `config` drops while an attempt or a removal in it is unfinished. */
+const droppedRegionWarnings = async ({ db }: Session, provider: Provider, before: BackendRow, config: Config): Promise<string[]> => {
+  const kept = provider.locationsOf?.(config) ?? []
+  const dropped = (provider.locationsOf?.(JSON.parse(before.config) as Config) ?? []).filter((region) => !kept.includes(region))
+  const warnings: string[] = []
+  for (const location of dropped) {
+    const there = { project: before.project, backend: before.name, location }
+    const attempts = db
+      .selectFrom('attempts')
+      .where((eb) => eb.and(there))
+      .where('outcome', 'in', ['open', 'bound'])
+    const removals = db
+      .selectFrom('removals')
+      .where((eb) => eb.and(there))
+      .where('state', 'not in', ['gone', 'closed'])
+    const { length } = await attempts.select('instance_id').union(removals.select('instance_id')).execute()
+    if (length > 0)
+      warnings.push(
+        `region ${location} was removed, but still has resources of ${counted(length, 'machine')}. Keep the backend's permissions in ${location} until they are deleted; see "leasehold admin instances"`,
+      )
+  }
+  return warnings
+}
+
 /** @throws LeaseholdError forbidden, bad_request, backend_unavailable, in_use */
 export const updateBackend = async (
   context: EngineContext,
@@ -25,7 +51,7 @@ export const updateBackend = async (
   name: string,
   change: BackendChange,
   named?: string,
-): Promise<BackendView> => {
+): Promise<BackendView & { warnings?: string[] }> => {
   requireAdmin(actor)
   const project = projectFor(actor, named)
   const all = await context.store.read((session) => listBackends(session, project))
@@ -49,6 +75,7 @@ export const updateBackend = async (
     await appendEvents(tx, [
       event(tx, 'backend.updated', { settings: settings.join(', ') }, { project, actor: actor.name, targets: [backendTarget(before)] }),
     ])
-    return backendView((await findBackend(tx, project, name)) as BackendRow)
+    const warnings = await droppedRegionWarnings(tx, provider, before, config)
+    return { ...backendView((await findBackend(tx, project, name)) as BackendRow), ...(warnings.length > 0 ? { warnings } : {}) }
   })
 }

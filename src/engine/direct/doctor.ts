@@ -9,6 +9,12 @@ import { placesOf, type DirectPlace } from './backends.ts'
 import { cleanupDirect } from './cleanup.ts'
 import type { Door } from './door.ts'
 
+/** Whether `check` only repeats the cause of a sign-in error. A provider may move the error's last sentence into its remedy. */
+const repeats = (check: DoctorCheck, signIn: DoctorCheck): boolean => {
+  const [one, other] = [check, signIn].map(({ message }) => message.replace(/^backend \S+: /, '')) as [string, string]
+  return check.level === 'error' && signIn.level === 'error' && (one.includes(other) || other.includes(one))
+}
+
 const checkBackend = async ({ context }: Door, place: DirectPlace): Promise<DoctorCheck[]> => {
   const name = `${place.provider}: credentials`
   const backend = `backend ${defaultProject}/${place.name}`
@@ -22,7 +28,8 @@ const checkBackend = async ({ context }: Door, place: DirectPlace): Promise<Doct
           message: `${backend}: ${redact(account.error)}`,
           remedy: 'check its address and credentials: "leasehold backend list"',
         }
-  return [credentials, ...(await checkProvider(context, [{ ...place, project: defaultProject }]))]
+  const checks = await checkProvider(context, [{ ...place, project: defaultProject }])
+  return [credentials, ...checks.filter((check) => !repeats(check, credentials))]
 }
 
 /**
@@ -41,5 +48,7 @@ export const doctorDirect = async (door: Door, provider: string | undefined): Pr
     )
     return [...removals, await checkFreezes(session, actor, installation.level !== 'error'), installation]
   })
-  return [...backends.flat(), ...directChecks(report), ...records]
+  const signIns = backends.flat().filter(({ name }) => /: (?:credentials|account)$/.test(name))
+  const boxes = directChecks(report).filter((check) => check.name !== 'inventory' || !signIns.some((signIn) => repeats(check, signIn)))
+  return [...backends.flat(), ...boxes, ...records]
 }

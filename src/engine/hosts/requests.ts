@@ -1,10 +1,12 @@
 /** An admin's requests to allocate, list and release dedicated hosts. */
 import { hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import { isOpenRemoval } from '../../model/removal/index.ts'
 import type { HostView } from '../../model/wire/hosts.ts'
 import type { Config } from '../../providers/contract.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
+import { wakeRow } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { hostRecord, listHostRecords, type HostRecord } from '../../store/hosts.ts'
 import { lockInstances, machineOf, type InstanceRow } from '../../store/instances.ts'
@@ -17,6 +19,7 @@ import { requireKnown } from '../known.ts'
 import { choosePlace } from '../leases/backend.ts'
 import { insertPlaceholder } from '../provision/placeholder.ts'
 import { event, instanceTarget } from '../record.ts'
+import { evidenceOf } from '../remove/ended.ts'
 import { openRemovals } from '../remove/open.ts'
 import { iso } from '../views.ts'
 import { releasableAt, releaseAt } from './upkeep.ts'
@@ -32,6 +35,7 @@ const viewOf = async (context: EngineContext, session: Session, host: HostRecord
   const { instance, attempt } = host
   const at = instance.state === 'idle' ? await releaseAt(context, session, host, now) : null
   const removal = instance.state === 'terminating' ? (await removalsOfAttempt(session, attempt.id)).at(-1) : undefined
+  const kept = removal?.held_by ? `its release is blocked by ${removal.held_by}` : at
   return {
     id: instance.id,
     cloudID: attempt.native_id,
@@ -43,7 +47,7 @@ const viewOf = async (context: EngineContext, session: Session, host: HostRecord
     createdAt: iso(instance.created_at),
     releasableAt: iso(releasableAt(context, host)),
     releaseAt: typeof at === 'number' ? iso(at) : null,
-    detail: typeof at === 'string' ? `kept: ${at}` : (removal?.error ?? attempt.error),
+    detail: typeof kept === 'string' ? `kept: ${kept}` : (removal?.error ?? attempt.error),
   }
 }
 
@@ -92,8 +96,21 @@ export const listHosts = async (
   })
 }
 
+/** Turns an unfinished automatic release into a requested one. Otherwise the sweep settings could block the admin's request indefinitely. */
+const takeOverRelease = async (tx: Tx, { attempt }: HostRecord, actor: Actor): Promise<void> => {
+  const removal = (await removalsOfAttempt(tx, attempt.id)).at(-1)
+  if (removal?.cause !== 'host-idle' || !isOpenRemoval(removal.state) || removal.state === 'verifying') return
+  await tx.db
+    .updateTable('removals')
+    .set({ cause: 'host-released', evidence: evidenceOf({ actor: actor.name }) })
+    .where('id', '=', removal.id)
+    .execute()
+  await wakeRow(tx, 'removals', removal.id)
+}
+
 /**
- * Orders the release of an empty host. The removal waits for the end of its minimum allocation period. Releasing twice changes nothing.
+ * Orders the release of an empty host. The removal waits for the end of its minimum allocation period, but the sweep's mode, switch and
+ * grace period do not apply. Releasing twice changes nothing.
  * @param id of the record, or the provider's
  * @throws LeaseholdError forbidden, not_found, in_use, backend_unavailable
  */
@@ -121,6 +138,7 @@ export const releaseHost = async (context: EngineContext, actor: Actor, id: stri
     if (host.instance.state === 'idle' && host.hasOpenAttempt) refuse('in_use', 'a lease is using it; stop that lease first')
     if (host.instance.state === 'idle')
       await openRemovals(tx, [{ instance: host.instance, lease: null, attempt, cause: 'host-released', actor: actor.name }])
+    if (host.instance.state === 'terminating') await takeOverRelease(tx, host, actor)
     return viewOf(context, tx, await lockedHost(tx, instance.id), tx.now)
   })
   context.signals.wake('remove')

@@ -1,6 +1,6 @@
 /** Reads each dedicated host periodically, and orders its release once it has been idle for long enough. */
 import { upkeepMs } from '../../model/fleet.ts'
-import { hostReleaseAt } from '../../model/host.ts'
+import { hostReleaseAt, idleSinceAfter } from '../../model/host.ts'
 import { heldBy, resourceKey } from '../../model/removal/index.ts'
 import type { Provider } from '../../providers/contract.ts'
 import { identityOf } from '../../store/attempts.ts'
@@ -13,6 +13,7 @@ import { lookAt } from '../fleet/look.ts'
 import type { Held } from '../pipeline.ts'
 import { reload, type ProvisionWork } from '../provision/load.ts'
 import { openRemovals } from '../remove/open.ts'
+import { hostPolicy } from './policy.ts'
 
 /** The create's deadline is the latest time at which the host can have been allocated. */
 export const releasableAt = ({ providers }: EngineContext, { instance, attempt }: HostRecord): number =>
@@ -26,10 +27,9 @@ export const releaseAt = async (context: EngineContext, session: Session, host: 
   const target = { resourceKeys, instanceId: instance.id, leaseId: null, project: instance.project, scope: attempt.scope }
   const by = heldBy({ ...target, madeAt: attempt.opened_at, issuedAt: instance.created_at }, holds, frozenScopes)
   if (by !== null) return `its release is blocked by ${by}`
-  const { mode, graceMs, releasesHosts } = context.sweepSettings(instance.provider)
   return hostReleaseAt(
     { ...host, releasableAt: releasableAt(context, host), idleSince: instance.idle_since },
-    { deletes: mode.value === 'delete', releasesHosts: releasesHosts === true, graceMs: graceMs.value },
+    hostPolicy(context, instance.provider),
   )
 }
 
@@ -42,8 +42,7 @@ export const tendHost = async (context: EngineContext, held: Held, work: Provisi
     const fresh = await reload(tx, held, work)
     if (!fresh) return
     const isIdle = look.kind === 'ours' && (look.found.inUse ?? null) === null
-    // A failed read neither counts as idle nor restarts the grace period.
-    const idleSince = isIdle ? (fresh.instance.idle_since ?? tx.now) : look.kind === 'unknown' ? fresh.instance.idle_since : null
+    const idleSince = idleSinceAfter(isIdle ? 'empty' : look.kind === 'unknown' ? 'failed' : 'other', fresh.instance.idle_since, tx.now)
     const instance = { ...fresh.instance, idle_since: idleSince }
     const at = isIdle ? await releaseAt(context, tx, await hostRecord(tx, instance), tx.now) : null
     const cause = look.kind === 'ended' ? 'host-vanished' : typeof at === 'number' && at <= tx.now ? 'host-idle' : null

@@ -1,4 +1,5 @@
 /** Chooses where an attempt creates its box. */
+import { freeHosts } from '../../model/host.ts'
 import { capacityMemoryMs, nextPlacement, type Placement } from '../../model/machine.ts'
 import type { Provider } from '../../providers/contract.ts'
 import { identityOf, placementOf, rejectedSince, type AttemptRow } from '../../store/attempts.ts'
@@ -20,8 +21,7 @@ export const placementsOf = async (
   const machine = machineOf(instance)
   if (instance.host_zone !== null) return [{ location: attempt.location, choice: { type: machine.type ?? '', zone: instance.host_zone } }]
   const hosts = needsHost(provider, work) ? await listHostRecords(session, instance.project) : []
-  const free = hosts.filter((host) => host.instance.backend === instance.backend && host.instance.state === 'idle' && !host.hasOpenAttempt)
-  const identities = free.flatMap((host) => identityOf(host.attempt) ?? [])
+  const identities = freeHosts(hosts, instance.backend).flatMap((host) => identityOf(host.attempt) ?? [])
   return provider.placements?.(machine, config, identities) ?? [placementOf(attempt)]
 }
 

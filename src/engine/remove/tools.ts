@@ -1,11 +1,13 @@
 /** What the steps of a removal have in common: the batched transactions, failing, giving up, and the one call. */
 import { coalesce } from '../../lib/coalesce.ts'
 import { redact } from '../../lib/redact.ts'
+import { hostReleaseBlockedBy } from '../../model/host.ts'
 import { isFound, resourceKey } from '../../model/removal/index.ts'
 import type { Precondition, Provider, RemoveOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { heldNow } from '../../store/due.ts'
 import { admit } from '../budget/admit.ts'
 import type { EngineContext } from '../context.ts'
+import { hostPolicy } from '../hosts/policy.ts'
 import { batch, stillStands, type Held } from '../pipeline.ts'
 import { createReach, type Reach, type Unreached } from '../reach.ts'
 import { applyAnswers, proofBy, type Answered, type Proof } from './answers.ts'
@@ -68,6 +70,10 @@ export const stoppedByMode = (context: EngineContext, { removal }: RemovalWork):
   const { value } = context.sweepSettings(removal.provider).mode
   return value === 'delete' ? null : `mode ${value}`
 }
+
+/** Only the delete call is blocked, so a host that was already released is still verified as gone. */
+const stoppedByHostPolicy = (context: EngineContext, { removal }: RemovalWork, isHost: boolean): string | null =>
+  isHost && (removal.cause === 'host-idle' || isFound(removal.cause)) ? hostReleaseBlockedBy(hostPolicy(context, removal.provider)) : null
 
 export const createTools = (context: EngineContext): RemovalTools => {
   const { store, log, signals } = context
@@ -141,7 +147,8 @@ export const createTools = (context: EngineContext): RemovalTools => {
     }
     // It waits for a person, or for the label to go; what is not as it was found is judged afresh.
     const { changed } = judged
-    const protectedBy = judged.protectedBy ?? stoppedByMode(context, work)
+    const protectedBy =
+      judged.protectedBy ?? stoppedByMode(context, work) ?? stoppedByHostPolicy(context, work, identity.kind === provider.hosts?.kind)
     if (protectedBy !== null) return giveBack(store.write((tx) => applyHeld(tx, held, work, protectedBy)))
     if (changed !== null) return giveBack(store.write((tx) => applyDropped(tx, held, work, changed)))
     if (provider.countsRequests) await admit(context, provider, removal, 'delete')

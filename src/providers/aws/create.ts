@@ -12,8 +12,9 @@ import { inRegion, zonesIn, type AwsConfig } from './config.ts'
 import { AwsError, hasCode, rated } from './errors.ts'
 import { guestOf } from './guest.ts'
 import { disksOf, resolveImage } from './image.ts'
-import { allocateHost, macImage, macUserData } from './hosts.ts'
+import { allocateHost, macImage } from './hosts.ts'
 import { byId, byTag, byToken, eventually } from './lookup.ts'
+import { macUserData } from './mac-user-data.ts'
 import { groupsFor } from './network.ts'
 import { describeInstance, identityOf, isMac, tagList, tokenName } from './resources.ts'
 
@@ -156,7 +157,7 @@ const prepare = async (ec2: Ec2, request: CreateRequest, context: CreateContext)
   if (!config.regions.includes(region))
     throw new AwsError('refused', 'location_unknown', `the backend has no region ${region}; use one of ${config.regions.join(', ')}`)
   const choice = { ...placementsOf({ ...machine, region }, config)[0]?.choice, ...request.choice }
-  const UserData = Buffer.from(isMac(choice['type']) ? macUserData(request) : cloudInit(request, guestOf(config))).toString('base64')
+  const UserData = Buffer.from((isMac(choice['type']) ? macUserData : cloudInit)(request, guestOf(config))).toString('base64')
   const image = await resolveImage(ec2, choice['type'] ?? '', machine.image ?? (isMac(choice['type']) ? macImage : config.image), context)
   const groups = await groupsFor(ec2, choice['subnet'], context)
   const tags = { Name: request.name, ...attemptTags(request) }

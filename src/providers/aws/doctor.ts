@@ -1,12 +1,13 @@
-/** Tries every permission of the `full` policy. Each request that could change something has `DryRun` set. */
+/** Tries the permissions of the `full` policy, and names those that cannot be tried. No request here can change anything. */
 import { errorText } from '../../lib/redact.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { ownerTag } from '../cloud/tags.ts'
-import type { CallContext } from '../contract.ts'
+import type { CallContext, ResourceIdentity } from '../contract.ts'
 import { defaultRegion, type Account, type Action, type Ec2 } from './client.ts'
 import { inRegion, type AwsConfig } from './config.ts'
 import { launchRequest, placementsOf, tagged } from './create.ts'
 import { AwsError, hasCode } from './errors.ts'
+import { macImage } from './hosts.ts'
 import { resolveImage } from './image.ts'
 import { findGroup, groupRequest, ruleRequest, vpcOf } from './network.ts'
 import { createdKinds } from './policy.ts'
@@ -29,6 +30,8 @@ const failed = (name: string, error: unknown): DoctorCheck => {
   return problem('error', name, message, remedy)
 }
 
+const simulate = 'check it with "aws iam simulate-principal-policy"'
+
 const sampleKey = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA'
 const placeholder = (prefix: string): string => `${prefix}-${prefix === 'sir' ? '00000000' : '0123456789abcdef0'}`
 
@@ -46,6 +49,33 @@ const refusalOf = (ec2: Ec2, action: Action, input: object, context: CallContext
     },
   )
 
+/** ReleaseHosts has no dry run, so it must never be sent with the id of a real host. */
+const noSuchHost = 'h-00000000000000000'
+
+const checkHostRelease = async (ec2: Ec2, context: CallContext): Promise<DoctorCheck> => {
+  const name = `${ec2.region} host release`
+  const code = await ec2.send('ReleaseHosts', { HostIds: [noSuchHost] }, context).then(
+    ({ Unsuccessful }) => Unsuccessful?.[0]?.Error?.Code ?? 'no error code',
+    (error: unknown) => {
+      if (error instanceof AwsError && (error.failure === 'denied' || error.failure === 'refused')) return error.code
+      throw error
+    },
+  )
+  const result = code.endsWith('.NotFound') ? 'was not denied' : 'was refused, as it also is under a policy that depends on tags'
+  const message = `ec2:ReleaseHosts could not be confirmed: it has no dry run, and a request for a nonexistent host ${result} (${code})`
+  return problem('warning', name, message, simulate)
+}
+
+/** These requests have no dry run, and any valid form of them creates something. */
+const untried = ({ macHosts, spot }: AwsConfig): DoctorCheck[] => {
+  const role = "iam:CreateServiceLinkedRole was not tried, because IAM has no dry run; only the account's first spot launch needs it"
+  const hosts = 'ec2:AllocateHosts was not tried, because it has no dry run and a host is billed for 24 hours'
+  return [
+    spot ? problem('warning', 'spot role', role, simulate) : ok('spot role', role),
+    ...(macHosts ? [problem('warning', 'host allocation', hosts, simulate)] : []),
+  ]
+}
+
 const checkRegion = async (ec2: Ec2, installation: string, context: CallContext): Promise<DoctorCheck[]> => {
   const { config, region } = ec2
   const denied = new Set<string>()
@@ -58,11 +88,13 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
       return undefined
     })
   const samples = new Map<string, string>()
+  const hosts: ResourceIdentity[] = []
   await Promise.all(
     kinds.map(async (kind) => {
       const page = await attempt(taggedPages(ec2, kind, context).next())
       const own = page && !page.done ? page.value.find(({ tags }) => tags.installation === installation) : undefined
       if (own) samples.set(idPrefixes[kind], own.resource.immutableId)
+      if (own && kind === 'dedicated-host') hosts.push(own.resource)
     }),
   )
   const { choice = {} } = placementsOf({ region }, config)[0] ?? {}
@@ -121,7 +153,29 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
       dryRun('AuthorizeSecurityGroupIngress', (id) => ruleRequest(id('sg'), config.sshCidrs[0] ?? '')),
       dryRun('ModifyNetworkInterfaceAttribute', (id) => ({ NetworkInterfaceId: id('eni'), Groups: [id('sg')] })),
     )
+  /** EC2 may refuse the launch because the host is occupied, which says nothing about the permission. */
+  const launchOn = async ({ nativeId, facts: { type = '', zone = '' } }: ResourceIdentity): Promise<boolean> => {
+    const mac = await resolveImage(ec2, type, macImage, context)
+    const launch = { choice: { ...choice, market: '', type, zone, host: nativeId }, image: mac, diskGB: config.diskGB, groups, tags }
+    const refusal = await refusalOf(ec2, 'RunInstances', launchRequest(ec2, { ...launch, instanceTags: {} }), context).catch(
+      (error: unknown) => {
+        if (error instanceof AwsError && error.failure === 'capacity') return error
+        throw error
+      },
+    )
+    if (refusal?.failure === 'denied') throw refusal
+    return refusal === null
+  }
   await Promise.all(runs.map(attempt))
+  const hostChecks: DoctorCheck[] = []
+  if (config.macHosts) {
+    const release = await attempt(checkHostRelease(ec2, context))
+    if (release) hostChecks.push(release)
+    const launches = hosts[0] ? await attempt(launchOn(hosts[0])) : false
+    const message = 'ec2:RunInstances on a dedicated host could not be confirmed: its dry run needs a free host'
+    if (launches === false)
+      hostChecks.push(problem('warning', `${region} host launch`, message, 'run doctor again when a host is available'))
+  }
 
   const checks = [...errors.values()].map((error) => failed(region, error))
   const names = (actions: Set<string>): string => [...actions].toSorted().join(', ')
@@ -136,7 +190,9 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
         'run doctor again while a lease is active',
       ),
     )
-  return checks.length > 0 ? checks : [ok(region, `dry runs confirmed every permission; ${config.image} is ${image?.ImageId}`)]
+  if (checks.length === 0)
+    checks.push(ok(region, `dry runs confirmed the permissions for Linux machines; ${config.image} is ${image?.ImageId}`))
+  return [...checks, ...hostChecks]
 }
 
 export const checkBackend = async (
@@ -155,5 +211,5 @@ export const checkBackend = async (
   const regions = await Promise.all(names.map((region) => checkRegion(account.in(region), installation, context)))
   const isOpen = config.securityGroups.length === 0 && !config.privateAddress && config.sshCidrs.includes('0.0.0.0/0')
   const open = problem('warning', 'ssh', 'port 22 is open to all addresses (0.0.0.0/0)', "set the backend's sshCidrs to your own networks")
-  return [ok('account', `signed in as ${account.arn}`), ...regions.flat(), ...(isOpen ? [open] : [])]
+  return [ok('account', `signed in as ${account.arn}`), ...regions.flat(), ...untried(config), ...(isOpen ? [open] : [])]
 }

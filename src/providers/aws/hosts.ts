@@ -39,19 +39,6 @@ export const onHosts = (placements: readonly Placement[], hosts: readonly Resour
       .map(({ choice }) => ({ location, choice: { ...choice, zone: facts['zone'] ?? '', host: nativeId } })),
   )
 
-/** macOS has no cloud-init. It runs user data as a script, and installs the key pair's public key itself. */
-export const macUserData = ({ ssh, direct }: CreateRequest): string => {
-  if (direct || !ssh?.authorizedKey) throw new Error('a Mac instance needs a coordinator, and cannot wait in a fleet')
-  return `#!/bin/sh
-set -e
-umask 077
-mkdir -p /etc/ssh/sshd_config.d
-printf '%s' '${ssh.hostKey.privateKey}' > /etc/ssh/ssh_host_ed25519_key
-printf '%s\\n' '${ssh.hostKey.publicKey}' > /etc/ssh/ssh_host_ed25519_key.pub
-printf '%s\\n' 'PasswordAuthentication no' 'KbdInteractiveAuthentication no' 'AcceptEnv LC_LEASEHOLD' > /etc/ssh/sshd_config.d/00-leasehold.conf
-`
-}
-
 /** The SDK adds no client token to this request, and without one each retry would allocate another host. */
 export const allocateHost = async (
   signIn: () => Promise<Account>,

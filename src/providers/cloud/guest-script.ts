@@ -8,11 +8,21 @@ export const scriptFolder = '/usr/local/lib/leasehold'
 /** A new tag takes time to reach the machine, and tags are not read atomically. The machine ends only after this many polls in a row say so. */
 const confirmations = 8
 
+/** The shell commands that differ between operating systems. */
+export interface GuestSystem {
+  /** Sets `up` to the seconds on a monotonic clock. */
+  readUptime: string
+  /** Takes a time limit in seconds and a command, like `timeout`. */
+  timeout: string
+}
+
+const linux: GuestSystem = { readUptime: 'read -r up _ < /proc/uptime', timeout: 'timeout' }
+
 /**
  * `age_of VALUE` sets `age` to the seconds of uptime since VALUE was first seen, summed over reboots. The wall clock is never read.
  * `look` fails unless all tags were read and they are this machine's own.
  */
-const common = `
+const common = ({ readUptime, timeout }: GuestSystem): string => `
 set -f
 LC_ALL=C
 state=\${STATE_DIRECTORY:?} bin=\${0%/*} poll=\${LEASEHOLD_POLL_SECONDS:-15}
@@ -27,7 +37,7 @@ tag() {
   printf '%s\\n' "$tags" | sed -n "s/^$1=//p"
 }
 age_of() {
-  read -r up _ < /proc/uptime
+  ${readUptime}
   up=\${up%.*}
   if [ "$1" = "$seen" ]; then age=$((age + up - \${counted:-$up})); else seen=$1 age=0; fi
   counted=$up
@@ -35,10 +45,10 @@ age_of() {
 }
 look() {
   why='unarmed: the tags cannot be read'
-  tags=$(timeout 60 sh -e "$bin/read-tags") || return 1
+  tags=$(${timeout} 60 sh -e "$bin/read-tags") || return 1
   owner=$(tag ${guestTag.machine})
   [ -n "$owner" ] && [ -s "$bin/read-id" ] || return 0
-  id=$(timeout 60 sh -e "$bin/read-id") || return 1
+  id=$(${timeout} 60 sh -e "$bin/read-id") || return 1
   why="unarmed: this machine is a copy of $owner"
   [ "$id" = "$owner" ]
 }`
@@ -96,11 +106,11 @@ const ungranted = `
 grant() { :; }
 pause() { sleep "$poll"; }`
 
-const loop = `
+const loop = ({ timeout }: GuestSystem): string => `
 while :; do
   if look && { grant; due; }; then votes=$((votes + 1)); else votes=0; fi
   say "$why"
-  [ "$votes" -lt ${confirmations} ] || timeout 120 sh -e "$bin/self-delete"
+  [ "$votes" -lt ${confirmations} ] || ${timeout} 120 sh -e "$bin/self-delete"
   pause
 done
 `
@@ -112,5 +122,9 @@ export interface GuestRole {
   direct: { guard: string; provider: string } | null
 }
 
-export const guestScript = ({ grantTo, direct }: GuestRole): string =>
-  common + (direct ? guarded(direct.guard, direct.provider) : backstop) + (grantTo === null ? ungranted : granted(grantTo)) + loop
+/** Granted keys and the guard need Linux. The backstop runs on any `system`. */
+export const guestScript = ({ grantTo, direct }: GuestRole, system = linux): string =>
+  common(system) +
+  (direct ? guarded(direct.guard, direct.provider) : backstop) +
+  (grantTo === null ? ungranted : granted(grantTo)) +
+  loop(system)

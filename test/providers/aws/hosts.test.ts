@@ -9,6 +9,7 @@ import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
 import { sweepSettings } from '../../../src/model/settings/sweep.ts'
 import { context as callContext } from '../../conformance/request.ts'
 import { fakeHosts } from '../../support/aws/hosts.ts'
+import { errorReply } from '../../support/aws/query.ts'
 import { withAws } from '../../support/aws/suite.ts'
 import { sqliteDatabase } from '../../support/databases.ts'
 import { drain, runSweep } from '../../support/drain.ts'
@@ -26,6 +27,8 @@ withAws('Mac hosts', () => {
 
   const open = async (environment: Record<string, string> = releasing, settings = {}) => {
     const world = await awsWorld({ macHosts: true, marginSeconds: 0, ...settings })
+    const denied = new Set<string>()
+    world.proxy.inject(({ action }) => (denied.has(action) ? errorReply(action, 403, 'UnauthorizedOperation') : undefined))
     const hosts = fakeHosts(world.proxy)
     const database = sqliteDatabase()
     const store = await database.open()
@@ -51,6 +54,7 @@ withAws('Mac hosts', () => {
     return {
       ...world,
       hosts,
+      denied,
       engine,
       context,
       pass,
@@ -161,6 +165,40 @@ withAws('Mac hosts', () => {
       expect(one.sent('ReleaseHosts')).toBe(0)
     })
 
+    describe('that was ordered before the settings changed', () => {
+      /** EC2 refuses the first release as too early, which leaves the removal open. */
+      const ordered = async (change: Record<string, string>) => {
+        const environment = { ...releasing }
+        const one = await open(environment)
+        const host = await one.allocate()
+        await one.pass(25 * 60)
+        expect([one.sent('ReleaseHosts'), (await one.view()).state]).toEqual([1, 'releasing'])
+        Object.assign(environment, change)
+        await one.age()
+        await one.pass(30, 2)
+        return { one, host, environment }
+      }
+
+      it.each([
+        ['LEASEHOLD_AWS_MAC_HOST_SWEEP_RELEASE', /blocked by the switch/],
+        ['LEASEHOLD_AWS_ORPHAN_SWEEP_DELETE', /blocked by the sweep mode/],
+      ])('waits while %s is off, and continues when it is on', async (name, detail) => {
+        const { one, environment } = await ordered({ [name]: 'off' })
+        expect([one.sent('ReleaseHosts'), (await one.view()).detail]).toEqual([1, expect.stringMatching(detail)])
+        Object.assign(environment, releasing)
+        await one.pass(2, 2)
+        expect((await one.view()).state).toBe('released')
+      })
+
+      it('does not block a requested release', async () => {
+        const { one, host } = await ordered({ LEASEHOLD_AWS_MAC_HOST_SWEEP_RELEASE: 'off' })
+        await releaseHost(one.context, root, host.id)
+        await one.pass(2, 2)
+        expect((await one.view()).state).toBe('released')
+        expect(await readReceipt(one.context, root, host.id)).toMatchObject({ whole: true })
+      })
+    })
+
     it('reports a host with copied tags, and never releases it', async () => {
       const one = await open()
       await one.allocate()
@@ -198,10 +236,21 @@ withAws('Mac hosts', () => {
     expect([(await one.view()).state, one.sent('ReleaseHosts')]).toEqual(['released', 0])
   })
 
-  it('is not touched by doctor, because host requests have no dry run', async () => {
+  it('doctor tries what it safely can of the host permissions, and names the rest', async () => {
     const one = await open()
+    const doctor = async () => (await one.provider.doctor(one.config, callContext())).map(({ message }) => message).join('\n')
+    expect(await doctor()).toMatch(/RunInstances on a dedicated host could not be confirmed/)
     await one.allocate()
-    await one.provider.doctor(one.config, callContext())
-    expect([one.sent('AllocateHosts'), one.sent('ReleaseHosts')]).toEqual([1, 0])
+    one.hosts[0].isOld = true
+    // The provider of this test has another installation id than its engine.
+    one.hosts[0].tags.leasehold_installation = 'testinst'
+    const said = await doctor()
+    expect(said).toMatch(/ReleaseHosts could not be confirmed.*was not denied[^]*AllocateHosts was not tried/)
+    expect(said).not.toMatch(/every permission|RunInstances on a dedicated host/)
+    one.denied.add('ReleaseHosts')
+    expect(await doctor()).toMatch(/ReleaseHosts could not be confirmed.*was refused/)
+    const named = one.proxy.calls.filter(({ action }) => action === 'ReleaseHosts').map(({ params }) => params.get('HostId.1'))
+    expect(new Set(named)).toEqual(new Set(['h-00000000000000000']))
+    expect([one.sent('AllocateHosts'), one.hosts[0].state, one.running()]).toEqual([1, 'available', []])
   })
 })

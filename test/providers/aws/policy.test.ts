@@ -10,6 +10,7 @@ withAws('the IAM policies and doctor', () => {
   beforeEach(async () => void (world = await awsWorld({ elasticIp: true, spot: true, sshCidrs: '203.0.113.0/24' })))
   afterEach(() => world.dispose())
   const policy = (name: string) => world.provider.policy(world.config).find((one) => one.name === name).document
+  const untriedRole = expect.stringMatching(/^warning: iam:CreateServiceLinkedRole was not tried/)
   const problems = async (config = world.config) =>
     (await world.provider.doctor(config, context())).filter(({ level }) => level !== 'ok').map((one) => `${one.level}: ${one.message}`)
 
@@ -40,7 +41,7 @@ withAws('the IAM policies and doctor', () => {
     const fresh = { ...world.config, pageSize: 499 }
     enforce(world.proxy, policy('full'))
     world.proxy.calls.length = 0
-    expect(await problems(fresh)).toEqual([])
+    expect(await problems(fresh)).toEqual([untriedRole])
     const { calls } = world.proxy
     expect(calls.filter(({ action, params }) => !/^(Describe|Get)/.test(action) && params.get('DryRun') !== 'true')).toEqual([])
     const tried = calls.map(({ action }) => `ec2:${action}`)
@@ -57,7 +58,7 @@ withAws('the IAM policies and doctor', () => {
 
   it('doctor does not call a permission missing that it had no resource to try on', async () => {
     enforce(world.proxy, policy('full'))
-    expect(await problems()).toEqual([expect.stringMatching(/^warning: dry runs could not confirm .*ec2:TerminateInstances/)])
+    expect(await problems()).toEqual([expect.stringMatching(/^warning: dry runs could not confirm .*ec2:TerminateInstances/), untriedRole])
   })
 
   it('doctor names no real resource to an emulator that may ignore DryRun', async () => {

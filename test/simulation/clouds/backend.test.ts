@@ -20,6 +20,19 @@ eachStore('a cloud backend', (open) => {
       expect(await one.events('backend.updated')).toHaveLength(1)
     })
 
+    it('warns about a removed region only while it has undeleted resources', async () => {
+      const one = await start({ locations: ['sim-a', 'sim-b'], startSeconds: 0 })
+      const keep = async (...locations: string[]) =>
+        (await updateBackend(one.engine.context, root, 'local', { config: { locations } })).warnings
+      const lease = await one.lease()
+      expect(await keep('sim-a')).toBeUndefined()
+      expect(await keep('sim-b')).toEqual([expect.stringMatching(/^region sim-a was removed, but still has resources of 1 machine\./)])
+      await keep('sim-a')
+      await release(one, lease)
+      await one.gone(lease.cloudID)
+      expect(await keep('sim-b')).toBeUndefined()
+    })
+
     it.each([
       ['another account', root, { path: 'other.db' }, /lead to account .*add another backend/],
       ['an invalid setting', root, { pageSize: 0 }, /pageSize must be/],

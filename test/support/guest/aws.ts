@@ -8,7 +8,7 @@ import { newAwsAccount } from '../aws/suite.ts'
 import { startGuest } from './index.ts'
 
 /** The part of IMDSv2 that a guest uses. */
-const metadataOf = ({ id, tags }, { method, url, headers }) => {
+export const metadataOf = ({ id, tags }, { method, url, headers }) => {
   if (method === 'PUT' && url === '/latest/api/token') return 'session'
   if (headers['x-aws-ec2-metadata-token'] !== 'session') return undefined
   if (url === '/latest/meta-data/instance-id') return id
