@@ -35,7 +35,7 @@ export const createHostCheck = (bind: string): ((header: string | undefined) => 
     if (name === null || !allowed.has(name))
       throw new LeaseholdError(
         'bad_request',
-        `host name not allowed: this coordinator listens on ${bind} and accepts only localhost, 127.0.0.1 and [::1]; to use another name, bind another address with --host`,
+        `host name not allowed: this coordinator listens on ${bind} and accepts only localhost, 127.0.0.1 and [::1]; to use another name, change the "host" setting (--host or LEASEHOLD_HOST) to a non-loopback address`,
       )
   }
 }

@@ -1,13 +1,16 @@
 /** Postpones the backstops that would destroy held or retained machines, before the request that protects them returns. */
 import { counted } from '../lib/counted.ts'
 import { hardEnd, retainSeconds } from '../model/clocks.ts'
-import { holdAmong } from '../model/removal/holds-index.ts'
+import { holdAmong, type HoldFacts } from '../model/removal/holds-index.ts'
 import { resourceKey } from '../model/removal/index.ts'
 import type { HoldView, LeaseView } from '../model/wire/index.ts'
 import type { Config, Provider } from '../providers/contract.ts'
 import { attemptsOf, companionsOf, identityOf, type AttemptRow } from '../store/attempts.ts'
 import { findBackend } from '../store/backends.ts'
+import { instancesByIds } from '../store/instances.ts'
 import { leasesByIds, type LeaseRow } from '../store/leases.ts'
+import { readObstacles } from '../store/obstacles.ts'
+import type { Session } from '../store/store.ts'
 import { providerOf, type EngineContext } from './context.ts'
 import { leaseFacts } from './facts.ts'
 import { backstopSeconds, rearm } from './rearm.ts'
@@ -21,23 +24,46 @@ interface Machine {
   attempt: AttemptRow
 }
 
+/** The margin keeps this later than the backstop of a lease with the longest TTL. */
+export const heldSeconds = (provider: Provider): number => retainSeconds + backstopSeconds(provider)
+
+const isCovered = (holds: readonly HoldFacts[], { lease, attempt }: Machine): boolean => {
+  const members = [identityOf(attempt) ?? [], companionsOf(attempt)].flat()
+  const resourceKeys = members.map(({ location, nativeId }) => resourceKey(lease.provider, location, nativeId))
+  const target = { resourceKeys, instanceId: lease.instance_id, leaseId: lease.id, project: lease.project, scope: attempt.scope }
+  return holdAmong(holds, target) !== undefined
+}
+
+export const isHeld = async (session: Session, machine: Machine, now: number): Promise<boolean> =>
+  isCovered((await readObstacles(session, now)).holds, machine)
+
+const existsOrMayAppear = ({ lease, attempt }: Machine): boolean =>
+  attempt.outcome === 'bound' || lease.state === 'provisioning' || (attempt.outcome === 'open' && attempt.called_at !== null)
+
 const machinesOf = async ({ store }: EngineContext, leases: readonly LeaseRow[]): Promise<Machine[]> => {
   const byInstance = new Map(leases.map((lease) => [lease.instance_id, lease]))
   const newest = new Map((await store.read((session) => attemptsOf(session, [...byInstance.keys()]))).map((row) => [row.instance_id, row]))
   return [...newest.values()].flatMap((attempt) => {
     const lease = byInstance.get(attempt.instance_id)
-    return lease && attempt.outcome === 'bound' ? [{ lease, attempt }] : []
+    return lease && existsOrMayAppear({ lease, attempt }) ? [{ lease, attempt }] : []
   })
 }
 
 const postpone = async (context: EngineContext, provider: Provider, { lease, attempt }: Machine, signal: AbortSignal): Promise<boolean> => {
+  // The pipelines postpone it once its create has finished.
+  if (attempt.outcome !== 'bound') return provider.rearm !== undefined
   const backend = await context.store.read((session) => findBackend(session, lease.project, lease.backend))
   const identity = identityOf(attempt)
   if (!backend || !identity) return false
   const box = { provider, identity, config: JSON.parse(backend.config) as Config, instanceId: lease.instance_id, madeAt: attempt.opened_at }
   const held = { id: lease.id, fence: lease.lock_fence, signal }
-  // The margin keeps this later than the backstop of a lease with the longest TTL.
-  return (await rearm(context, { ...box, held, table: 'leases' }, retainSeconds + backstopSeconds(provider))) === 'moved'
+  return (await rearm(context, { ...box, held, table: 'leases' }, heldSeconds(provider))) === 'moved'
+}
+
+/** Without `rearm`, a fleet's box keeps the backstop that it was created with, whichever lease has it. */
+const destroyedAt = async ({ store }: EngineContext, provider: Provider, lease: LeaseRow): Promise<number> => {
+  const [instance] = provider.rearm === undefined ? await store.read((session) => instancesByIds(session, [lease.instance_id])) : []
+  return (instance?.dead_at ?? hardEnd(leaseFacts(lease))) + backstopSeconds(provider) * 1000
 }
 
 /** @returns a warning that says when the machines whose backstop did not move will be destroyed; null if all moved */
@@ -49,8 +75,8 @@ const postponeAll = async (context: EngineContext, machines: readonly Machine[])
     for (const machine of queue) {
       const provider = providerOf(context, machine.lease.provider)
       if (await postpone(context, provider, machine, signal)) continue
-      const at = hardEnd(leaseFacts(machine.lease)) + backstopSeconds(provider) * 1000
-      unmoved.push({ name: machine.attempt.native_id ?? machine.lease.id, at, retried: provider.rearm !== undefined })
+      const at = await destroyedAt(context, provider, machine.lease)
+      unmoved.push({ name: machine.attempt.native_id ?? `the machine of ${machine.lease.id}`, at, retried: provider.rearm !== undefined })
     }
   }
   await Promise.all(Array.from({ length: atOnce }, work))
@@ -86,13 +112,7 @@ export const postponeForHold = async (context: EngineContext, hold: HoldView): P
       .execute(),
   )
   const holds = [{ id: hold.id, targetType: hold.targetType, targetId: hold.targetID }]
-  const isCovered = ({ lease, attempt }: Machine): boolean => {
-    const members = [identityOf(attempt) ?? [], companionsOf(attempt)].flat()
-    const resourceKeys = members.map(({ location, nativeId }) => resourceKey(lease.provider, location, nativeId))
-    const target = { resourceKeys, instanceId: lease.instance_id, leaseId: lease.id, project: lease.project, scope: attempt.scope }
-    return holdAmong(holds, target) !== undefined
-  }
-  const machines = (await machinesOf(context, leases)).filter(isCovered)
+  const machines = (await machinesOf(context, leases)).filter((machine) => isCovered(holds, machine))
   return context.direct ? guardWarning(machines) : postponeAll(context, machines)
 }
 

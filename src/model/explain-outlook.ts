@@ -105,7 +105,12 @@ const byKind: Partial<Record<VerdictKind, Outlook>> = outlooks
 
 /** @param blocks the holds and freezes that apply to the resource */
 export const verdictOutlook = (input: ExplainInput, blocks: readonly HeldBack[]): Outlook => {
-  const { kind, reason } = input.verdict
+  const { kind, reason, until } = input.verdict
+  if (kind === 'settling' && until !== null)
+    return {
+      result: `Too young to be classified. No deletion is scheduled. The first sweep after ${new Date(until).toISOString()} will classify the resource.`,
+      next: [step('sweep', 'classify it after that time')],
+    }
   if (kind === 'orphan') return blocks.length > 0 ? whileBlocked(blocks, orphanOutlook(input)) : orphanOutlook(input)
   if (reason === 'protected.hold' && blocks.length > 0)
     return whileBlocked(blocks, { ...undecided, result: 'A sweep will evaluate the resource again.' })

@@ -100,9 +100,10 @@ export const nextPlacement = (
 
 export const publicKeyFormat = 'an Ed25519 public key in OpenSSH format ("ssh-ed25519 AAAA...")'
 
-/** Whether a create was refused, before anything was reserved, because its backend needs `sshPublicKey`. */
-export const asksForSshKey = (code: string, message: string): boolean =>
-  code === 'bad_request' && message.startsWith('sshPublicKey: backend')
+/** The details of the error that refuses a create, before anything is reserved, because its backend needs a key. */
+export const sshKeyMissing = { missingField: 'sshPublicKey' } as const
+
+export const asksForSshKey = (details: Readonly<Record<string, unknown>>): boolean => details['missingField'] === sshKeyMissing.missingField
 
 /** The key without its comment; null if it is malformed. Only Ed25519 keys are short enough for a cloud's tags. */
 export const parsePublicKey = (text: string): string | null =>

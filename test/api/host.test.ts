@@ -60,6 +60,7 @@ describe('the name by which the coordinator is asked (DNS rebinding)', () => {
       for (const token of [bench().admin, null]) {
         const { status, body } = await bench().call('GET', '/v1/health', undefined, { token, headers: { host: 'evil.example' } })
         expect({ status, error: body['error'] }).toEqual({ status: 400, error: 'bad_request' })
+        expect(body['message']).toContain('LEASEHOLD_HOST')
       }
       expect((await bench().call('GET', '/v1/health', undefined, { headers: { host: 'localhost:7400' } })).status).toBe(200)
     })

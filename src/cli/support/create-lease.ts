@@ -88,10 +88,14 @@ export const createLease = async (flags: Flags, options: CreateOptions): Promise
   }
 }
 
+/** Older coordinators send only the message, without the detail. */
+export const needsSshKey = ({ code, answer }: ApiError): boolean =>
+  code === 'bad_request' && (asksForSshKey(answer) || answer.message.startsWith('sshPublicKey: backend'))
+
 /** Most boxes need no SSH key, and older coordinators reject one, so a key is made only when the backend asks for it. */
 const sendWithKey = (options: CreateOptions, id: string, key: string | null, sent: Sent): Promise<LeaseAnswer> =>
   send(options, id, key, sent).catch(async (error: unknown) => {
-    if (!(error instanceof ApiError && asksForSshKey(error.code, error.answer.message))) throw error
+    if (!(error instanceof ApiError && needsSshKey(error))) throw error
     const sshPublicKey = await options.keeper.store.locked(id, (file) => file.sshPublicKey())
     return send({ ...options, request: { ...options.request, sshPublicKey } }, id, key, sent)
   })

@@ -1,5 +1,4 @@
 /** Lists what a backend's account has under one ref, the way a sweep would see it. */
-import { errorText, redact } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { BackendResources } from '../../model/wire/index.ts'
 import type { Config } from '../../providers/contract.ts'
@@ -7,6 +6,7 @@ import { listBackends } from '../../store/backends.ts'
 import { projectFor, requireAdmin, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { refuseBackend } from '../known.ts'
+import { listAll } from '../list-all.ts'
 import { providerNamed } from './backends.ts'
 
 const deadlineMs = 50_000
@@ -32,25 +32,8 @@ export const backendResources = async (
   if (issued?.project !== project) throw new LeaseholdError('not_found', `project "${project}" has no ref "${ref}"`)
   const provider = providerNamed(context, backend.provider)
   const config = JSON.parse(backend.config) as Config
-  const locations = provider.locationsOf?.(config) ?? provider.locations
-  const gaps = new Map(
-    locations.flatMap((location) => provider.kinds.map((kind): [string, string] => [`${kind} in ${location}`, 'not listed'])),
-  )
-  const found = new Map<string, BackendResources['resources'][number]>()
-  try {
-    for await (const item of provider.list?.(locations, config, { signal: AbortSignal.timeout(deadlineMs) }) ?? []) {
-      for (const { tags, existence, resource } of item.type === 'page' ? item.resources : []) {
-        const { kind, location, nativeId: id } = resource
-        if (tags.ref === ref && existence !== 'gone') found.set(`${kind} ${location} ${id}`, { kind, location, id })
-      }
-      if (item.type !== 'coverage') continue
-      const { kind, location, state } = item.coverage
-      if (state.kind === 'complete') gaps.delete(`${kind} in ${location}`)
-      else gaps.set(`${kind} in ${location}`, state.kind === 'denied' ? `permission ${state.permission} is missing` : state.why)
-    }
-  } catch (error) {
-    return { resources: [...found.values()], incomplete: errorText(error) }
-  }
-  const [gap] = gaps
-  return { resources: [...found.values()], incomplete: gap === undefined ? null : redact(gap.join(': ')) }
+  const { seen, incomplete } = await listAll({ backend: name, provider, config }, deadlineMs, ({ tags }) => tags.ref === ref)
+  // Pages can repeat a resource.
+  const found = new Map(seen.map(({ resource: { kind, location, nativeId: id } }) => [`${kind} ${location} ${id}`, { kind, location, id }]))
+  return { resources: [...found.values()], incomplete }
 }

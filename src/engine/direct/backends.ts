@@ -1,12 +1,12 @@
 /** Where direct boxes can be, and which are there. Naming a provider is enough: it gets a backend with its default configuration. */
-import { withDeadline } from '../../lib/deadline.ts'
-import { errorText, redact } from '../../lib/redact.ts'
+import { errorText } from '../../lib/redact.ts'
 import { isDirect } from '../../model/direct/labels.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { resourceKey } from '../../model/removal/index.ts'
 import type { ListedResource, Provider } from '../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
 import { addBackend, providerNamed, storedConfig } from '../admin/backends.ts'
+import { listAll } from '../list-all.ts'
 import type { Door } from './door.ts'
 
 const backendsOf = async ({ context }: Door, provider: string | undefined): Promise<BackendRow[]> =>
@@ -26,15 +26,22 @@ export const ensureBackend = async (door: Door, provider: string): Promise<void>
   }
 }
 
-export type DirectPlace = Pick<BackendRow, 'name' | 'provider' | 'config'>
+export type DirectPlace = Pick<BackendRow, 'name' | 'provider' | 'config'> & {
+  /** Why the default configuration could not be completed. `config` is then empty, and may point at the wrong location. */
+  problem?: string
+}
 
 /** Every backend, or one provider's. A provider without one is looked at with its default configuration. */
 export const placesOf = async (door: Door, only: string | undefined): Promise<DirectPlace[]> => {
   const rows = await backendsOf(door, only)
   if (rows.length > 0 || only === undefined) return rows
-  // If the defaults cannot be completed, the caller's own request reports why.
-  const config = await storedConfig(providerNamed(door.context, only), {}).catch(() => ({}))
-  return [{ name: only, provider: only, config: JSON.stringify(config) }]
+  const provider = providerNamed(door.context, only)
+  const place = { name: only, provider: only }
+  try {
+    return [{ ...place, config: JSON.stringify(await storedConfig(provider, {})) }]
+  } catch (error) {
+    return [{ ...place, config: '{}', problem: errorText(error) }]
+  }
 }
 
 /** What one attempt made. */
@@ -56,22 +63,10 @@ export interface Listing {
 
 const listingMs = 300_000
 
+const gapText = (backend: string, why: string): string => `the listing of backend ${backend} is incomplete: ${why}`
+
 const listOnce = async (backend: string, provider: Provider, config: Listing['config']): Promise<Listing> => {
-  const locations = provider.locationsOf?.(config) ?? provider.locations
-  const gaps = new Map(
-    locations.flatMap((location) => provider.kinds.map((kind) => [`${location}/${kind}`, 'not listed'] as [string, string])),
-  )
-  const seen: ListedResource[] = []
-  const failure = await withDeadline(`listing ${backend}`, listingMs, new AbortController().signal, async (signal) => {
-    for await (const item of provider.list?.(locations, config, { signal }) ?? []) {
-      if (item.type === 'page') seen.push(...item.resources.filter((one) => one.existence !== 'gone'))
-      if (item.type !== 'coverage') continue
-      const { location, kind, state } = item.coverage
-      if (state.kind === 'complete') gaps.delete(`${location}/${kind}`)
-      else gaps.set(`${location}/${kind}`, state.kind === 'denied' ? `permission ${state.permission} is missing` : state.why)
-    }
-    return null
-  }).catch(errorText)
+  const { seen, incomplete } = await listAll({ backend, provider, config }, listingMs)
   const groups = Map.groupBy(seen, (one) => one.fixedAttemptToken ?? one.tags.attempt ?? one.resource.immutableId)
   const boxes = [...groups.values()].flatMap((group) => {
     const direct = group.filter((one) => (one.labels === null ? one.guard !== undefined : isDirect(one.labels)))
@@ -79,22 +74,21 @@ const listOnce = async (backend: string, provider: Provider, config: Listing['co
     const members = group.map(({ resource }) => resourceKey(provider.name, resource.location, resource.nativeId))
     return (owners.length > 0 ? owners : direct.slice(0, 1)).map((head) => ({ head, members }))
   })
-  const why = failure ?? [...gaps].at(0)?.join(': ') ?? null
-  return {
-    backend,
-    provider,
-    config,
-    boxes,
-    gap: why === null ? null : `the listing of backend ${backend} is incomplete: ${redact(why)}`,
-  }
+  return { backend, provider, config, boxes, gap: incomplete === null ? null : gapText(backend, incomplete) }
 }
 
 /** A box that another command is starting at that moment makes a listing partial. */
 const listTries = 3
 
-const list = async (...where: Parameters<typeof listOnce>): Promise<Listing> => {
+const list = async (door: Door, { name, problem, ...place }: DirectPlace): Promise<Listing> => {
+  const provider = providerNamed(door.context, place.provider)
+  const config = JSON.parse(place.config) as Listing['config']
+  if (problem !== undefined) {
+    const next = `Fix this and retry, or configure the backend with "leasehold backend add ${name} --provider ${provider.name}"`
+    return { backend: name, provider, config, boxes: [], gap: gapText(name, `its default settings are unusable (${problem}). ${next}`) }
+  }
   for (let tries = 1; ; tries++) {
-    const listing = await listOnce(...where)
+    const listing = await listOnce(name, provider, config)
     if (listing.gap === null || tries === listTries) return listing
   }
 }
@@ -105,9 +99,7 @@ const list = async (...where: Parameters<typeof listOnce>): Promise<Listing> => 
  */
 export const listDirect = async (door: Door, only: string | undefined): Promise<Listing[]> => {
   const places = await placesOf(door, only)
-  const listings = await Promise.all(
-    places.map((row) => list(row.name, providerNamed(door.context, row.provider), JSON.parse(row.config) as Listing['config'])),
-  )
+  const listings = await Promise.all(places.map((place) => list(door, place)))
   // Backends can share an account, and pages can repeat.
   const met = new Set<string>()
   const isNew = ({ head: { resource } }: ListedBox): boolean => {

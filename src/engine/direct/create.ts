@@ -106,7 +106,7 @@ export const createDirect = async (door: Door, input: CreateInput, signal: Abort
         ? createLease(context, actor, { ...input, ...key, leaseID, createAttemptID: `cat_${hex(16)}` })
         : putLease(context, actor, leaseID, { ...input, ...key })
     const { warnings } = await reserve({}).catch((error: unknown) => {
-      if (!(error instanceof LeaseholdError && asksForSshKey(error.code, error.message))) throw error
+      if (!(error instanceof LeaseholdError && asksForSshKey(error.details))) throw error
       return reserve({ sshPublicKey: file.sshPublicKey() })
     })
     if (earlier === null || !isReady(earlier)) await provision(door, file, earlier, signal)

@@ -10,10 +10,12 @@ import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityOf, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
 import type { InstanceRow } from '../../store/instances.ts'
+import { heldSeconds } from '../backstop.ts'
 import { passWaits } from '../budget/waits.ts'
 import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { Held } from '../pipeline.ts'
+import { needsPostponing } from '../provision/held.ts'
 import { clockOf, lifetimeMs, reload, type ProvisionWork } from '../provision/load.ts'
 import { backstopSeconds, rearm } from '../rearm.ts'
 import { disown, ownAgain } from './disown.ts'
@@ -89,7 +91,7 @@ const grant = async (
   }
 }
 
-/** Prepares a box that a lease has just taken: authorizes the holder's key, and moves the backstop to the end of the lease. */
+/** Prepares a box that a lease has just taken: authorizes the holder's key, and moves the backstop to the end of the lease, or later under a hold. */
 const arm = async (
   context: EngineContext,
   held: Held,
@@ -105,7 +107,8 @@ const arm = async (
   const leftMs = lifetimeMs(lease, now)
   // The lease has expired, so its removal follows.
   if (leftMs <= 0) return settle(context, held, work, { dueIn: null })
-  const seconds = Math.max(1, Math.ceil(leftMs / 1000)) + backstopSeconds(provider)
+  const postponed = await needsPostponing(context, work, provider)
+  const seconds = postponed ? heldSeconds(provider) : Math.max(1, Math.ceil(leftMs / 1000)) + backstopSeconds(provider)
   const moved = await rearm(context, clockOf(held, work, provider, identity), seconds)
   return settle(context, held, work, moved === 'moved' ? { dueIn: null, dead_at: now + seconds * 1000 } : { dueIn: retryMs })
 }

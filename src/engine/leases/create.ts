@@ -7,7 +7,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRequestKey, type LeaseId, type Ref } from '../../model/ids.ts'
 import { checkUserLabels } from '../../model/labels.ts'
 import { idleWarningAt, isLive } from '../../model/lease.ts'
-import { normaliseMachine, parsePublicKey, publicKeyFormat, type MachineSpec } from '../../model/machine.ts'
+import { normaliseMachine, parsePublicKey, publicKeyFormat, sshKeyMissing, type MachineSpec } from '../../model/machine.ts'
 import { machineOf } from '../../store/instances.ts'
 import { inventSlug, slugify, withSuffix } from '../../model/slug.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
@@ -66,8 +66,8 @@ export interface Normalised {
   warnings: string[]
 }
 
-const bad = (message: string): never => {
-  throw new LeaseholdError('bad_request', message)
+const bad = (message: string, details: Record<string, unknown> = {}): never => {
+  throw new LeaseholdError('bad_request', message, details)
 }
 
 export const normalise = (project: string, input: CreateInput): Normalised => {
@@ -280,7 +280,8 @@ const create = async (context: EngineContext, actor: Actor, input: CreateInput, 
   requireAllowed(context, actor, place.backend, asked.machine, asked.labels)
   const { sshPublicKey: _unused, ...keyless } = input
   const usesSsh = providerOf(context, place.backend.provider).ssh === true
-  if (usesSsh && asked.sshKey === null) bad(`sshPublicKey: backend "${place.backend.name}" is entered over SSH; send ${publicKeyFormat}`)
+  if (usesSsh && asked.sshKey === null)
+    bad(`sshPublicKey: backend "${place.backend.name}" is entered over SSH; send ${publicKeyFormat}`, sshKeyMissing)
   const request = usesSsh || asked.sshKey === null ? asked : normalise(asked.project, keyless)
   const { lease, replayed, view, warning } = await context.store.write(async (tx) => {
     const capped = anyCap(context.caps)

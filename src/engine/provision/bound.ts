@@ -6,6 +6,7 @@ import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import type { Tx } from '../../store/store.ts'
+import { isHeld } from '../backstop.ts'
 import { leaseFacts } from '../facts.ts'
 import type { RemovalCause } from '../remove/ended.ts'
 import { openRemovals } from '../remove/open.ts'
@@ -37,12 +38,15 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
   const keeps = wanted.kind === 'ended'
   const done = ready || keeps
   const waits = lease === null
+  // A held box stays due until its backstop is postponed, so that a crash cannot lose that step.
+  const held = ready && !keeps && lease !== null && (await isHeld(tx, { lease, attempt }, tx.now))
+  const nextDue = waits ? tx.now + upkeepMs : held ? tx.now : null
   await tx.db
     .updateTable('instances')
     .set({
       ...set,
       state: !done ? 'provisioning' : waits ? 'idle' : 'busy',
-      ...unlocked(!done ? tx.now + bootPollMs(tx.now - (attempt.called_at ?? tx.now)) : waits ? tx.now + upkeepMs : null),
+      ...unlocked(!done ? tx.now + bootPollMs(tx.now - (attempt.called_at ?? tx.now)) : nextDue),
       ...(instance.host_zone === null ? {} : { idle_since: tx.now }),
       // Counted from before the call, so that the box outlives it.
       ...(fleet === null

@@ -25,6 +25,7 @@ import { applyContradiction, applyFound, applyNotFound, applyUnclear, closesAtte
 import { loadProvision, type ProvisionWork } from './load.ts'
 import { remainsOf } from './remains.ts'
 import { takeBackBound } from './bound.ts'
+import { postponeHeld } from './held.ts'
 import { bootRead, pollBoot } from './boot.ts'
 import { choosePlacement, needsHost, rejectedPlacements } from './place.ts'
 import { prepareBox } from './prepare.ts'
@@ -194,6 +195,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     const provider = providerOf(context, work.instance.provider)
     const isHost = work.instance.host_zone !== null && work.attempt?.outcome === 'bound'
     const upkeep = isHost || isFleetUpkeep(work.instance)
+    if (!upkeep && work.instance.state === 'busy' && work.lease?.state === 'active') return postponeHeld(context, held, work, provider)
     const { attempt } = work
     const step = stepOf(provider, work, now)
     const operation = callOf[step.kind]

@@ -90,6 +90,10 @@ export const factsOf = (
     listing: 'listed',
     inventory: inspected.inventory,
     verdicts: inspected.verdicts,
+    settlingUntil: inspected.judged.reduce(
+      (last, { verdict }) => Math.max(last, verdict.kind === 'settling' ? (verdict.until ?? 0) : 0),
+      0,
+    ),
     deletionsFailed: plan?.failing ?? 0,
     deletionsInProgress: (plan?.inProgress ?? 0) + (plan === null ? 0 : beginsNow(plan).length),
     inQuarantine: orphans - decided.eligible,

@@ -97,6 +97,8 @@ export interface SweepFacts {
   inventory: Inventory | null
   /** How many groups were judged so, by reason. */
   verdicts: Readonly<Partial<Record<VerdictReason, number>>>
+  /** When the last of the groups that are too young can be classified; 0 or missing if there are none. */
+  settlingUntil?: number
   deletionsFailed: number
   deletionsInProgress: number
   /** Of a dry run: what a sweep would begin to take back. */
@@ -145,6 +147,10 @@ export const sweepOutcome = (facts: SweepFacts): Ended => {
     `group was skipped (${reasons})`,
     `groups were skipped (${reasons})`,
   )
+  if (facts.settlingUntil) {
+    const young = `too young to be classified until ${new Date(facts.settlingUntil).toISOString()}`
+    count(facts.verdicts['settling.changed'] ?? 0, `group is ${young}`, `groups are ${young} at the latest`)
+  }
   count(facts.deletionsInProgress, 'deletion is in progress', 'deletions are in progress')
   count(facts.deletionsToBegin ?? 0, 'deletion would begin', 'deletions would begin')
   // Also in report mode: as clean, the gate would close before the second inventory.

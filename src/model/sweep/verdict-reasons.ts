@@ -70,7 +70,7 @@ export const verdictReasons = {
 
   'settling.changed': entry(
     'info',
-    'The instance changed so close to the listing that the listing may be stale.',
+    'Too young to be classified: the resource or its instance was created or changed just before the listing.',
     'a listing that starts after the change and the safety margin',
     again,
   ),

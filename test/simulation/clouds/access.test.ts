@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest'
+import { needsSshKey } from '../../../src/cli/support/create-lease.ts'
+import { ApiError } from '../../../src/client/errors.ts'
 import { createFleet } from '../../../src/engine/admin/index.ts'
 import { accessTo, createHeartbeat, releaseLease } from '../../../src/engine/leases/index.ts'
 import type { CreateRequest } from '../../../src/providers/contract.ts'
@@ -52,6 +54,15 @@ eachStore('access to an SSH box', (open) => {
       await expect(request(one, { sshPublicKey: key })).rejects.toThrow(/^sshPublicKey: .*Ed25519/)
     },
   )
+
+  it('marks a missing key with a detail, which the CLI recognizes as it does the message of an older coordinator', async () => {
+    const { one } = await overSsh()
+    const asks = (answer: object) => needsSshKey(new ApiError(400, { error: 'bad_request', message: 'reworded', ...answer }))
+    const [missing, malformed] = [await request(one).catch((e) => e), await request(one, { sshPublicKey: 'x' }).catch((e) => e)]
+    expect(missing).toMatchObject({ code: 'bad_request', status: 400, details: { missingField: 'sshPublicKey' } })
+    expect([asks(missing.details), asks({ message: missing.message })]).toEqual([true, true])
+    expect(asks({ ...malformed.details, message: malformed.message })).toBe(false)
+  })
 
   it('compares the key on a replay, but only where it is used', async () => {
     const { one } = await overSsh()
