@@ -66,6 +66,8 @@ export interface Provider extends Timing {
   readonly backstop: 'none' | 'stops' | 'destroys'
   /** Boxes are entered over SSH: `create` receives keys, and reads report an `address`. */
   readonly ssh?: true
+  /** Boxes are entered through the service's API: reads report an `address`, and the registry names a `door`. */
+  readonly exec?: true
   /** Calling `create` again with the same token is safe, even while the first call is still running, and completes a partial create. */
   readonly createIsRepeatable?: true
   /** A create cannot complete once the process that called it has died. Otherwise an attempt stays open until its deadline. */
@@ -129,10 +131,10 @@ export interface Provider extends Timing {
   /** Cheaply rechecks whether a denied kind can be listed now. Throws if that is unknown. Default: the location is listed. */
   mayList?(location: string, kind: string, config: Config, context: CallContext): Promise<boolean>
 
-  /** How the CLI enters the box. An `ssh` provider omits this. */
+  /** How the CLI enters the box. An `ssh` or `exec` provider omits this. */
   access?(resource: ResourceIdentity, config: Config): Access
-  /** Repairs or diagnoses access after a heartbeat, at most once a minute. A problem becomes a warning on the lease. */
-  refreshAccess?(resource: ResourceIdentity, config: Config, context: CallContext): Promise<Change.RefreshOutcome>
+  /** Repairs, renews or diagnoses the `current` access after a heartbeat, at most once a minute. A problem becomes a warning on the lease. */
+  refreshAccess?(resource: ResourceIdentity, config: Config, context: CallContext, current?: Access): Promise<Change.RefreshOutcome>
   /** Authorizes the holder's SSH key on a fleet's box. Must be idempotent. Fleets on an `ssh` provider need it. */
   grant?(resource: ResourceIdentity, publicKey: string, config: Config, context: CallContext): Promise<Change.UpdateOutcome>
   /** Moves the backstop to this long from now. Change nothing once the signal has aborted or `stands()` is false. */

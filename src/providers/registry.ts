@@ -2,6 +2,7 @@
 import type { InstallationId } from '../model/ids.ts'
 import type { MachineSpec } from '../model/machine.ts'
 import type { ProviderDefaults } from '../model/settings/provider.ts'
+import type { ExecDoor } from './cloud/exec.ts'
 import type { Provider } from './contract.ts'
 
 export interface ProviderOptions {
@@ -18,6 +19,8 @@ export interface ProviderDescriptor extends ProviderDefaults {
   smallest?: MachineSpec
   /** Imports the provider's module. A cloud provider imports its SDK later still, on its first request. */
   load(options: ProviderOptions): Promise<Provider>
+  /** Imports the `enter.ts` of an `exec` provider. */
+  door?(): Promise<ExecDoor>
 }
 
 export const providerRegistry: readonly ProviderDescriptor[] = [

@@ -124,9 +124,9 @@ export const Access = Type.Unsafe<AccessView>({
   properties: {
     kind: {
       type: 'string',
-      enum: ['namespace', 'session', 'docker', 'ssh', 'none'],
+      enum: ['namespace', 'session', 'docker', 'ssh', 'exec', 'none'],
       description:
-        '`none`: the box cannot run commands, and only `why` is set. `docker`: host, container and folder are set. `ssh`: host, port, user, hostKey and folder are set. Otherwise folder, machineID and bootID are set.',
+        '`none`: the box cannot run commands, and only `why` is set. `docker`: host, container and folder are set. `ssh`: host, port, user, hostKey and folder are set. `exec`: provider, target and folder are set. Otherwise folder, machineID and bootID are set.',
     },
     why: { type: 'string' },
     folder: { type: 'string' },
@@ -145,6 +145,10 @@ export const Access = Type.Unsafe<AccessView>({
       additionalProperties: false,
       properties: { ca: { type: 'string' }, cert: { type: 'string' }, key: { type: 'string' } },
     },
+    provider: { type: 'string', description: 'The provider whose API runs the commands.' },
+    target: { type: 'object', additionalProperties: { type: 'string' }, description: "Names the box, in the provider's own terms." },
+    token: { type: 'string', description: 'A credential for this box alone. Heartbeats renew it.' },
+    expiresAt: { type: 'string', description: 'When `token` expires.' },
     container: { type: 'string', description: 'The container id.' },
     user: { type: 'string', description: 'The user that commands run as; default: root.' },
   },

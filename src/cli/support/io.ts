@@ -3,13 +3,12 @@ import { homedir } from 'node:os'
 import { isatty } from 'node:tty'
 import type { DoorOptions } from '../../lib/door/spawn.ts'
 import type { Access } from '../../model/wire/index.ts'
-import { CliError } from './errors.ts'
+import { providerRegistry } from '../../providers/registry.ts'
+import { CliError, exitCodes } from './errors.ts'
 
 export interface EnterOptions extends DoorOptions {
   /** The caller's folder. Only a process box runs the command there. */
   cwd?: string
-  /** Set inside as `LEASEHOLD_LEASE_ID`, with the token in `env`, if the box was not created with them. */
-  lease?: string
   /** The lease's private key, for an SSH box. */
   keyFile?: string
 }
@@ -51,6 +50,15 @@ const ask = async (question: string): Promise<string> => {
   return first.done === true ? '' : first.value
 }
 
+const doorOf = async (access: Access): Promise<BoxDoor> => {
+  if (access.kind === 'ssh') return import('../../providers/ssh/enter.ts')
+  if (access.kind === 'docker') return import('../../providers/docker/enter.ts')
+  if (access.kind !== 'exec') return import('../../providers/process/enter.ts')
+  const door = await providerRegistry.find(({ name }) => name === access.provider)?.door?.()
+  if (door) return door
+  throw new CliError(`this version cannot run commands on provider ${access.provider}; upgrade Leasehold`, exitCodes.runFailed)
+}
+
 /** The process's own streams. A reader that went away (`… | head`) ends the program quietly. */
 export const processIo = (): Io => {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
@@ -75,9 +83,6 @@ export const processIo = (): Io => {
     terminal: process.stderr.isTTY === true && terminal !== 'dumb',
     ...(isatty(0) && isatty(2) ? { ask } : {}),
     now: Date.now,
-    door: ({ kind }) => {
-      if (kind === 'ssh') return import('../../providers/ssh/enter.ts')
-      return kind === 'docker' ? import('../../providers/docker/enter.ts') : import('../../providers/process/enter.ts')
-    },
+    door: doorOf,
   }
 }

@@ -66,9 +66,10 @@ const findEntrance = async (visit: Visit, signal: AbortSignal): Promise<Entrance
   const cwd = cli.io.folder
   if (!existsSync(cwd)) throw failure(`the working directory ${cwd} no longer exists: change to another one`)
   const { environment } = cli.io
-  // Without a token of its own, an SSH box must not get that of an outer `run`.
+  // Without a token of its own, a remote box must not get that of an outer `run`.
   const own = { env: { ...environment, LEASEHOLD_LEASE_TOKEN: holder?.leaseToken }, lease: lease.id }
-  const options = access.kind === 'ssh' ? { ...own, keyFile: claims.privateFiles(lease.id).sshKey } : holder ? own : { env: environment }
+  const keyFile = access.kind === 'ssh' ? { keyFile: claims.privateFiles(lease.id).sshKey } : {}
+  const options = holder || access.kind === 'ssh' || access.kind === 'exec' ? { ...own, ...keyFile } : { env: environment }
   return { door: await cli.io.door(access), access, options: { cwd, ...options } }
 }
 
@@ -125,7 +126,7 @@ const boxOf = (visit: Visit, entrance: Entrance, signal: AbortSignal): Box => ({
 const sync = async (visit: Visit, entrance: Entrance, signal: AbortSignal): Promise<Entrance> => {
   const { cli, flags, claims, lease, transfer } = visit
   const { access } = entrance
-  if (transfer.readTree === null || (access.kind !== 'ssh' && access.kind !== 'docker')) return entrance
+  if (transfer.readTree === null || (access.kind !== 'ssh' && access.kind !== 'docker' && access.kind !== 'exec')) return entrance
   const tree = transfer.readTree()
   const record = claims.privateFiles(lease.id).synced
   const syncing = syncTree(boxOf(visit, entrance, signal), tree, record, flags['id'] !== undefined)

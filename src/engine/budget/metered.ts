@@ -137,8 +137,8 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
     rearm: updating('rearm'),
     grant: updating('grant'),
     relabel: updating('relabel'),
-    refreshAccess: (own) => (resource, config, context) =>
-      change(resource, 'read', 'refreshAccess', context, (inner) => own(resource, config, inner)),
+    refreshAccess: (own) => (resource, config, context, current) =>
+      change(resource, 'read', 'refreshAccess', context, (inner) => own(resource, config, inner, current)),
   }
 
   const wiping = (wipe: Wipe): Wipe => ({

@@ -12,6 +12,7 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
+import { isRemote } from '../remote-access.ts'
 import { createLease, putLease, type Created, type CreateInput } from '../leases/create.ts'
 import { ensureBackend } from './backends.ts'
 import { boxEnded, guardWarning, lookAtBox, moveLabels, outOfReach } from './box.ts'
@@ -47,7 +48,7 @@ const rollBack = async (door: Door, file: LockedClaim, claim: Claim | null, why:
   const record = await loadRecord(door, file.leaseID)
   await orderRollback(door, record, why)
   await resume(door, record)
-  const slow = providerOf(door.context, record.lease.provider).ssh && !interrupted
+  const slow = isRemote(providerOf(door.context, record.lease.provider)) && !interrupted
   const gone = isGone(await finish(door, file, claim, slow ? slowRollbackWaitMs : rollbackWaitMs))
   const left = gone ? 'no resources remain' : 'resources may remain; "leasehold cleanup" deletes them'
   throw new LeaseholdError('create_failed', `could not create ${file.leaseID}: ${why}; ${left}`)

@@ -6,6 +6,7 @@ import { isLive } from '../../model/lease.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
+import { isRemote } from '../remote-access.ts'
 import { boxEnded, guardWarning, lookAtBox, moveLabels, notMoved } from './box.ts'
 import { timeOf, underClaim, type Door } from './door.ts'
 import { finish, orderExpiry } from './end.ts'
@@ -60,7 +61,7 @@ export const touchDirect = (door: Door, leaseID: string, input: DirectTouch): Pr
     const place = use?.kind === 'move' ? { repoRoot: door.repoRoot, claimedAt: claimTime(now) } : {}
     file.write(claim, { ...claim, ...place, lastUsedAt: claimTime(now), idleTimeoutSeconds: decision.to.idleSeconds })
     // Other boxes have no address to refresh, and the touch has just shown that they run.
-    if (providerOf(door.context, record.lease.provider).ssh || record.lease.access_warning !== null)
+    if (isRemote(providerOf(door.context, record.lease.provider)) || record.lease.access_warning !== null)
       await door.refreshAccess(record.lease, record.attempt)
     const view = await viewDirect(door, leaseID)
     return { ...view, accessWarning: guardWarning(leaseID, sight) ?? view.accessWarning }

@@ -7,6 +7,7 @@ import { instancesByIds, lockInstances } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
+import { isRemote } from '../remote-access.ts'
 import { openRemovals } from '../remove/open.ts'
 
 /** Would its fleet have it back? Nothing is changed yet. */
@@ -18,8 +19,8 @@ export const wouldReturn = async (context: EngineContext, tx: Tx, lease: LeaseRo
   const provider = context.providers.get(instance.provider)
   if (!fleet || !backend || backend.deleted_at !== null || !provider) return false
   const facts = { deleted: fleet.deleted_at !== null, ttlSeconds: fleet.ttl_seconds }
-  // The holder of an SSH box had root access, so no wipe can be trusted.
-  const can = { wipes: provider.wipe !== undefined && !provider.ssh, rearms: provider.rearm !== undefined }
+  // The holder of a remote box had root access, so no wipe can be trusted.
+  const can = { wipes: provider.wipe !== undefined && !isRemote(provider), rearms: provider.rearm !== undefined }
   return decideReturned(facts, can, instance.dead_at, tx.now) === 'wipe'
 }
 

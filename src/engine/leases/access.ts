@@ -5,6 +5,7 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { isOverRemoval } from '../../model/removal/index.ts'
+import type { Access } from '../../model/wire/index.ts'
 import { identityOf, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { removalsOfLeases } from '../../store/removals.ts'
@@ -12,14 +13,22 @@ import type { LeaseRow } from '../../store/leases.ts'
 import type { RefreshOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { WaitsForBudget } from '../budget/waits.ts'
 import { providerOf, type EngineContext } from '../context.ts'
-import { sshAccess } from '../ssh.ts'
+import { remoteAccess } from '../remote-access.ts'
 
 /** A holder that beats faster than this asks no more of the provider. */
 const everyMs = 60_000
 const atOnce = 16
 const remembered = 20_000
 
-const ask = async (context: EngineContext, lease: LeaseRow, identity: ResourceIdentity): Promise<RefreshOutcome | undefined> => {
+export const storedAccess = (attempt: AttemptRow): Access | undefined =>
+  (JSON.parse(attempt.access ?? 'null') as Access | null) ?? undefined
+
+const ask = async (
+  context: EngineContext,
+  lease: LeaseRow,
+  identity: ResourceIdentity,
+  current?: Access,
+): Promise<RefreshOutcome | undefined> => {
   const provider = providerOf(context, lease.provider)
   const refresh = provider.refreshAccess?.bind(provider)
   const backend = await context.store.read((session) => findBackend(session, lease.project, lease.backend))
@@ -29,7 +38,7 @@ const ask = async (context: EngineContext, lease: LeaseRow, identity: ResourceId
       `refreshing access to ${identity.nativeId}`,
       provider.callDeadlineSeconds * 1000,
       new AbortController().signal,
-      (signal) => refresh(identity, JSON.parse(backend.config) as Record<string, unknown>, { signal }),
+      (signal) => refresh(identity, JSON.parse(backend.config) as Record<string, unknown>, { signal }, current),
     )
     return answer.rate?.throttled === true ? undefined : answer
   } catch (error) {
@@ -50,17 +59,20 @@ const merge = (context: EngineContext, lease: LeaseRow, warning: string | null):
       .execute()
   })
 
-/** Asks the provider now, and stores the box's address and any warning. */
-export const refreshAccess = async (context: EngineContext, lease: LeaseRow, attempt: AttemptRow): Promise<void> => {
+/** Asks the provider now, and stores the box's address and any warning. @returns the access that is stored afterwards */
+export const refreshAccess = async (context: EngineContext, lease: LeaseRow, attempt: AttemptRow): Promise<Access | undefined> => {
   const identity = identityOf(attempt)
-  const answer = identity && (await ask(context, lease, identity))
-  if (!answer) return
-  const access = answer.address ? JSON.stringify(sshAccess(context, attempt, answer.address)) : attempt.access
+  const current = storedAccess(attempt)
+  const answer = identity && (await ask(context, lease, identity, current))
+  if (!answer) return current
+  const renewed = answer.address && remoteAccess(context, lease.provider, attempt, answer.address)
+  const access = renewed ? JSON.stringify(renewed) : attempt.access
   if (access !== attempt.access) await context.store.write((tx) => updateAttempt(tx, attempt.id, { access }))
   if (answer.warning !== lease.access_warning) await merge(context, lease, answer.warning)
+  return renewed ?? current
 }
 
-export type AccessRefresh = (lease: LeaseRow, attempt: AttemptRow | undefined) => Promise<void> | undefined
+export type AccessRefresh = (lease: LeaseRow, attempt: AttemptRow | undefined) => Promise<unknown> | undefined
 
 /** @returns a rate-limited `refreshAccess` for heartbeats. It never rejects, so it need not be awaited. */
 export const createAccessRefresh = (context: EngineContext): AccessRefresh => {

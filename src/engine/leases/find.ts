@@ -3,7 +3,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease.ts'
 import { shownBy, type ReportFilter } from '../../model/report-filter.ts'
-import { leaseStates, type Access, type AccessAnswer, type LeaseState, type LeaseView } from '../../model/wire/index.ts'
+import { leaseStates, type AccessAnswer, type LeaseState, type LeaseView } from '../../model/wire/index.ts'
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { boundKinds, instancesByIds } from '../../store/instances.ts'
@@ -12,7 +12,8 @@ import type { Session } from '../../store/store.ts'
 import { mayManageLease, maySeeLease, requireFull, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { requireKnown, requireLabel } from '../known.ts'
-import { refreshAccess } from './access.ts'
+import { isRemote } from '../remote-access.ts'
+import { refreshAccess, storedAccess } from './access.ts'
 import { leaseToken } from './token.ts'
 import { companionsOf, conditionsOf, marked } from '../report-marks.ts'
 import { leaseViews } from '../views.ts'
@@ -130,8 +131,11 @@ export const settledLease = async (context: EngineContext, leaseId: string, ms: 
   }
 }
 
+/** An access token with less time left is renewed before it is handed out. */
+const renewEarlyMs = 120_000
+
 /**
- * How the holder reaches into the box by itself. A box that was made before its lease has nothing of that one set inside, so its holder brings it along.
+ * How the holder connects to the box. A box that was created without its lease's token gets it from the holder.
  * @throws LeaseholdError not_found, forbidden, lease_not_ready
  */
 export const accessTo = async (context: EngineContext, actor: Actor, key: string, refresh = false): Promise<AccessAnswer> => {
@@ -151,20 +155,19 @@ export const accessTo = async (context: EngineContext, actor: Actor, key: string
   requireManage(actor, lease)
   const identity = attempt ? identityOf(attempt) : null
   const retained = lease.state === 'released' && lease.release_deletes === 0
-  if (!identity || !(isLive(lease.state) || retained))
+  if (!attempt || !identity || !(isLive(lease.state) || retained))
     throw new LeaseholdError(
       'lease_not_ready',
       `${lease.id} is ${lease.state} and has no box to connect to: ${lease.state === 'provisioning' ? 'wait until it is active' : 'create a new lease'}`,
     )
-  if (refresh && attempt && lease.state === 'active') {
-    await refreshAccess(context, lease, attempt)
-    return accessTo(context, actor, lease.id)
-  }
+  const known = storedAccess(attempt)
+  const expiring = known?.kind === 'exec' && Date.parse(known.expiresAt ?? '') < now + renewEarlyMs
+  const stored = expiring || (refresh && lease.state === 'active') ? await refreshAccess(context, lease, attempt) : known
   const provider = providerOf(context, lease.provider)
-  const access = provider.access?.(identity, config) ?? (JSON.parse(attempt?.access ?? 'null') as Access | null)
-  if (access === null)
+  const access = provider.access?.(identity, config) ?? stored
+  if (access === undefined)
     throw new LeaseholdError('lease_not_ready', `the box of ${lease.id} has no address yet: wait until the lease is active`)
   // These boxes were created without the lease's token.
-  if (!ofFleet && !provider.ssh) return { access }
+  if (!ofFleet && !isRemote(provider)) return { access }
   return { access, holder: { leaseID: lease.id, leaseToken: leaseToken(context.installation.secret, lease.id) } }
 }

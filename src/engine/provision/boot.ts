@@ -8,7 +8,7 @@ import { appendEvents } from '../../store/events.ts'
 import { undefinedUnlessWaiting } from '../budget/waits.ts'
 import type { EngineContext } from '../context.ts'
 import type { Held } from '../pipeline.ts'
-import { sshAccess } from '../ssh.ts'
+import { isRemote, remoteAccess } from '../remote-access.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
 import { reload, type ProvisionWork } from './load.ts'
@@ -16,7 +16,7 @@ import { reload, type ProvisionWork } from './load.ts'
 export const bootRead = (provider: Provider, found: FoundResource): BootRead => {
   if (found.existence !== 'exists') return { kind: 'failed', why: `its state is ${found.providerState}` }
   if (found.readiness === 'failed') return { kind: 'failed', why: found.readinessReason ?? `its state is ${found.providerState}` }
-  return { kind: found.readiness === 'starting' || (provider.ssh && found.address === undefined) ? 'starting' : 'ready' }
+  return { kind: found.readiness === 'starting' || (isRemote(provider) && found.address === undefined) ? 'starting' : 'ready' }
 }
 
 const readAs = (provider: Provider, read: ReadOutcome | undefined): BootRead => {
@@ -72,7 +72,8 @@ export const pollBoot = async (context: EngineContext, held: Held, work: Provisi
       return replaceBox(tx, current, true, 'boot_failed', error)
     }
     if (operation?.kind === 'done') await updateAttempt(tx, attempt.id, { operation: null })
-    if (ready?.address) await updateAttempt(tx, attempt.id, { access: JSON.stringify(sshAccess(context, attempt, ready.address)) })
+    if (ready?.address)
+      await updateAttempt(tx, attempt.id, { access: JSON.stringify(remoteAccess(context, provider.name, attempt, ready.address)) })
     await recordMembers(tx, attempt.id, cascades, true)
     await bind(tx, current, ready !== null)
   })

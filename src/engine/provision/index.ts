@@ -18,6 +18,7 @@ import { isFleetUpkeep, tendFleetBox } from '../fleet/upkeep.ts'
 import { tendHost } from '../hosts/upkeep.ts'
 import { wakeFleet } from '../fleet/wake.ts'
 import { stillStands, type Held, type PipelineSpec } from '../pipeline.ts'
+import { isRemote } from '../remote-access.ts'
 import { createReach, type Reach, type Unreached } from '../reach.ts'
 import { applyOutOfReach, closeUnmade, giveUp, openNextAttempt } from './end.ts'
 import { applyCreated, applyRejected, applyThrottled, applyUncertain, beginCall } from './call.ts'
@@ -44,10 +45,10 @@ const callCreate = async (
   const { instance } = work
   const attempt = work.attempt as AttemptRow
   const record = (member: ResourceIdentity): Promise<void> => context.store.write((tx) => recordMembers(tx, attempt.id, [member], false))
-  // An SSH box is polled even if it is ready, because only a read reports its address.
+  // A remote box is polled even if it is ready, because only a read reports its address.
   const create = async (signal: AbortSignal): Promise<CreateOutcome> => {
     const outcome = await provider.create(request, { signal, record })
-    return outcome.kind === 'created' && provider.ssh && !request.isHost ? { ...outcome, ready: false } : outcome
+    return outcome.kind === 'created' && isRemote(provider) && !request.isHost ? { ...outcome, ready: false } : outcome
   }
   let creating: Promise<CreateOutcome> | undefined
   try {
@@ -180,7 +181,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
       case 'one': {
         const why = await context.keyring.whyNotOurs(verdict.candidate, work.attempt.mac_key)
         if (why !== null) return store.write((tx) => applyContradiction(tx, held, work, why))
-        const ready = isHost || (!provider.ssh && bootRead(provider, verdict.candidate).kind === 'ready')
+        const ready = isHost || (!isRemote(provider) && bootRead(provider, verdict.candidate).kind === 'ready')
         return store.write((tx) => applyFound(tx, held, work, verdict.candidate, verdict.adoptable, ready))
       }
     }

@@ -6,7 +6,7 @@ import { machineOf } from '../../store/instances.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { leaseToken } from '../leases/token.ts'
 import { backstopSeconds } from '../rearm.ts'
-import { hostKeyOf } from '../ssh.ts'
+import { hostKeyOf, isRemote } from '../remote-access.ts'
 import { lifetimeMs, type ProvisionWork } from './load.ts'
 
 /** A fleet's box has one holder after another, so its labels name none of them. */
@@ -38,8 +38,8 @@ export const requestOf = (
 ): CreateRequest => {
   const { instance, lease, fleet } = work
   const provider = providerOf(context, instance.provider)
-  // User data can be read through a cloud's API, so the CLI passes the token when it enters an SSH box.
-  const hasToken = lease && !fleet && !provider.ssh
+  // User data and pod specifications can be read through a cloud's API, so the CLI passes the token when it enters a remote box.
+  const hasToken = lease && !fleet && !isRemote(provider)
   return {
     ref: instance.ref,
     installation: context.installation.installation_id,

@@ -1,4 +1,5 @@
 /** What the door programs of remote boxes share: arguments, signals, output and the exit status. `spawn.ts` starts them. */
+import { spawnSync } from 'node:child_process'
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { passedSignals } from './spawn.ts'
@@ -22,6 +23,12 @@ const failedStatus = 125
 const lastSignalMs = 10_000
 
 export const say = (text: string): void => void process.stderr.write(`leasehold: ${text}\n`)
+
+/** Node's raw mode still translates line ends, which the terminal in the box has already done. */
+export const rawTerminal = (): void => {
+  process.stdin.setRawMode(true)
+  spawnSync('stty', ['-opost'], { stdio: ['inherit', 'ignore', 'ignore'] })
+}
 
 const flushed = (output: Output): Promise<unknown> => new Promise((resolve) => process[output].write('', () => setImmediate(resolve)))
 

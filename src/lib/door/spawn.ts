@@ -12,12 +12,20 @@ export interface DoorOptions {
   env?: Record<string, string | undefined>
   /** Set for the command. They never appear in an argument list. */
   variables?: Record<string, string>
+  /** Set inside as `LEASEHOLD_LEASE_ID`, with the token in `env`, if the box was not created with them. */
+  lease?: string
   /** For descriptors 0, 1 and 2; default: inherited. */
   stdio?: Stream | [Stream, Stream, Stream]
 }
 
 /** The signals that are passed on to a command. */
 export const passedSignals = ['SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const
+
+/** `variables`, with the lease's id and token. */
+export const holderVariables = ({ lease, variables, env = process.env }: DoorOptions): Record<string, string> => {
+  const token = env['LEASEHOLD_LEASE_TOKEN']
+  return { ...variables, ...(lease ? { LEASEHOLD_LEASE_ID: lease, ...(token ? { LEASEHOLD_LEASE_TOKEN: token } : {}) } : {}) }
+}
 
 /** The flags that an older Node needs to run TypeScript sources. */
 const runtimeFlags = (): string[] =>

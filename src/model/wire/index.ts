@@ -302,6 +302,17 @@ export type Access =
       /** The working directory of commands. */
       folder: string
     }
+  | {
+      /** Commands run through the provider's API. */
+      kind: 'exec'
+      provider: string
+      /** Names the box, in the provider's own terms. */
+      target: Record<string, string>
+      /** A credential for this box alone, and when it expires. Without one, the CLI uses its own credentials. */
+      token?: string
+      expiresAt?: string
+      folder: string
+    }
   /** No command can run in it, and why. */
   | { kind: 'none'; why: string }
 export interface DoctorCheck {

@@ -1,7 +1,7 @@
 /** Deleting or changing a box that exists. */
 import type { MovingLabels } from '../../model/direct/labels.ts'
 import type { DirectRequest } from './create.ts'
-import type { CallContext, Config, Rated, ResourceIdentity, SshAddress } from './resource.ts'
+import type { Address, CallContext, Config, Rated, ResourceIdentity } from './resource.ts'
 
 /** Versions from the read just before a delete. Ignore them if the service has no conditional delete. */
 export interface Precondition {
@@ -50,7 +50,7 @@ export interface RefreshOutcome extends Rated {
   /** Why the box cannot be entered; null if it can. */
   warning: string | null
   /** The current address, which replaces the stored one. */
-  address?: SshAddress
+  address?: Address
 }
 
 export interface WipeContext extends CallContext {

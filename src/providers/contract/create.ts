@@ -22,7 +22,7 @@ export interface CreateRequest {
   /** The `choice` of this attempt's placement; empty without `placements`. */
   choice: Record<string, string>
   labels: Record<string, string>
-  /** Variables to set inside the box. Keep them out of listings, process tables and logs. Always empty for an `ssh` provider. */
+  /** Variables to set inside the box. Keep them out of listings, process tables and logs. Empty for `ssh` and `exec` providers. */
   secretEnvironment: Record<string, string>
   /** For an `ssh` provider. The keys are in OpenSSH format, and the same on every call of an attempt. */
   ssh?: {

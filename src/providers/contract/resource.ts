@@ -54,6 +54,20 @@ export interface SshAddress {
   folder: string
 }
 
+/** How the CLI runs commands through the provider's API; see `cloud/exec.ts`. It is stored, and shown only to the lease's holder. */
+export interface ExecAddress {
+  /** Names the box, including its immutable id. No secrets. */
+  target: Record<string, string>
+  /** A short-lived credential for this box alone. */
+  token?: string
+  /** An ISO time. From shortly before it, `refreshAccess` is called before the address is used. */
+  expiresAt?: string
+  /** The working directory of commands. */
+  folder: string
+}
+
+export type Address = SshAddress | ExecAddress
+
 /** A resource as a read shows it. Omit an optional field only if the service cannot report it. */
 export interface FoundResource {
   resource: ResourceIdentity
@@ -71,8 +85,8 @@ export interface FoundResource {
   readiness?: 'starting' | 'ready' | 'failed'
   /** Why the boot failed. */
   readinessReason?: string
-  /** Of a machine of an `ssh` provider, which is not ready without one. */
-  address?: SshAddress
+  /** Of a machine of an `ssh` or `exec` provider, which is not ready without one. */
+  address?: Address
   /** Of a dedicated host: why it is not free, such as an instance on it. */
   inUse?: string | null
   /** Every label or tag. Null means unreadable, which is different from none. */

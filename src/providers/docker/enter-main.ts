@@ -1,5 +1,4 @@
 /** The door program of a container; see `enter.ts`. */
-import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import type { Duplex } from 'node:stream'
@@ -9,7 +8,7 @@ import { type EngineClient, createEngineClient, filters } from '../../lib/docker
 import { isStatus } from '../../lib/docker/errors.ts'
 import { execBegun, exitStatus, runExec, startExec } from '../../lib/docker/exec.ts'
 import { frameReader } from '../../lib/docker/frames.ts'
-import { type Relay, runDoor, say } from '../../lib/door/relay.ts'
+import { rawTerminal, type Relay, runDoor, say } from '../../lib/door/relay.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { enterScript, signalScript } from './scripts.ts'
 
@@ -99,9 +98,7 @@ const enter = async (relay: DockerRelay): Promise<number> => {
     }
   })
   if (tty) {
-    process.stdin.setRawMode(true)
-    // Node's raw mode still translates line ends, which the terminal in the box has already done.
-    spawnSync('stty', ['-opost'], { stdio: ['inherit', 'ignore', 'ignore'] })
+    rawTerminal()
     keepSize(client, id)
   }
   try {

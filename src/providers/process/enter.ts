@@ -127,7 +127,8 @@ exit $?
 export const spawnInBox = (access: Access, command: string[], options: EnterOptions = {}): ChildProcess => {
   if (command.length === 0) throw new TypeError('no command')
   if (access.kind === 'none') throw new BoxUnreachableError(access.why)
-  if (access.kind === 'docker' || access.kind === 'ssh') throw new BoxUnreachableError('the box is not a local process')
+  if (access.kind === 'docker' || access.kind === 'ssh' || access.kind === 'exec')
+    throw new BoxUnreachableError('the box is not a local process')
   check(access)
   const enter = [join(access.folder, 'enter.sh'), ...command]
   if (access.kind === 'namespace') {

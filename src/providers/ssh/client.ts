@@ -1,13 +1,12 @@
 /** The arguments of the system's OpenSSH client. */
 import { basename, dirname } from 'node:path'
+import { variablesName } from '../../lib/door/marks.ts'
 import type { Access } from '../../model/wire/index.ts'
 
 export type SshTarget = Access & { kind: 'ssh' } & { keyFile: string }
 
 export const hostAlias = 'leasehold-box'
 export const knownHostsFile = 'known_hosts'
-/** Carries the command's variables. Debian and Ubuntu accept `LC_*` by default, and the user data adds it elsewhere. */
-export const variablesName = 'LC_LEASEHOLD'
 
 /**
  * The user's ssh configuration still applies, so that `ProxyJump` reaches private addresses. Options on the command line take precedence,

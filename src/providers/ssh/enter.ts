@@ -2,7 +2,7 @@
 import { type ChildProcess, execFile } from 'node:child_process'
 import { existsSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { type DoorOptions, spawnDoor } from '../../lib/door/spawn.ts'
+import { type DoorOptions, holderVariables, spawnDoor } from '../../lib/door/spawn.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { hostAlias, knownHostsFile, sshCall, type SshTarget } from './client.ts'
 
@@ -11,8 +11,6 @@ export { signalDoor as signalInBox } from '../../lib/door/spawn.ts'
 export interface EnterOptions extends DoorOptions {
   /** The lease's private key. The pinned host key is written beside it. */
   keyFile?: string
-  /** Set inside as `LEASEHOLD_LEASE_ID`, with the token in `env` if there is one. */
-  lease?: string
 }
 
 /** Checks the address, which ssh may put into a `ProxyCommand`, and pins the host key. */
@@ -48,8 +46,5 @@ export const probe = (access: Access, options: EnterOptions, signal: AbortSignal
 }
 
 /** The exit status is the command's, 126 if it is not executable, 127 if it is not found, or 125 if the connection failed. */
-export const spawnInBox = (access: Access, command: string[], options: EnterOptions = {}): ChildProcess => {
-  const token = (options.env ?? process.env)['LEASEHOLD_LEASE_TOKEN']
-  const holder = options.lease ? { LEASEHOLD_LEASE_ID: options.lease, ...(token ? { LEASEHOLD_LEASE_TOKEN: token } : {}) } : {}
-  return spawnDoor(import.meta.url, pin(access, options), command, { ...options, variables: { ...options.variables, ...holder } })
-}
+export const spawnInBox = (access: Access, command: string[], options: EnterOptions = {}): ChildProcess =>
+  spawnDoor(import.meta.url, pin(access, options), command, { ...options, variables: holderVariables(options) })

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { markReader } from '../../../src/providers/ssh/marks.ts'
+import { markReader } from '../../src/lib/door/marks.ts'
 
 it('separates marks from data wherever the stream is cut', () => {
   const data = fc.array(fc.constantFrom('\xf8', '\xf8ta', 'x', '0', '\n')).map((parts) => parts.join(''))

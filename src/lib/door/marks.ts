@@ -2,15 +2,17 @@
  * ssh exits with 255 for a lost connection, for a command that exited with 255 and for one that a signal ended. It also stays open while
  * a background process holds the output. So a wrapper on the machine reports the command's start and end inside the output, in marks.
  */
-import { lookUpCommand } from '../../lib/shell-lookup.ts'
-import { variablesName } from './client.ts'
+import { lookUpCommand } from '../shell-lookup.ts'
+
+/** Carries the command's variables. The sshd of Debian and Ubuntu accepts `LC_*` by default, and the user data adds it elsewhere. */
+export const variablesName = 'LC_LEASEHOLD'
 
 /** No text contains this byte, so the end of a chunk rarely has to be held back as the possible start of a mark. */
 const lead = 0xf8
 
 /**
- * Arguments: a random tag, the working folder, the command. It marks its pid on stdout, and the exit status on both outputs. sshd makes it
- * a process group leader, and it outlives the signals that are sent to that group. Its own stderr is closed to notices such as "Killed".
+ * Arguments: a random tag, the working folder, the command. It marks its pid on stdout, and the exit status on both outputs. It must be
+ * a process group leader, and outlives the signals that are sent to that group. Its own stderr is closed to notices such as "Killed".
  */
 export const wrapperScript = `
 _lh_tag=$1 _lh_folder=$2

@@ -1,0 +1,3 @@
+import { execDoor } from '../../../src/providers/cloud/exec.ts'
+
+export const { spawnInBox, signalInBox } = execDoor(import.meta.url)
