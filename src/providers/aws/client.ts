@@ -4,10 +4,11 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import type { OperationClass } from '../../model/budget.ts'
 import type { ScopeId } from '../../model/ids.ts'
+import { CloudError } from '../cloud/errors.ts'
 import { lazySdk } from '../cloud/sdk.ts'
 import type { CallContext } from '../contract.ts'
 import { fallbackRegion, type AwsConfig } from './config.ts'
-import { AwsError, awsError, signInAdvice } from './errors.ts'
+import { awsError, signInAdvice } from './errors.ts'
 
 const loadSdk = lazySdk('AWS', ['@aws-sdk/client-ec2', '@aws-sdk/client-sts', '@aws-sdk/credential-provider-ini'], async () => ({
   ec2: await import('@aws-sdk/client-ec2'),
@@ -27,7 +28,7 @@ export interface Ec2 {
   region: string
   scope: ScopeId
   config: AwsConfig
-  /** Sends one request, without retries. @throws AwsError */
+  /** Sends one request, without retries. @throws CloudError */
   send<A extends Action>(action: A, input: Input<A>, context: CallContext): Promise<Output<A>>
 }
 
@@ -72,7 +73,7 @@ const fromVariables = (prefix: string): Credentials => {
   )
   if (accessKeyId && secretAccessKey) return { accessKeyId, secretAccessKey, ...(sessionToken ? { sessionToken } : {}) }
   const advice = `Set ${prefix}_ACCESS_KEY_ID and ${prefix}_SECRET_ACCESS_KEY where the coordinator runs`
-  throw new AwsError('credentials', 'NoCredentials', `no AWS credentials were found. ${advice}`)
+  throw new CloudError('credentials', 'NoCredentials', `no AWS credentials were found. ${advice}`)
 }
 
 /** A named profile or file never falls back to the default chain, which could belong to another account. */
@@ -88,7 +89,7 @@ const resolveCredentials = async (config: AwsConfig, region: string): Promise<Cr
     const profile = source.profile ?? process.env['AWS_PROFILE']
     const what = profile ? ` for profile ${profile}` : ''
     const cause = errorText(error).replace(/\.$/, '')
-    throw new AwsError('credentials', 'NoCredentials', `no usable AWS credentials were found${what} (${cause}). ${signInAdvice}`)
+    throw new CloudError('credentials', 'NoCredentials', `no usable AWS credentials were found${what} (${cause}). ${signInAdvice}`)
   }
 }
 
@@ -110,7 +111,7 @@ const identify = async (config: AwsConfig, home: string, credentials: Credential
       throw error
     })
   const { Account: id, Arn: arn = '' } = await ask(config.regions)
-  if (!id) throw new AwsError('failed', 'NoAccount', 'sts:GetCallerIdentity returned no account id')
+  if (!id) throw new CloudError('failed', 'NoAccount', 'sts:GetCallerIdentity returned no account id')
   const scope = `aws:${id}` as ScopeId
   const connect = (region: string): Ec2 => {
     const client = new ec2.EC2Client(options(region))

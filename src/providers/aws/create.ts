@@ -3,13 +3,13 @@ import type { Image, Instance, ResourceType, RunInstancesRequest, TagSpecificati
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../../lib/redact.ts'
 import type { MachineSpec, Placement } from '../../model/machine.ts'
+import { CloudError, hasCode, rejection, wasRefused } from '../cloud/errors.ts'
 import { backstopTags, guardTags, machineTags } from '../cloud/guest-tags.ts'
 import { attemptTags, type Tags } from '../cloud/tags.ts'
 import { cloudInit } from '../cloud/user-data.ts'
 import type { CreateContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import type { Account, Ec2 } from './client.ts'
 import { inRegion, zonesIn, type AwsConfig } from './config.ts'
-import { AwsError, hasCode, rated } from './errors.ts'
 import { guestOf } from './guest.ts'
 import { disksOf, resolveImage } from './image.ts'
 import { allocateHost, macImage } from './hosts.ts'
@@ -134,28 +134,11 @@ const associate = async (ec2: Ec2, AllocationId: string, InstanceId: string, con
   )
 }
 
-const codes: Record<string, string> = {
-  throttled: 'throttled',
-  denied: 'permission_denied',
-  credentials: 'credentials_invalid',
-  capacity: 'capacity',
-  quota: 'quota',
-  UnknownType: 'type_unknown',
-  UnknownImage: 'image_unknown',
-}
-
-const rejection = (error: unknown): CreateOutcome => {
-  if (!(error instanceof AwsError)) return { kind: 'rejected', code: 'create_failed', message: errorText(error) }
-  const elsewhere = error.failure === 'capacity' || error.failure === 'quota' || error.failure === 'failed'
-  const code = codes[error.code] ?? codes[error.failure] ?? error.code
-  return { kind: 'rejected', code, message: error.message, ...(elsewhere ? { tryElsewhere: true } : {}), ...rated(error) }
-}
-
 const prepare = async (ec2: Ec2, request: CreateRequest, context: CreateContext): Promise<{ input: RunInstancesRequest; tags: Tags }> => {
   const { config, region } = ec2
   const { machine, direct } = request
   if (!config.regions.includes(region))
-    throw new AwsError('refused', 'location_unknown', `the backend has no region ${region}; use one of ${config.regions.join(', ')}`)
+    throw new CloudError('refused', 'location_unknown', `the backend has no region ${region}; use one of ${config.regions.join(', ')}`)
   const choice = { ...placementsOf({ ...machine, region }, config)[0]?.choice, ...request.choice }
   const UserData = Buffer.from((isMac(choice['type']) ? macUserData : cloudInit)(request, guestOf(config))).toString('base64')
   const image = await resolveImage(ec2, choice['type'] ?? '', machine.image ?? (isMac(choice['type']) ? macImage : config.image), context)
@@ -171,7 +154,7 @@ export const createInstance = async (
   request: CreateRequest,
   context: CreateContext,
 ): Promise<CreateOutcome> => {
-  if (request.isHost) return allocateHost(signIn, request, context, rejection)
+  if (request.isHost) return allocateHost(signIn, request, context)
   let stage: 'reading' | 'creating' | 'launched' = 'reading'
   let resource = null
   try {
@@ -189,8 +172,7 @@ export const createInstance = async (
     if (address !== undefined) await associate(ec2, address, id, context)
     return { kind: 'created', resource, ready: false }
   } catch (error) {
-    const wasRefused = error instanceof AwsError && error.failure !== 'failed'
-    if (stage === 'reading' || (stage === 'creating' && wasRefused)) return rejection(error)
+    if (stage === 'reading' || (stage === 'creating' && wasRefused(error))) return rejection(error)
     return { kind: 'uncertain', message: errorText(error), resource }
   }
 }

@@ -1,12 +1,13 @@
 /** Tries the permissions of the `full` policy, and names those that cannot be tried. No request here can change anything. */
 import { errorText } from '../../lib/redact.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
+import { checksOf } from '../cloud/checks.ts'
+import { CloudError, hasCode } from '../cloud/errors.ts'
 import { ownerTag } from '../cloud/tags.ts'
 import type { CallContext, ResourceIdentity } from '../contract.ts'
 import { defaultRegion, type Account, type Action, type Ec2 } from './client.ts'
 import { inRegion, type AwsConfig } from './config.ts'
 import { launchRequest, placementsOf, tagged } from './create.ts'
-import { AwsError, hasCode } from './errors.ts'
 import { macImage } from './hosts.ts'
 import { resolveImage } from './image.ts'
 import { findGroup, groupRequest, ruleRequest, vpcOf } from './network.ts'
@@ -15,20 +16,7 @@ import { idPrefixes, taggedPages } from './read.ts'
 import { deletions } from './remove.ts'
 import { kinds, tagList } from './resources.ts'
 
-const ok = (name: string, message: string): DoctorCheck => ({ name: `aws: ${name}`, level: 'ok', message, remedy: null })
-const problem = (level: 'warning' | 'error', name: string, message: string, remedy: string): DoctorCheck => ({
-  name: `aws: ${name}`,
-  level,
-  message,
-  remedy,
-})
-
-/** Error messages end with their next step, which becomes the remedy. */
-const failed = (name: string, error: unknown): DoctorCheck => {
-  const text = errorText(error)
-  const [, message = text, remedy = 'check the network and the settings of the backend'] = /^(.*)\. ([A-Z].*)$/s.exec(text) ?? []
-  return problem('error', name, message, remedy)
-}
+const { ok, problem, failed, openSsh } = checksOf('aws')
 
 const simulate = 'check it with "aws iam simulate-principal-policy"'
 
@@ -39,12 +27,12 @@ const hasCustomEndpoint = ({ endpoint }: AwsConfig): boolean =>
   Boolean(endpoint ?? (process.env['AWS_ENDPOINT_URL'] || process.env['AWS_ENDPOINT_URL_EC2']))
 
 /** Null if the request would have been allowed. */
-const refusalOf = (ec2: Ec2, action: Action, input: object, context: CallContext): Promise<AwsError | null> =>
+const refusalOf = (ec2: Ec2, action: Action, input: object, context: CallContext): Promise<CloudError | null> =>
   ec2.send(action as 'DeleteKeyPair', { ...input, DryRun: true }, context).then(
     () => null,
     (error: unknown) => {
       if (hasCode(error, /^DryRunOperation$/)) return null
-      if (error instanceof AwsError && (error.failure === 'denied' || error.failure === 'refused')) return error
+      if (error instanceof CloudError && (error.failure === 'denied' || error.failure === 'refused')) return error
       throw error
     },
   )
@@ -57,7 +45,7 @@ const checkHostRelease = async (ec2: Ec2, context: CallContext): Promise<DoctorC
   const code = await ec2.send('ReleaseHosts', { HostIds: [noSuchHost] }, context).then(
     ({ Unsuccessful }) => Unsuccessful?.[0]?.Error?.Code ?? 'no error code',
     (error: unknown) => {
-      if (error instanceof AwsError && (error.failure === 'denied' || error.failure === 'refused')) return error.code
+      if (error instanceof CloudError && (error.failure === 'denied' || error.failure === 'refused')) return error.code
       throw error
     },
   )
@@ -83,8 +71,8 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
   const errors = new Map<string, unknown>()
   const attempt = <T>(work: Promise<T>): Promise<T | undefined> =>
     work.catch((error: unknown) => {
-      if (error instanceof AwsError && error.failure === 'denied') denied.add(error.action)
-      else errors.set(error instanceof AwsError && error.failure === 'failed' ? error.code : errorText(error), error)
+      if (error instanceof CloudError && error.failure === 'denied') denied.add(error.action)
+      else errors.set(error instanceof CloudError && error.failure === 'failed' ? error.code : errorText(error), error)
       return undefined
     })
   const samples = new Map<string, string>()
@@ -159,7 +147,7 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
     const launch = { choice: { ...choice, market: '', type, zone, host: nativeId }, image: mac, diskGB: config.diskGB, groups, tags }
     const refusal = await refusalOf(ec2, 'RunInstances', launchRequest(ec2, { ...launch, instanceTags: {} }), context).catch(
       (error: unknown) => {
-        if (error instanceof AwsError && error.failure === 'capacity') return error
+        if (error instanceof CloudError && error.failure === 'capacity') return error
         throw error
       },
     )
@@ -209,7 +197,6 @@ export const checkBackend = async (
   }
   const names = config.regions.length > 0 ? config.regions : [await defaultRegion(config)]
   const regions = await Promise.all(names.map((region) => checkRegion(account.in(region), installation, context)))
-  const isOpen = config.securityGroups.length === 0 && !config.privateAddress && config.sshCidrs.includes('0.0.0.0/0')
-  const open = problem('warning', 'ssh', 'port 22 is open to all addresses (0.0.0.0/0)', "set the backend's sshCidrs to your own networks")
-  return [ok('account', `signed in as ${account.arn}`), ...regions.flat(), ...untried(config), ...(isOpen ? [open] : [])]
+  const open = config.securityGroups.length === 0 && !config.privateAddress ? openSsh(config.sshCidrs) : []
+  return [ok('account', `signed in as ${account.arn}`), ...regions.flat(), ...untried(config), ...open]
 }

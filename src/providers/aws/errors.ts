@@ -1,24 +1,6 @@
 /** Classifies the errors of AWS requests, and rewrites the common ones with a next step. */
 import { errorText } from '../../lib/redact.ts'
-import type { Rated } from '../contract.ts'
-
-/** Only after `failed` may the request have had an effect. */
-export type Failure = 'throttled' | 'denied' | 'credentials' | 'capacity' | 'quota' | 'refused' | 'failed'
-
-export class AwsError extends Error {
-  readonly failure: Failure
-  /** The error code of the response, or a code of our own. */
-  readonly code: string
-  /** The IAM action of the request, if there was one. */
-  readonly action: string
-
-  constructor(failure: Failure, code: string, message: string, action = '') {
-    super(message)
-    this.failure = failure
-    this.code = code
-    this.action = action
-  }
-}
+import { CloudError, type Failure } from '../cloud/errors.ts'
 
 const failures: readonly [RegExp, Failure][] = [
   [/^(?:RequestLimitExceeded|Throttling(?:Exception)?|RequestThrottled|RequestResourceCountExceeded)$/, 'throttled'],
@@ -47,24 +29,17 @@ const explain = (failure: Failure, code: string, text: string, action: string, r
   return `${action} failed in ${region} (${code}): ${text}`
 }
 
-export const awsError = (error: unknown, action: string, region: string): AwsError => {
-  if (error instanceof AwsError) return error
+export const awsError = (error: unknown, action: string, region: string): CloudError => {
+  if (error instanceof CloudError) return error
   const { name = 'Error', code: system, $metadata } = error as { name?: string; code?: string; $metadata?: { httpStatusCode?: number } }
   const status = $metadata?.httpStatusCode ?? 0
   const code = (system ?? name).replace(/^(?:Client|Server)\./, '')
   // Without an AWS error code the answer may be a proxy's error page, which proves nothing whatever its status.
   if (status > 0 && /^(?:(?:Syntax|Type)?Error|Unknown(?:Error)?)$/.test(code)) {
     const message = `${action} in ${region} got HTTP ${status} with a body that is not from AWS. Check the region's name, the endpoint and any proxy`
-    return new AwsError('failed', 'InvalidResponse', message, action)
+    return new CloudError('failed', 'InvalidResponse', message, action)
   }
   const isRefusal = status >= 400 && status < 500 && status !== 408
   const failure = failures.find(([pattern]) => pattern.test(code))?.[1] ?? (isRefusal ? 'refused' : 'failed')
-  return new AwsError(failure, code, explain(failure, code, errorText(error).replace(/\.$/, ''), action, region), action)
+  return new CloudError(failure, code, explain(failure, code, errorText(error).replace(/\.$/, ''), action, region), action)
 }
-
-export const hasCode = (error: unknown, pattern: RegExp): boolean => error instanceof AwsError && pattern.test(error.code)
-
-export const rated = (error: unknown): Rated =>
-  error instanceof AwsError && error.failure === 'throttled'
-    ? { rate: { throttled: true, retryAfterMs: null, limit: null, remaining: null, resetMs: null } }
-    : {}

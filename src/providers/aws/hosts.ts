@@ -1,11 +1,11 @@
 /** Mac dedicated hosts, and what is different about an instance on one. */
 import { errorText } from '../../lib/redact.ts'
 import type { MachineSpec, Placement } from '../../model/machine.ts'
+import { hasCode, rejection, wasRefused } from '../cloud/errors.ts'
 import { attemptTags } from '../cloud/tags.ts'
 import type { CallContext, CreateOutcome, CreateRequest, DedicatedHosts, RemoveOutcome, ResourceIdentity } from '../contract.ts'
 import type { Account, Ec2 } from './client.ts'
 import { zonesIn, type AwsConfig } from './config.ts'
-import { AwsError } from './errors.ts'
 import { byId } from './lookup.ts'
 import { identityOf, isMac, tagList, tokenName } from './resources.ts'
 
@@ -44,7 +44,6 @@ export const allocateHost = async (
   signIn: () => Promise<Account>,
   request: CreateRequest,
   context: CallContext,
-  rejection: (error: unknown) => CreateOutcome,
 ): Promise<CreateOutcome> => {
   const { type = '', zone = '' } = request.choice
   let ec2: Ec2 | undefined
@@ -61,8 +60,8 @@ export const allocateHost = async (
     if (!id) throw new Error('ec2:AllocateHosts returned no host id')
     return { kind: 'created', resource: identityOf(ec2, 'dedicated-host', id, { type, zone }), ready: true }
   } catch (error) {
-    const wasRefused = error instanceof AwsError && error.failure !== 'failed' && !error.code.startsWith('Idempotent')
-    return ec2 === undefined || wasRefused ? rejection(error) : { kind: 'uncertain', message: errorText(error), resource: null }
+    const nothingMade = ec2 === undefined || (wasRefused(error) && !hasCode(error, /^Idempotent/))
+    return nothingMade ? rejection(error) : { kind: 'uncertain', message: errorText(error), resource: null }
   }
 }
 

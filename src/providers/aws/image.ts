@@ -1,10 +1,10 @@
 /** Resolves a type and an image name to an AMI and its disks. */
 import type { BlockDeviceMapping, DescribeImagesRequest, Image } from '@aws-sdk/client-ec2'
+import { CloudError, hasCode } from '../cloud/errors.ts'
 import { allPages, pagesOf } from '../cloud/pages.ts'
 import type { CallContext } from '../contract.ts'
 import type { Ec2 } from './client.ts'
 import { imageFormat } from './config.ts'
-import { AwsError, hasCode } from './errors.ts'
 import { sharedLookup } from './lookup.ts'
 
 /** The account that publishes Ubuntu's images in each partition. */
@@ -27,11 +27,11 @@ const architecturesOf = async (ec2: Ec2, type: string, context: CallContext): Pr
   const architectures = answer?.InstanceTypes?.[0]?.ProcessorInfo?.SupportedArchitectures
   if (architectures) return architectures
   const advice = `List the types with "aws ec2 describe-instance-types --region ${ec2.region}"`
-  throw new AwsError('capacity', 'UnknownType', `instance type ${type} does not exist in ${ec2.region}. ${advice}`)
+  throw new CloudError('capacity', 'UnknownType', `instance type ${type} does not exist in ${ec2.region}. ${advice}`)
 }
 
 const findImage = async (ec2: Ec2, type: string, name: string, context: CallContext): Promise<Image> => {
-  const unknown = (why: string): AwsError => new AwsError('refused', 'UnknownImage', `image ${name} ${why}`)
+  const unknown = (why: string): CloudError => new CloudError('refused', 'UnknownImage', `image ${name} ${why}`)
   if (!imageFormat[0].test(name)) throw unknown(`is not valid. Use ${imageFormat[1]}`)
   const architectures = await architecturesOf(ec2, type, context)
   const pages = pagesOf(async (NextToken) => {

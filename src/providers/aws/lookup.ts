@@ -1,11 +1,11 @@
 /** Filtered Describe requests. Concurrent lookups with the same filter share one request. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { batchedLookup, type Lookup } from '../cloud/batch.ts'
+import { hasCode } from '../cloud/errors.ts'
 import { allPages, pagesOf } from '../cloud/pages.ts'
 import { ownerTag } from '../cloud/tags.ts'
 import type { CallContext } from '../contract.ts'
 import type { Ec2 } from './client.ts'
-import { hasCode } from './errors.ts'
 import { sources, tokenName, type Described, type Kind } from './resources.ts'
 
 /** EC2 accepts this many filter values in one request. */

@@ -1,10 +1,10 @@
 /** The VPC of a launch and its SSH security group. Both are shared between machines and are never deleted. */
 import type { SecurityGroup } from '@aws-sdk/client-ec2'
 import { sha256 } from '../../lib/sha256.ts'
+import { CloudError, hasCode } from '../cloud/errors.ts'
 import type { CallContext } from '../contract.ts'
 import type { Ec2 } from './client.ts'
 import { inRegion } from './config.ts'
-import { AwsError, hasCode } from './errors.ts'
 import { eventually, sharedLookup } from './lookup.ts'
 import { tagList } from './resources.ts'
 
@@ -21,12 +21,12 @@ export const vpcOf = async (ec2: Ec2, subnet: string | undefined, context: CallC
       : (await ec2.send('DescribeSubnets', { Filters: [{ Name: 'subnet-id', Values: [subnet] }] }, context)).Subnets?.[0]) ?? {}
   if (VpcId) return VpcId
   throw subnet === undefined
-    ? new AwsError(
+    ? new CloudError(
         'refused',
         'NoDefaultVpc',
         `${ec2.region} has no default VPC. Set the backend's subnets, or run "aws ec2 create-default-vpc"`,
       )
-    : new AwsError('refused', 'UnknownSubnet', `subnet ${subnet} was not found in ${ec2.region}. Correct the backend's subnets`)
+    : new CloudError('refused', 'UnknownSubnet', `subnet ${subnet} was not found in ${ec2.region}. Correct the backend's subnets`)
 }
 
 export const findGroup = async (ec2: Ec2, vpc: string, context: CallContext): Promise<SecurityGroup | undefined> => {

@@ -1,19 +1,9 @@
 /** Reads of one resource, of an attempt's group, and of a whole region. */
-import { errorText } from '../../lib/redact.ts'
+import { CloudError, listingFailure } from '../cloud/errors.ts'
 import { listCell } from '../cloud/pages.ts'
 import { ownerTag } from '../cloud/tags.ts'
-import type {
-  CallContext,
-  Coverage,
-  FoundResource,
-  InspectRequest,
-  ListedResource,
-  ListingItem,
-  ReadOutcome,
-  ResourceIdentity,
-} from '../contract.ts'
+import type { CallContext, FoundResource, InspectRequest, ListedResource, ListingItem, ReadOutcome, ResourceIdentity } from '../contract.ts'
 import type { Account, Ec2 } from './client.ts'
-import { AwsError, rated } from './errors.ts'
 import { byId, byTag, byToken, describePages, eventually } from './lookup.ts'
 import { isKind, kinds, type Described, type Kind } from './resources.ts'
 
@@ -77,7 +67,7 @@ export const findInstances = async (
   return living((await Promise.all([...tagged, ...own])).flat())
 }
 
-const unsettled = (message: string): AwsError => new AwsError('failed', 'GroupUnsettled', message)
+const unsettled = (message: string): CloudError => new CloudError('failed', 'GroupUnsettled', message)
 
 const inspectOnce = async (account: Account, group: InspectRequest, context: CallContext): Promise<FoundResource[]> => {
   const ec2 = account.in(group.location)
@@ -112,16 +102,11 @@ const inspectOnce = async (account: Account, group: InspectRequest, context: Cal
 export const inspectGroup = (account: Account, group: InspectRequest, context: CallContext): Promise<FoundResource[]> =>
   eventually(/^GroupUnsettled$/, context, () => inspectOnce(account, group, context))
 
-const cellFailure = (error: unknown): Pick<Coverage, 'state' | 'rate'> =>
-  error instanceof AwsError && error.failure === 'denied'
-    ? { state: { kind: 'denied', permission: error.action } }
-    : { state: { kind: 'partial', why: errorText(error) }, ...rated(error) }
-
 export async function* taggedPages(ec2: Ec2, kind: Kind, context: CallContext): AsyncGenerator<ListedResource[]> {
   for await (const page of describePages(ec2, kind, 'tag-key', [ownerTag.ref], context)) yield living(page)
 }
 
 export async function* listRegions(account: Account, regions: readonly string[], context: CallContext): AsyncGenerator<ListingItem> {
   for (const location of regions)
-    for (const kind of kinds) yield* listCell({ location, kind }, taggedPages(account.in(location), kind, context), cellFailure)
+    for (const kind of kinds) yield* listCell({ location, kind }, taggedPages(account.in(location), kind, context), listingFailure)
 }

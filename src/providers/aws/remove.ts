@@ -1,9 +1,9 @@
 /** Deletes one resource by its id. EC2 never reuses an id. */
 import { errorText } from '../../lib/redact.ts'
+import { hasCode } from '../cloud/errors.ts'
 import type { CallContext, RemoveOutcome, ResourceIdentity } from '../contract.ts'
 import type { Account, Action, Ec2 } from './client.ts'
 import type { AwsConfig } from './config.ts'
-import { AwsError, hasCode, rated } from './errors.ts'
 import { releaseHost } from './hosts.ts'
 import { byId } from './lookup.ts'
 import { clientTokens, locate, tokenKey } from './read.ts'
@@ -31,15 +31,6 @@ export const deletions: Record<Kind, { action: Action; input: (id: string) => ob
 export const manualRemoval = ({ kind, nativeId, location }: ResourceIdentity, { profile }: AwsConfig): string =>
   `aws ec2 ${isKind(kind) ? deletions[kind].command : kind} ${nativeId} --region ${location}${profile === null ? '' : ` --profile ${profile}`}`
 
-export const removalFailure = (error: unknown): RemoveOutcome => {
-  if (!(error instanceof AwsError)) return { kind: 'unknown', error: errorText(error) }
-  if (error.failure === 'throttled') return { kind: 'retryLater', why: error.message, afterSeconds: null, ...rated(error) }
-  if (error.failure === 'denied') return { kind: 'denied', permission: error.action }
-  if (error.code === 'OperationNotPermitted') return { kind: 'blocked', by: `a protection setting (${error.message})` }
-  if (/InUse$|^Incorrect\w*State$/.test(error.code)) return { kind: 'retryLater', why: error.message, afterSeconds: 15 }
-  return { kind: 'unknown', error: error.message }
-}
-
 /** The outcome if there is no need, or no right, to call TerminateInstances. */
 const withoutTerminating = async (ec2: Ec2, resource: ResourceIdentity, context: CallContext): Promise<RemoveOutcome | null> => {
   const [expected, remembered] = [resource.facts['clientToken'], clientTokens.get(tokenKey(resource))]
@@ -65,6 +56,8 @@ export const removeResource = async (account: Account, resource: ResourceIdentit
     return { kind: isImmediate ? 'gone' : 'accepted', requestId: $metadata.requestId ?? null }
   } catch (error) {
     if (kind !== 'instance' && hasCode(error, /\.NotFound$/)) return { kind: 'gone', requestId: null }
+    if (hasCode(error, /^OperationNotPermitted$/)) return { kind: 'blocked', by: `a protection setting (${errorText(error)})` }
+    if (hasCode(error, /InUse$|^Incorrect\w*State$/)) return { kind: 'retryLater', why: errorText(error), afterSeconds: 15 }
     throw error
   }
 }

@@ -22,7 +22,7 @@ export interface ExecChannel extends Channel {
 export type Exec = (words: string[], tty: boolean) => Promise<ExecChannel>
 
 export interface ExecDoor {
-  spawnInBox(access: Access, command: string[], options: DoorOptions): ChildProcess
+  spawnInBox: (access: Access, command: string[], options: DoorOptions) => ChildProcess
   signalInBox: typeof signalDoor
 }
 

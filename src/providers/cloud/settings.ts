@@ -4,6 +4,8 @@ import { ConfigError, engineConfigKeys, type Timing } from '../contract.ts'
 /** A pattern, and how an error describes it. */
 export type Format = readonly [pattern: RegExp, description: string]
 
+export const urlFormat: Format = [/^https?:\/\/[\w.:[\]-]+(?:\/[\w./-]*)?$/, 'an http or https URL without a user name']
+
 export interface SettingsReader {
   text(key: string, format: Format): string | null
   /** Accepts a list or a comma-separated string. */

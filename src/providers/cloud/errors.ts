@@ -1,0 +1,64 @@
+/** The failure of a request to a cloud, and the outcome that it becomes. */
+import { errorText } from '../../lib/redact.ts'
+import type { Coverage, CreateOutcome, Rated, RemoveOutcome } from '../contract.ts'
+
+/** Only after `failed` may the request have had an effect. */
+export type Failure = 'throttled' | 'denied' | 'credentials' | 'capacity' | 'quota' | 'refused' | 'failed'
+
+/** The message ends with a next step, in a sentence of its own. Never keep the client library's error: it may hold credentials. */
+export class CloudError extends Error {
+  readonly failure: Failure
+  /** The error code of the response, or one of our own, such as `UnknownType` and `UnknownImage`. */
+  readonly code: string
+  /** The permission that the request needs. */
+  readonly action: string
+  readonly retryAfterMs: number | null
+
+  constructor(failure: Failure, code: string, message: string, action = '', retryAfterMs: number | null = null) {
+    super(message)
+    this.failure = failure
+    this.code = code
+    this.action = action
+    this.retryAfterMs = retryAfterMs
+  }
+}
+
+export const hasCode = (error: unknown, pattern: RegExp): boolean => error instanceof CloudError && pattern.test(error.code)
+
+export const isFailure = (error: unknown, failure: Failure): error is CloudError => error instanceof CloudError && error.failure === failure
+
+/** The request certainly had no effect. */
+export const wasRefused = (error: unknown): boolean => error instanceof CloudError && error.failure !== 'failed'
+
+export const rated = (error: unknown): Rated =>
+  isFailure(error, 'throttled')
+    ? { rate: { throttled: true, retryAfterMs: error.retryAfterMs, limit: null, remaining: null, resetMs: null } }
+    : {}
+
+const rejectionCodes: Record<string, string> = {
+  throttled: 'throttled',
+  denied: 'permission_denied',
+  credentials: 'credentials_invalid',
+  capacity: 'capacity',
+  quota: 'quota',
+  UnknownType: 'type_unknown',
+  UnknownImage: 'image_unknown',
+}
+
+/** For a create that failed before it could make the owner, or that `wasRefused`. */
+export const rejection = (error: unknown): CreateOutcome => {
+  if (!(error instanceof CloudError)) return { kind: 'rejected', code: 'create_failed', message: errorText(error) }
+  const elsewhere = error.failure === 'capacity' || error.failure === 'quota' || error.failure === 'failed'
+  const code = rejectionCodes[error.code] ?? rejectionCodes[error.failure] ?? error.code
+  return { kind: 'rejected', code, message: error.message, ...(elsewhere ? { tryElsewhere: true } : {}), ...rated(error) }
+}
+
+export const removalFailure = (error: unknown): RemoveOutcome => {
+  if (isFailure(error, 'throttled')) return { kind: 'retryLater', why: error.message, afterSeconds: null, ...rated(error) }
+  return isFailure(error, 'denied') ? { kind: 'denied', permission: error.action } : { kind: 'unknown', error: errorText(error) }
+}
+
+export const listingFailure = (error: unknown): Pick<Coverage, 'state' | 'rate'> =>
+  isFailure(error, 'denied')
+    ? { state: { kind: 'denied', permission: error.action } }
+    : { state: { kind: 'partial', why: errorText(error) }, ...rated(error) }

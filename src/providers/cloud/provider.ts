@@ -1,0 +1,79 @@
+/** What every cloud's `index.ts` needs: one client for each backend, and outcomes instead of exceptions. */
+import { errorText } from '../../lib/redact.ts'
+import { ConfigError, type Provider, type Rated, type Timing } from '../contract.ts'
+import { rated, removalFailure } from './errors.ts'
+import { slowestTiming } from './timing.ts'
+
+export interface Backends<Settings, Client> {
+  /** Updated in place as backends are met. */
+  timing: Required<Timing>
+  /** @throws ConfigError */
+  configOf: (given: unknown) => Settings
+  clientOf: (given: unknown) => Client
+}
+
+/** Parses each configuration once. @param connect must load no SDK and contact nothing */
+export const cloudBackends = <Settings extends Required<Timing>, Client>(
+  defaults: Required<Timing>,
+  parse: (given: unknown) => Settings,
+  connect: (config: Settings) => Client,
+): Backends<Settings, Client> => {
+  const { timing, include } = slowestTiming(defaults)
+  const backends = new Map<string, { config: Settings; client: Client }>()
+  const backendOf = (given: unknown): { config: Settings; client: Client } => {
+    const key = JSON.stringify(given ?? {})
+    let backend = backends.get(key)
+    if (!backend) {
+      const config = parse(given)
+      include(config)
+      backend = { config, client: connect(config) }
+      backends.set(key, backend)
+    }
+    return backend
+  }
+  return { timing, configOf: (given) => backendOf(given).config, clientOf: (given) => backendOf(given).client }
+}
+
+const unknown = (error: unknown): Rated & { kind: 'unknown'; error: string } => ({
+  kind: 'unknown',
+  error: errorText(error),
+  ...rated(error),
+})
+const incomplete = (error: unknown): Rated & { kind: 'incomplete'; why: string } => ({
+  kind: 'incomplete',
+  why: errorText(error),
+  ...rated(error),
+})
+const onlyThrottled = (error: unknown): Rated => {
+  const outcome = rated(error)
+  if (!outcome.rate) throw error
+  return outcome
+}
+
+type OutcomeOf<Method> = Method extends (...given: never[]) => Promise<infer Outcome> ? Outcome : never
+
+const failures: { [Name in keyof Provider]?: (error: unknown) => OutcomeOf<Provider[Name]> } = {
+  completeConfig: (error) => {
+    throw new ConfigError(errorText(error))
+  },
+  scope: unknown,
+  read: unknown,
+  poll: unknown,
+  relabel: unknown,
+  find: incomplete,
+  inspect: incomplete,
+  remove: removalFailure,
+  refreshAccess: (error) => ({ warning: errorText(error), ...rated(error) }),
+  grant: onlyThrottled,
+  rearm: onlyThrottled,
+}
+
+/** Lets the methods named in `failures` throw: each error becomes the outcome that claims nothing, with its rate report. */
+export const cloudProvider = (timing: Required<Timing>, provider: Omit<Provider, keyof Timing>): Provider => {
+  const methods = provider as unknown as Record<string, ((...given: unknown[]) => Promise<unknown>) | undefined>
+  const guarded = Object.entries(failures).flatMap(([name, failure]) => {
+    const method = methods[name]
+    return method ? [[name, (...given: unknown[]) => (async () => method(...given))().catch<unknown>(failure)]] : []
+  })
+  return Object.assign(timing, provider, Object.fromEntries(guarded) as object)
+}
