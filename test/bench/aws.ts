@@ -1,51 +1,22 @@
 /** The `aws` provider and its real SDK against an in-memory EC2: the requests and memory of a large sweep, and the requests of a mass expiry. */
 import { execFile } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { createToken } from '../../src/engine/admin/index.ts'
-import { sweepsOff } from '../../src/model/settings/sweep.ts'
+import { createAwsProvider } from '../../src/providers/aws/index.ts'
 import { fakeEc2, regionOf, transportTo } from '../support/aws/fake.ts'
 import { isolated } from '../support/aws/moto.ts'
-import { freePort, request, startCoordinator } from '../support/coordinator.ts'
-import { until } from '../support/until.ts'
+import { leaseForSweep, sweepInCoordinator } from './cloud-sweep.ts'
 import type { BenchDatabase, Row } from './shared.ts'
-
-/** Sweeps in a real coordinator, whose peak memory includes its API server and the SDK. */
-const sweepInCoordinator = async ({ name, target }: Omit<BenchDatabase, 'drop'>, token: string) => {
-  const data = name === 'sqlite' ? dirname(target) : mkdtempSync(join(tmpdir(), 'leasehold-bench-'))
-  const env = { ...isolated, LEASEHOLD_LEASE_CHECK_SECONDS: '3600' }
-  const coordinator = await startCoordinator({ data, port: await freePort(), env, ...(name === 'sqlite' ? {} : { databaseUrl: target }) })
-  try {
-    const latest = async () => {
-      await sleep(1000)
-      return (await request(coordinator, token, 'GET', '/v1/admin/aws-orphan-sweep')).body.lastRun
-    }
-    const sweep = await until(latest, 'the first scheduled sweep ends', 300_000)
-    if (sweep.outcome !== 'clean') throw new Error(`the sweep was not clean: ${JSON.stringify(sweep)}`)
-    const status = readFileSync(`/proc/${coordinator.process.pid}/status`, 'utf8')
-    return {
-      listed: sweep.counts.listed,
-      pages: sweep.cells.reduce((total, cell) => total + cell.pages, 0),
-      peakMegabytes: Math.round(Number(/VmHWM:\s+(\d+) kB/.exec(status)[1]) / 1024),
-    }
-  } finally {
-    await coordinator.stop()
-    if (name !== 'sqlite') rmSync(data, { recursive: true })
-  }
-}
 
 const sizeOf = (fallback: number): number => Number(process.env['LEASEHOLD_BENCH_AWS'] ?? fallback)
 const sum = (requests: Iterable<[string, number]>, pattern: RegExp): number =>
   [...requests].reduce((total, [action, count]) => total + (pattern.test(action) ? count : 0), 0)
 
 export const awsSweep = async (database: BenchDatabase): Promise<Row[]> => {
-  const { admin, leaseMany, openAwsEngine } = await import('./aws-world.ts')
+  Object.assign(process.env, isolated)
   const [count, regions] = [sizeOf(10_000), ['us-east-1', 'us-west-2', 'eu-west-1', 'ap-south-1']]
   const fake = fakeEc2(regions)
   const server = createServer(
@@ -57,17 +28,11 @@ export const awsSweep = async (database: BenchDatabase): Promise<Row[]> => {
   )
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const engine = await openAwsEngine(database.target, transportTo(fake), {
-    leaseCheckMs: 86_400_000,
-    sweepSettings: () => sweepsOff('bench'),
-  })
-  await engine.start()
-  await leaseMany(engine, count, { regions, endpoint, batchMilliseconds: 20 }, 7200)
-  const { secret } = await createToken(engine.context, admin, { name: 'bench', role: 'admin' })
-  await engine.stop()
-  await engine.context.store.close()
+  const config = { regions, endpoint, batchMilliseconds: 20, securityGroups: regions.map((region) => `${region}/sg-00000001`) }
+  const provider = createAwsProvider({ installation: 'bench', transport: transportTo(fake) })
+  const secret = await leaseForSweep(database, provider, count, { provider: 'aws', config, regions })
   fake.requests.clear()
-  const figures = await sweepInCoordinator(database, secret).finally(() => server.close())
+  const figures = await sweepInCoordinator(database, secret, isolated).finally(() => server.close())
   const what = `${count} instances with volumes, interfaces and key pairs in 4 regions`
   const requests = sum(fake.requests, /^Describe/)
   return [{ bench: 'aws sweep', database: database.name, what, target: 'one request a page, 300 MB', figures: { ...figures, requests } }]

@@ -1,4 +1,4 @@
-/** A real engine with the `aws` provider, and leases on the in-memory EC2. */
+/** A real engine with one cloud provider, and many leases on that cloud's fake. */
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { addBackend, firstStart } from '../../src/engine/admin/index.ts'
@@ -6,17 +6,13 @@ import { silentLog } from '../../src/engine/context.ts'
 import { createEngine, type Engine, type EngineOptions } from '../../src/engine/engine.ts'
 import { createLease } from '../../src/engine/leases/index.ts'
 import { sshKeyPair } from '../../src/lib/ssh-key.ts'
-import type { Transport } from '../../src/providers/aws/client.ts'
-import { createAwsProvider } from '../../src/providers/aws/index.ts'
+import type { Provider } from '../../src/providers/contract.ts'
 import { openStore } from '../../src/store/open.ts'
-import { isolated } from '../support/aws/moto.ts'
-
-Object.assign(process.env, isolated)
 
 export const admin = { name: 'root', role: 'admin', project: null, onlyLease: null } as const
 
-export const openAwsEngine = async (target: string, transport?: Transport, options: Partial<EngineOptions> = {}): Promise<Engine> => {
-  const providers = [createAwsProvider({ installation: 'bench', transport })]
+export const openCloudEngine = async (target: string, provider: Provider, options: Partial<EngineOptions> = {}): Promise<Engine> => {
+  const providers = [provider]
   const store = await openStore(target)
   const engine = await createEngine({ store, providers, log: silentLog, version: 'bench', watchClocks: false, ...options })
   await firstStart(engine.context)
@@ -30,17 +26,17 @@ export const countOf = async ({ context }: Engine, table: 'leases' | 'instances'
   return Number(rows[0].n)
 }
 
+export interface BenchBackend {
+  provider: string
+  config: Record<string, unknown>
+  /** The leases are spread over these. */
+  regions: string[]
+}
+
 /** Adds the backend and returns once all leases are active. The engine must be running. */
-export const leaseMany = async (
-  engine: Engine,
-  count: number,
-  config: { regions: string[] } & Record<string, unknown>,
-  seconds: number,
-) => {
-  const { regions } = config
-  const securityGroups = regions.map((region) => `${region}/sg-00000001`)
-  await addBackend(engine.context, admin, { name: 'ec2', provider: 'aws', config: { ...config, securityGroups } })
-  const common = { backend: 'ec2', ttlSeconds: seconds, idleTimeoutSeconds: seconds, sshPublicKey: sshKeyPair(randomBytes(32)).publicKey }
+export const leaseMany = async (engine: Engine, count: number, { provider, config, regions }: BenchBackend, seconds: number) => {
+  await addBackend(engine.context, admin, { name: 'cloud', provider, config })
+  const common = { backend: 'cloud', ttlSeconds: seconds, idleTimeoutSeconds: seconds, sshPublicKey: sshKeyPair(randomBytes(32)).publicKey }
   for (let made = 0; made < count; made += 100) {
     const numbers = Array.from({ length: Math.min(100, count - made) }, (_, index) => made + index)
     await Promise.all(

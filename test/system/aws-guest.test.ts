@@ -1,5 +1,5 @@
 /** The real executable against moto, with a real guest behind the instance. */
-import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs'
+import { existsSync, mkdtempSync, realpathSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -7,6 +7,7 @@ import { boxAt } from '../cli/boxes/box.ts'
 import { awsCli, withAws } from '../support/aws/suite.ts'
 import { freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
 import { awsWithGuest } from '../support/guest/aws.ts'
+import { deletionIsVerified, runSynced } from '../support/guest/cloud.ts'
 import { guestSuite } from '../support/guest/index.ts'
 import { until } from '../support/until.ts'
 
@@ -34,11 +35,10 @@ withAws('aws', () => {
       await ok(...aws.addBackend)
     }
     const nothingIsLeft = async () => {
-      await until(async () => JSON.parse((await ok('list', '--json')).out)[0].cleanup.state === 'gone', 'the deletion is verified', 60_000)
+      await deletionIsVerified(box, root)
       const states = awsCli(aws.proxy, 'ec2', 'describe-instances', '--query', 'Reservations[].Instances[].State.Name')
       const keys = awsCli(aws.proxy, 'ec2', 'describe-key-pairs', '--query', 'KeyPairs')
       expect([await states, await keys]).toEqual([['terminated'], []])
-      expect([readdirSync(join(root, 'claims')), readdirSync(join(root, 'claim-files'))]).toEqual([[], []])
     }
 
     it.each(['brokered', 'direct'])(
@@ -46,15 +46,7 @@ withAws('aws', () => {
       { timeout: 240_000 },
       async (mode) => {
         await setUp(mode)
-        box.write({ 'test.sh': 'echo "$(id -un) in $PWD: $GREETING"; echo "$LEASEHOLD_LEASE_TOKEN" > token; exit 255\n' })
-        const flags = ['--provider', 'aws', '--sync', '-e', 'GREETING=hello', '--download', 'token', '--download-to', root]
-        const { status, out, err } = await box.cli(['run', ...flags, '--', 'sh', 'test.sh'])
-        expect({ status, out, err }).toEqual({
-          status: 255,
-          out: 'ubuntu in /home/ubuntu/work: hello\n',
-          err: expect.not.stringContaining('warning'),
-        })
-        const token = readFileSync(join(root, 'token'), 'utf8').trim()
+        const token = await runSynced(box, root, 'aws', { user: 'ubuntu' })
         expect(token === '').toBe(mode === 'direct')
         if (token !== '') expect(JSON.stringify(aws.instance())).not.toContain(token)
         await nothingIsLeft()
