@@ -162,6 +162,7 @@ export const reserve = async (tx: Tx, reservation: Reservation): Promise<{ row: 
     fleet: request.fleet,
     returned_at: null,
     ssh_key: request.sshKey,
+    progress: null,
     due_at: idleWarningAt({ ...clocks, expiresAt: end, idleWarnedFor: null }) ?? end,
     lock_fence: 0,
     lock_owner: null,

@@ -18,10 +18,9 @@ export const prepareBox = async ({ store }: EngineContext, held: Held, work: Pro
   const stop = new AbortController()
   const signal = AbortSignal.any([held.signal, held.interrupt ?? held.signal, stop.signal])
   let [latest, shown]: (string | null)[] = [null, null]
-  // A lease has no access to warn about before it is active, so that column carries the progress.
   const show = async (text: string | null): Promise<void> => {
     if (lease === null || text === shown) return
-    await store.write(({ db }) => db.updateTable('leases').set({ access_warning: text }).where('id', '=', lease.id).execute())
+    await store.write(({ db }) => db.updateTable('leases').set({ progress: text }).where('id', '=', lease.id).execute())
     shown = text
   }
   const watch = async (): Promise<void> => {
@@ -40,7 +39,7 @@ export const prepareBox = async ({ store }: EngineContext, held: Held, work: Pro
   stop.abort()
   await watching
   // A worker that crashed may have left its progress behind.
-  shown ??= lease?.access_warning ?? null
+  shown ??= lease?.progress ?? null
   await show(null)
   if (aborted) await store.write((tx) => putOff(tx, held, work, 0))
   else if (outcome.kind === 'failed') await store.write((tx) => applyRejected(tx, held, work, provider, { ...outcome, kind: 'rejected' }))

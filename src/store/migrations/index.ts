@@ -26,6 +26,7 @@ import { settings } from './0021-settings.ts'
 import { age } from './0022-age.ts'
 import { review } from './0023-review.ts'
 import { clouds } from './0024-clouds.ts'
+import { progress } from './0025-progress.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -53,4 +54,5 @@ export const migrations: readonly Migration[] = [
   age,
   review,
   clouds,
+  progress,
 ]

@@ -181,6 +181,8 @@ export interface LeasesTable extends Due {
   returned_at: Generated<number | null>
   /** The holder's SSH public key. */
   ssh_key: Generated<string | null>
+  /** What it waits for while it is provisioning. */
+  progress: Generated<string | null>
 }
 /** What a `createAttemptID` stands for; `canceled` is the tombstone that wins over a late arrival (leases R10). */
 export interface CreateRequestsTable {
