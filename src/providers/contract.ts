@@ -13,6 +13,7 @@
  */
 import type { Ref } from '../model/ids.ts'
 import type { MachineChoices, MachineSpec, Placement } from '../model/machine.ts'
+import type { MissingMemberPolicy } from '../model/removal/missing-member.ts'
 import type { Topology } from '../model/removal/topology.ts'
 import type { Access, DoctorCheck } from '../model/wire/index.ts'
 import type * as Change from './contract/change.ts'
@@ -78,6 +79,8 @@ export interface Provider extends Timing {
   readonly writesLabels?: true
   /** The provider calls `context.charge` before each request. Otherwise each method call counts as one request. */
   readonly countsRequests?: true
+  /** The default of the backend setting with this name. Default: `continue`. */
+  readonly onMissingMember?: MissingMemberPolicy
 
   /** Validates a configuration and returns it normalised. Throws `ConfigError`. Accept references to credentials, never their values. */
   parseConfig(config: unknown): Config

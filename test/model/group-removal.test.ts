@@ -146,7 +146,10 @@ describe('one step of a removal of several members', () => {
     const judged = (more) => judgeGroup(facts({ reads, onMissingMember: 'continue', ...more }))
     expect(judged({ underWay: 'm#1' })).toMatchObject({ kind: 'next', member: { nativeId: 'm' } })
     expect(judged({})).toMatchObject({ kind: 'changed' })
-    expect(judged({ underWay: 'm#1', onMissingMember: 'stop' })).toMatchObject({ kind: 'changed' })
+    expect(judged({ underWay: 'm#1', onMissingMember: 'stop' })).toMatchObject({ kind: 'next', member: { nativeId: 'm' } })
+    // Someone else is deleting the machine.
+    reads.set('m#1', { kind: 'present', going: true })
+    expect([judged({}).kind, judged({ onMissingMember: 'stop' }).kind]).toEqual(['next', 'changed'])
   })
 
   it('labels that changed on any survivor stop it, not only those of the next (leases R70, R78)', () => {

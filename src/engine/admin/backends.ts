@@ -63,9 +63,9 @@ export const providerNamed = (context: EngineContext, name: string): Provider =>
   return provider
 }
 
-/** Validates a configuration and fills in its defaults. `onMissingMember` is stored only when it is set, because older versions reject the key. */
+/** Validates a configuration and fills in its defaults. `onMissingMember` is stored only when it or the provider's default is set, because older versions reject the key. */
 export const storedConfig = async (provider: Provider, config: Config): Promise<Config> => {
-  const { onMissingMember } = config
+  const onMissingMember = config['onMissingMember'] ?? provider.onMissingMember
   if (onMissingMember != null && !missingMemberPolicies.some((policy) => policy === onMissingMember))
     throw new LeaseholdError('bad_request', `config: onMissingMember must be continue or stop, not ${JSON.stringify(onMissingMember)}`)
   try {

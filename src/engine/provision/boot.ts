@@ -2,6 +2,7 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { redact } from '../../lib/redact.ts'
 import { defaultBootDeadlineSeconds, judgeBoot, type BootRead } from '../../model/boot.ts'
+import { nextPlacement } from '../../model/machine.ts'
 import type { CallContext, FoundResource, Provider, ReadOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { identityOf, recordMembers, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -12,6 +13,7 @@ import { isRemote, remoteAccess } from '../remote-access.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
 import { reload, type ProvisionWork } from './load.ts'
+import { placementsOf, rejectedPlacements } from './place.ts'
 
 export const bootRead = (provider: Provider, found: FoundResource): BootRead => {
   if (found.existence !== 'exists') return { kind: 'failed', why: `its state is ${found.providerState}` }
@@ -67,9 +69,13 @@ export const pollBoot = async (context: EngineContext, held: Held, work: Provisi
     const current = { ...fresh, attempt: fresh.attempt }
     if (verdict.kind === 'failed' && fresh.wanted.kind === 'wanted') {
       const error = redact(`${identity.kind} ${identity.nativeId} failed to boot: ${verdict.why}`)
-      await updateAttempt(tx, attempt.id, { error })
+      const rejection = (operation?.kind === 'failed' ? operation.tryElsewhere : null) ?? null
+      await updateAttempt(tx, attempt.id, { error, ...(rejection === null ? {} : { rejection, ended_at: tx.now }) })
       await appendEvents(tx, [attemptEvent(tx, current, 'attempt.failed', { number: attempt.number, error })])
-      return replaceBox(tx, current, true, 'boot_failed', error)
+      if (rejection === null) return replaceBox(tx, current, true, 'boot_failed', error)
+      const rejected = { ...current, attempts: current.attempts.map((one) => (one.id === attempt.id ? { ...one, rejection } : one)) }
+      const next = nextPlacement(await placementsOf(tx, provider, rejected, attempt), rejectedPlacements(rejected), [])
+      return replaceBox(tx, rejected, next !== undefined, rejection, error)
     }
     if (operation?.kind === 'done') await updateAttempt(tx, attempt.id, { operation: null })
     if (ready?.address)

@@ -16,7 +16,9 @@ export const remainsOf = async (
 ): Promise<ResourceIdentity[] | { unknown: string }> => {
   const inspect = provider.inspect?.bind(provider)
   const known = attempt ? companionsOf(attempt) : []
-  if (inspect === undefined || !attempt || (backendPolicy(config) === 'stop' && known.length === 0)) return known
+  // Companions without a machine are routine only if the create makes them first.
+  const leftToSweeps = backendPolicy(config) === 'stop' && known.length === 0 && !provider.topology?.(config).inSteps
+  if (inspect === undefined || !attempt || leftToSweeps) return known
   const group = { ref: instance.ref, location: attempt.location, attemptToken: attempt.token, known }
   try {
     const read = await withDeadline('reading the resource group', provider.callDeadlineSeconds * 1000, signal, (inner) =>

@@ -12,7 +12,7 @@ import { isUntagged, maybeInternal, whyNotInternal } from '../../model/removal/i
 import { isFound, preflight, removalKind, resourceKey } from '../../model/removal/index.ts'
 import { cascadeCause, unknownCause } from '../../model/removal/missing-member.ts'
 import { isLapsed, missingText, type MissingMember } from '../../model/removal/stopped.ts'
-import { inOrder, oneMember, shapeOf, type Shape, type ShapeMember } from '../../model/removal/topology.ts'
+import { inOrder, oneMember, requiredKinds, shapeOf, type Shape, type ShapeMember } from '../../model/removal/topology.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { removalsOfAttempt, type RemovalRow } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
@@ -269,12 +269,10 @@ const decide = async (
   const accounted = [...said, ...earlier, ...(continues ? absent.map(({ identity }) => identity) : [])]
   // A young group may still gain companions, so it is not bound as incomplete.
   const lacks = (kind: string): boolean => ![...members, ...accounted].some((one) => one.kind === kind)
-  const absentKinds = continues && !young ? (topology?.companions.filter(lacks) ?? []) : []
+  const question = { entrance: found ? 'found' : 'ended', recorded: companionsOf(work.attempt) } as const
+  const absentKinds = continues && !young && topology ? requiredKinds(topology, question).filter(lacks) : []
   const gone = [...accounted.map(({ kind, nativeId }) => ({ kind, nativeId })), ...absentKinds.map((kind) => ({ kind, nativeId: null }))]
-  const shape: Shape<Member> =
-    topology === undefined
-      ? { kind: 'exact', members }
-      : shapeOf(topology, members, { entrance: found ? 'found' : 'ended', gone, recorded: companionsOf(work.attempt) })
+  const shape: Shape<Member> = topology === undefined ? { kind: 'exact', members } : shapeOf(topology, members, { ...question, gone })
   const missing = missingOf(work, provider, members, shape, reads).filter((one) => !gone.some((other) => other.kind === one.kind))
   if (shape.kind === 'exact' && missing.length === 0) return { kind: 'bind', members: shape.members, before: earlier, absent, absentKinds }
   const why = shape.kind === 'exact' ? `the group is incomplete: ${missing.map(missingText).join(', ')} is gone` : shape.why

@@ -195,8 +195,11 @@ export const judgeGroup = (facts: GroupFacts): GroupJudgement => {
     return stops ? { kind: 'unexplained', members: missing } : { kind: 'missing', member: missing[0] }
   }
   // A member that is being deleted may release its attachments before it reads as gone.
-  const leaving = seen.filter(({ member, read }) => nameOf(member) === facts.underWay || (read.kind === 'present' && read.going))
-  const progress = [...facts.progress, ...(facts.onMissingMember === 'stop' ? [] : leaving.map(({ member }) => nameOf(member)))]
+  // Under `stop`, only a deletion that this removal requested explains that.
+  const isGoingAnyway = (read: MemberRead): boolean =>
+    facts.onMissingMember === 'continue' && read.kind === 'present' && read.going === true
+  const leaving = seen.filter(({ member, read }) => nameOf(member) === facts.underWay || isGoingAnyway(read))
+  const progress = [...facts.progress, ...leaving.map(({ member }) => nameOf(member))]
   for (const { member, read } of seen) {
     const why = read.kind === 'present' ? memberChange(member, read, { members: facts.members, progress }) : null
     if (why !== null) return { kind: 'changed', member, why }

@@ -14,6 +14,13 @@ export interface Topology {
   internal?: readonly string[]
   /** Kinds that hold data. They wait one grace period if their machine vanished for an unknown cause, so put them last in `order`. */
   disks?: readonly string[]
+  /**
+   * The create makes the members one by one and records each, so it can stop half-way. An ended lease's group then needs only the companions
+   * that were recorded. A sweep needs them all, except `optional` kinds that were not recorded.
+   */
+  inSteps?: { optional: readonly string[] }
+  /** Labels that must be equal on all members, or a sweep only reports the group. */
+  sameLabels?: readonly string[]
 }
 
 /** Of a provider whose removal of a whole group is one idempotent call. */
@@ -35,8 +42,14 @@ export interface ShapeQuestion {
   /** What is known to be gone: proved by a removal of the same attempt, or acknowledged by a person. `nativeId` null: only the kind is known. */
   gone: readonly { kind: string; nativeId: string | null }[]
   /** The companions that the attempt recorded. A group may have several of one kind only if all are among them. */
-  recorded?: readonly { nativeId: string }[] | undefined
+  recorded?: readonly { kind: string; nativeId: string }[] | undefined
 }
+
+/** The companion kinds without which this group is incomplete. */
+export const requiredKinds = ({ companions, inSteps }: Topology, { entrance, recorded = [] }: Omit<ShapeQuestion, 'gone'>): string[] =>
+  companions.filter(
+    (kind) => !inSteps || recorded.some((one) => one.kind === kind) || (entrance === 'found' && !inSteps.optional.includes(kind)),
+  )
 
 export type Shape<M extends ShapeMember = ShapeMember> =
   | { kind: 'exact'; members: M[] }
@@ -111,7 +124,7 @@ export const shapeOf = <M extends ShapeMember>(topology: Topology, members: read
     const by = ring.map(named)
     return { kind: 'blocked', why: `blocked by each other: ${by.join(', ')}`, by }
   }
-  const missing = topology.companions.filter(
+  const missing = requiredKinds(topology, question).filter(
     (kind) => !members.some((member) => member.kind === kind) && !question.gone.some((one) => one.kind === kind),
   )
   if (missing.length > 0) return { kind: 'incomplete', why: `the group is incomplete: it has no ${missing.join(', no ')}`, missing }

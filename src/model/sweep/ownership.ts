@@ -65,7 +65,13 @@ export const proveMember = (member: SeenResource, evidence: RefEvidence, policy:
   if (!attempt) return unproved(member, member.tags.attempt === token ? 'contradiction.unknown-attempt' : 'contradiction.tags-disagree')
   if (attempt.scope !== member.resource.scope || attempt.location !== member.resource.location)
     return unproved(member, 'contradiction.attempt-elsewhere')
-  if (member.resource.kind === policy.ownerKind && attempt.immutableId !== null) return unproved(member, 'contradiction.another-identity')
+  const { kind, nativeId } = member.resource
+  // A companion that was deleted and created again under its recorded name is a different resource.
+  const isReplaced =
+    kind === policy.ownerKind
+      ? attempt.immutableId !== null
+      : attempt.companions?.some((one) => one.kind === kind && one.nativeId === nativeId)
+  if (isReplaced) return unproved(member, 'contradiction.another-identity')
   return agreed(member, attempt, 'fixed-token', policy.installation)
 }
 

@@ -58,6 +58,8 @@ const whyNotInThisShape = (one: Case): { reason: Other; fact: string } | null =>
   for (const { reportOnly, resource } of group.members)
     if (reportOnly !== null) return { reason: 'protected.report-only', fact: `${resource.kind} ${resource.nativeId}: ${reportOnly}` }
   if (group.outside.length > 0) return { reason: 'protected.attached-outside', fact: `attached to ${group.outside.join(', ')}` }
+  const mixed = policy.topology?.sameLabels?.find((key) => new Set(group.members.map(({ labels }) => labels?.[key])).size > 1)
+  if (mixed !== undefined) return { reason: 'protected.report-only', fact: `the members have different values of label ${mixed}` }
   const shape = shapeOfGroup(group, evidence, policy.topology)
   return shape.kind === 'exact' ? null : { reason: 'protected.report-only', fact: shape.why }
 }

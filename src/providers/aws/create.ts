@@ -5,6 +5,7 @@ import { errorText } from '../../lib/redact.ts'
 import type { MachineSpec, Placement } from '../../model/machine.ts'
 import { CloudError, hasCode, rejection, wasRefused } from '../cloud/errors.ts'
 import { backstopTags, guardTags, machineTags } from '../cloud/guest-tags.ts'
+import { placementsIn } from '../cloud/machines.ts'
 import { attemptTags, type Tags } from '../cloud/tags.ts'
 import { cloudInit } from '../cloud/user-data.ts'
 import type { CreateContext, CreateOutcome, CreateRequest } from '../contract.ts'
@@ -18,18 +19,11 @@ import { macUserData } from './mac-user-data.ts'
 import { groupsFor } from './network.ts'
 import { describeInstance, identityOf, isMac, tagList, tokenName } from './resources.ts'
 
-/** Each region in turn, in it each type, and for each type each subnet or zone. With neither, EC2 chooses the zone. */
 export const placementsOf = (machine: MachineSpec, config: AwsConfig): Placement[] =>
-  (machine.region === undefined ? config.regions : [machine.region]).flatMap((location) => {
-    const places = [
-      ...inRegion(config, config.subnets, location).map((subnet) => ({ subnet })),
-      ...zonesIn(config, location).map((zone) => ({ zone })),
-    ]
-    const market = (machine.spot ?? config.spot) ? { market: 'spot' } : {}
-    return (machine.type === undefined ? config.types : [machine.type]).flatMap((type) =>
-      (places.length > 0 ? places : [{}]).map((place) => ({ location, choice: { type, ...place, ...market } })),
-    )
-  })
+  placementsIn(machine, config, (region) => [
+    ...inRegion(config, config.subnets, region).map((subnet) => ({ subnet })),
+    ...zonesIn(config, region).map((zone) => ({ zone })),
+  ])
 
 export const tagged = (ResourceType: ResourceType, tags: Tags): TagSpecification => ({ ResourceType, Tags: tagList(tags) })
 

@@ -1,6 +1,6 @@
 /** The settings that backends of virtual machines have in common. */
 import { isIPv4 } from 'node:net'
-import type { MachineChoices } from '../../model/machine.ts'
+import type { MachineChoices, MachineSpec, Placement } from '../../model/machine.ts'
 import { ConfigError } from '../contract.ts'
 import type { Format, SettingsReader } from './settings.ts'
 import { loginNamePattern } from './user-data.ts'
@@ -63,3 +63,17 @@ export const choicesOf = (settings: MachineSettings & SizeSettings): MachineChoi
   maxDiskGB: Math.max(settings.diskGB, settings.maxDiskGB),
   spot: true,
 })
+
+/** Each region in turn, in it each type, and for each type each place, such as a zone. Without places, the cloud chooses. */
+export const placementsIn = (
+  machine: MachineSpec,
+  settings: Pick<MachineSettings & SizeSettings, 'types' | 'spot'> & { regions: readonly string[] },
+  placesIn: (region: string) => Record<string, string>[],
+): Placement[] =>
+  (machine.region === undefined ? settings.regions : [machine.region]).flatMap((location) => {
+    const places = placesIn(location)
+    const market = (machine.spot ?? settings.spot) ? { market: 'spot' } : {}
+    return (machine.type === undefined ? settings.types : [machine.type]).flatMap((type) =>
+      (places.length > 0 ? places : [{}]).map((place) => ({ location, choice: { type, ...place, ...market } })),
+    )
+  })

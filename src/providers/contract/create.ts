@@ -75,8 +75,9 @@ export type CreateOutcome = Rated &
     | { kind: 'uncertain'; message: string; resource: ResourceIdentity | null }
   )
 
-/** The state of a long-running create or delete. */
-export type OperationOutcome = Rated & ({ kind: 'running' | 'done' } | { kind: 'failed'; why: string } | { kind: 'unknown'; error: string })
+/** The state of a long-running create or delete. After a create that failed with `tryElsewhere`, the next placement is tried. */
+export type OperationOutcome = Rated &
+  ({ kind: 'running' | 'done' } | { kind: 'failed'; why: string; tryElsewhere?: 'capacity' | 'quota' } | { kind: 'unknown'; error: string })
 
 /** For machines that run only on a host that was allocated beforehand. A host is created, read and removed like any other resource. */
 export interface DedicatedHosts {
