@@ -39,6 +39,14 @@ export const providerRegistry: readonly ProviderDescriptor[] = [
     sweepIntervalSeconds: 3600,
     load: async ({ installation }) => (await import('./aws/index.ts')).createAwsProvider({ installation }),
   },
+  {
+    name: 'azure',
+    cloud: true,
+    smallest: { type: 'Standard_B2ts_v2', diskGB: 30 },
+    callsPerSecond: 20,
+    sweepIntervalSeconds: 3600,
+    load: async () => (await import('./azure/index.ts')).createAzureProvider(),
+  },
 ]
 
 export const providerNames: readonly string[] = providerRegistry.map(({ name }) => name)

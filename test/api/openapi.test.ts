@@ -112,6 +112,8 @@ describe('/openapi.json', () => {
         'GET /v1/backends/{name}/policy',
         'GET /v1/admin/aws-orphan-sweep',
         'POST /v1/admin/aws-orphan-sweep',
+        'GET /v1/admin/azure-orphan-sweep',
+        'POST /v1/admin/azure-orphan-sweep',
         'GET /v1/sweeps',
         'GET /v1/sweeps/{id}',
         'GET /v1/explain/{key}',

@@ -5,6 +5,7 @@
 import { parseArgs } from 'node:util'
 import { applications } from './applications.ts'
 import { awsExpiry, awsSweep } from './aws.ts'
+import { azureSweep } from './azure.ts'
 import { drain } from './drain.ts'
 import { heartbeats } from './heartbeats.ts'
 import { hung } from './hung.ts'
@@ -35,6 +36,7 @@ const benches: Record<string, Bench> = {
   applications,
   'aws-sweep': awsSweep,
   'aws-expiry': awsExpiry,
+  'azure-sweep': azureSweep,
 }
 const { values } = parseArgs({ options: { only: { type: 'string' }, database: { type: 'string' }, json: { type: 'boolean' } } })
 const unknown = values.only !== undefined && !(values.only in benches)

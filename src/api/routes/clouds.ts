@@ -58,6 +58,7 @@ const orphanSweepRoutes = (app: Api, { context, closing }: Wiring, provider: str
 
 export const cloudRoutes = (app: Api, wiring: Wiring): void => {
   orphanSweepRoutes(app, wiring, 'aws', 'Aws')
+  orphanSweepRoutes(app, wiring, 'azure', 'Azure')
   const policy = Type.Object({ name: oneOf(['report', 'full']), description: text(), document: anything() })
   app.get(
     '/v1/backends/:name/policy',

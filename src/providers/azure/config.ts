@@ -1,0 +1,91 @@
+/** The settings of an `azure` backend. `docs/guide/azure.md` describes each. */
+import { readMachineSettings, readSizeSettings, type MachineSettings, type SizeSettings } from '../cloud/machines.ts'
+import { readSettings, urlFormat, type Format } from '../cloud/settings.ts'
+import { ConfigError, type Timing } from '../contract.ts'
+
+export const defaultTiming: Required<Timing> = {
+  visibilitySeconds: 60,
+  createDeadlineSeconds: 600,
+  callDeadlineSeconds: 60,
+  bootDeadlineSeconds: 900,
+  backstopSeconds: 300,
+  marginSeconds: 600,
+}
+
+export const defaultRegion = 'eastus'
+
+export interface AzureConfig extends Required<Timing>, MachineSettings, SizeSettings {
+  /** Null until `completeConfig` has pinned it. */
+  subscription: string | null
+  resourceGroup: string
+  regions: string[]
+  credential: string
+  endpoint: string
+  zones: string[]
+  /** Each is a resource id in the first region, or `REGION/subscriptions/...`. The same goes for `securityGroups`. */
+  subnets: string[]
+  securityGroups: string[]
+  diskType: string
+  ephemeralDisk: boolean
+  /** The managed identity with which a VM deallocates itself. */
+  backstopIdentity: string | null
+  metadataUrl: string
+  pollMilliseconds: number
+}
+
+const inGroup = String.raw`/subscriptions/[\da-f-]{36}/resourceGroups/[\w.()-]+/providers`
+const resourceId = (prefix: string, type: string, what: string): Format => [
+  new RegExp(`^${prefix}${inGroup}/${type}/[\\w.-]+$`, 'i'),
+  `the resource id of ${what}`,
+]
+const regional = (type: string, what: string): Format => resourceId(String.raw`[a-z\d]*`, `Microsoft\\.Network/${type}`, what)
+const region: Format = [/^[a-z][a-z\d]+$/, 'a region name such as westeurope']
+export const subscriptionFormat: Format = [/^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i, 'a subscription id']
+export const imageFormat: Format = [
+  new RegExp(String.raw`^(?:ubuntu-2[24]\.04|[\w.-]+(?::[\w.-]+){3}|${inGroup}/Microsoft\.Compute/[\w./-]+)$`, 'i'),
+  'ubuntu-24.04, ubuntu-22.04, PUBLISHER:OFFER:SKU:VERSION or the resource id of an image',
+]
+const endpoint: Format = [/^(?:https:\/\/[\w.-]+|http:\/\/127\.0\.0\.1)(?::\d+)?\/?$/, 'an https URL without a path']
+
+/** The resource id among `entries` that is for this region. */
+export const idIn = ({ regions }: AzureConfig, entries: readonly string[], name: string): string | undefined =>
+  entries.find((entry) => (entry.split('/')[0] || regions[0]) === name)?.replace(/^[^/]*/, '')
+
+export const parseAzureConfig = (given: unknown): AzureConfig => {
+  const read = readSettings('azure', given)
+  const first = read.text('region', region)
+  const regions = [...new Set([...(first === null ? [] : [first]), ...(read.list('regions', region) ?? [])])]
+  const config: AzureConfig = {
+    subscription: read.text('subscription', subscriptionFormat)?.toLowerCase() ?? null,
+    resourceGroup: read.text('resourceGroup', [/^[\w.()-]{0,89}[\w()-]$/, 'a resource group name']) ?? 'leasehold-leases',
+    regions: regions.length > 0 ? regions : [defaultRegion],
+    credential:
+      read.text('credential', [/^(?:auto|environment|managed-identity|cli)$/, 'auto, environment, managed-identity or cli']) ?? 'auto',
+    endpoint: new URL(read.text('endpoint', endpoint) ?? 'https://management.azure.com').origin,
+    ...readMachineSettings(
+      read,
+      { type: [/^Standard_[\w-]+$/, 'a VM size such as Standard_D2s_v5'], image: imageFormat },
+      { types: ['Standard_D2s_v5', 'Standard_D2as_v5'], image: 'ubuntu-24.04', user: 'azureuser' },
+    ),
+    ...readSizeSettings(read),
+    zones: read.list('zones', [/^[1-9]$/, 'a zone number such as 1']) ?? [],
+    subnets: read.list('subnets', regional(String.raw`virtualNetworks/[\w.-]+/subnets`, 'a subnet')) ?? [],
+    securityGroups: read.list('securityGroups', regional('networkSecurityGroups', 'a network security group')) ?? [],
+    diskType: read.text('diskType', [/^\w+_[LZ]RS$/, 'a disk type such as Premium_LRS']) ?? 'StandardSSD_LRS',
+    ephemeralDisk: read.flag('ephemeralDisk') ?? false,
+    backstopIdentity: read.text(
+      'backstopIdentity',
+      resourceId('', String.raw`Microsoft\.ManagedIdentity/userAssignedIdentities`, 'a user-assigned managed identity'),
+    ),
+    metadataUrl: read.text('metadataUrl', urlFormat) ?? 'http://169.254.169.254',
+    pollMilliseconds: read.integer('pollMilliseconds', 1, 60_000) ?? 5000,
+    ...read.timing(defaultTiming),
+  }
+  read.done()
+  for (const key of ['subnets', 'securityGroups'] as const) {
+    if (config[key].length === 0) continue
+    const lacking = config.regions.find((name) => idIn(config, config[key], name) === undefined)
+    if (lacking !== undefined) throw new ConfigError(`${key} has no entry for region ${lacking}; add one as ${lacking}/subscriptions/...`)
+  }
+  return config
+}

@@ -1,0 +1,132 @@
+/** Azure virtual machines. Importing this module loads no SDK and contacts nothing; the first call for a backend does. */
+import { isFailure } from '../cloud/errors.ts'
+import { choicesOf } from '../cloud/machines.ts'
+import { allPages } from '../cloud/pages.ts'
+import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
+import type { CallContext, Config, Provider } from '../contract.ts'
+import { connect, listPages, subscriptionOf, type Arm } from './client.ts'
+import { defaultRegion, defaultTiming, parseAzureConfig, subscriptionFormat } from './config.ts'
+import { createVm, placementsOf } from './create.ts'
+import { sdkToken, type TokenSource } from './credentials.ts'
+import { checkBackend } from './doctor.ts'
+import { policiesOf } from './policy.ts'
+import { findVms, inspectGroup, listGroup, pollOperation, readResource } from './read.ts'
+import { removeResource } from './remove.ts'
+import { kinds, topology } from './resources.ts'
+import { grant, rearm, refreshAccess, relabel } from './update.ts'
+
+/** Azure allows 50 tags on a resource, and Leasehold needs up to 30. */
+const mostLabels = 20
+
+const labelProblem = (labels: Readonly<Record<string, string>>): string | null => {
+  const keys = Object.keys(labels).map((key) => key.toLowerCase())
+  if (keys.length > mostLabels) return `an Azure VM can have at most ${mostLabels} labels, got ${keys.length}`
+  const twice = keys.find((key, index) => keys.indexOf(key) !== index)
+  if (twice !== undefined) return `Azure ignores the case of keys, so "${twice}" is given twice; remove one`
+  const invalid = keys.find((key) => /\/|^(?:microsoft|azure|windows)/.test(key))
+  return invalid === undefined ? null : `Azure does not allow the key "${invalid}"; avoid "/" and the prefixes microsoft, azure and windows`
+}
+
+interface Subscription {
+  subscriptionId: string
+  displayName: string
+  state: string
+}
+
+const onlySubscription = async (arm: Arm): Promise<string> => {
+  const enabled = (await allPages(listPages<Subscription>(arm, '/subscriptions'))).filter(({ state }) => state === 'Enabled')
+  const [only] = enabled
+  if (only && enabled.length === 1) return only.subscriptionId
+  const names = enabled.map(({ subscriptionId, displayName }) => `${subscriptionId} (${displayName})`).join(', ') || 'none'
+  throw new Error(`the credentials do not have exactly one subscription: ${names}. Set AZURE_SUBSCRIPTION_ID or the backend's subscription`)
+}
+
+const identify = async (arm: Arm): Promise<string> => {
+  if (!subscriptionFormat[0].test(arm.subscription)) throw new Error('no valid subscription id is set. Set AZURE_SUBSCRIPTION_ID')
+  const { body } = await arm.send<Partial<Subscription> | undefined>('get', `/subscriptions/${arm.subscription}`)
+  if (body?.subscriptionId?.toLowerCase() !== arm.subscription)
+    throw new Error(`the endpoint did not confirm subscription ${arm.subscription}`)
+  return `Azure subscription ${body.displayName} (${arm.subscription}), resource group ${arm.config.resourceGroup}`
+}
+
+const checkRegions = async (arm: Arm): Promise<void> => {
+  const offered = await allPages(listPages<{ name: string }>(arm, `/subscriptions/${arm.subscription}/locations`)).catch(
+    (error: unknown) => {
+      if (isFailure(error, 'denied')) return null
+      throw error
+    },
+  )
+  const unknown = offered && arm.config.regions.find((region) => !offered.some(({ name }) => name === region))
+  if (unknown) throw new Error(`region ${unknown} does not exist in the subscription. List the regions with "az account list-locations"`)
+}
+
+export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider => {
+  const { timing, configOf, clientOf } = cloudBackends(defaultTiming, parseAzureConfig, (config) => connect(config, tokens))
+  const open = (given: Config, context: CallContext, { location } = { location: configOf(given).regions[0] ?? defaultRegion }): Arm =>
+    clientOf(given)(context, location)
+  /** Every request names the subscription and the resource group, so one confirmation holds for all later answers. */
+  const confirmed = new Map<string, string>()
+
+  return cloudProvider(timing, {
+    name: 'azure',
+    ownerKind: 'vm',
+    kinds,
+    locations: [defaultRegion],
+    backstop: 'stops',
+    onMissingMember: 'stop',
+    ssh: true,
+    createIsRepeatable: true,
+    writesMac: true,
+    writesLabels: true,
+    countsRequests: true,
+
+    parseConfig: (given) => ({ ...configOf(given) }),
+    async completeConfig(given, context) {
+      const config = { ...configOf(given), subscription: subscriptionOf(configOf(given)) ?? (await onlySubscription(open(given, context))) }
+      await identify(open(config, context))
+      await checkRegions(open(config, context))
+      return config
+    },
+    locationsOf: (given) => configOf(given).regions,
+    async scope(given, context) {
+      const arm = open(given, context)
+      const key = `${arm.config.endpoint} ${arm.scope}`
+      const description = confirmed.get(key) ?? (await identify(arm))
+      confirmed.set(key, description)
+      return { kind: 'known', scope: arm.scope, description }
+    },
+    doctor(given, context) {
+      clientOf(given).signOut()
+      const arm = open(given, context)
+      return checkBackend(arm, () => identify(arm))
+    },
+    policy: (given) => policiesOf(configOf(given)),
+
+    machineChoices: (given) => choicesOf(configOf(given)),
+    placements: (machine, given) => placementsOf(machine, configOf(given)),
+    labelProblem,
+    create: (request, context) => createVm(open(request.config, context, request), request, context),
+    find: async (ref, given, context, attempt) => ({
+      kind: 'complete',
+      found: await findVms(open(given, context, attempt), ref, attempt?.attemptToken),
+      contradictions: [],
+    }),
+    read: (resource, given, context) => readResource(open(given, context, resource), resource),
+    poll: (resource, operation, given, context) => pollOperation(open(given, context, resource), operation),
+
+    topology: () => topology,
+    inspect: async (group, given, context) => ({ kind: 'complete', members: await inspectGroup(open(given, context, group), group) }),
+    remove: (resource, given, context) => removeResource(open(given, context, resource), resource),
+    manualRemoval({ kind, nativeId }, given) {
+      const { resourceGroup, subscription } = configOf(given)
+      const command = kind === 'vm' || kind === 'disk' ? kind : `network ${kind}`
+      return `az ${command} delete --name ${nativeId} --resource-group '${resourceGroup}' --subscription ${subscription}`
+    },
+    list: (regions, given, context) => listGroup(open(given, context), regions),
+
+    refreshAccess: (resource, given, context) => refreshAccess(open(given, context, resource), resource),
+    grant: (resource, publicKey, given, context) => grant(open(given, context, resource), resource, publicKey),
+    rearm: (resource, seconds, given, context) => rearm(open(given, context, resource), resource, seconds, context),
+    relabel: (resource, request, given, context) => relabel(open(given, context, resource), resource, request),
+  })
+}

@@ -1,0 +1,29 @@
+/** Deletes one resource. Azure has no conditional delete for these kinds, so the immutable id is compared immediately before. */
+import { errorText } from '../../lib/redact.ts'
+import { hasCode } from '../cloud/errors.ts'
+import type { RemoveOutcome, ResourceIdentity } from '../contract.ts'
+import { isNotFound, type Arm } from './client.ts'
+import { readExact } from './read.ts'
+
+/** A member can seem to be in use for some minutes after the one before it was deleted. */
+const isBusy = (error: unknown): boolean =>
+  hasCode(
+    error,
+    /InUse|^(?:NicReservedForAnotherVm|PublicIPAddressCannotBeDeleted|Disk\w*Attached\w*|CannotDeleteDisk|AnotherOperationInProgress)$/,
+  ) ||
+  (hasCode(error, /^OperationNotAllowed$/) && /retry after|attached to/i.test(errorText(error)))
+
+export const removeResource = async (arm: Arm, identity: ResourceIdentity): Promise<RemoveOutcome> => {
+  const exact = await readExact(arm, identity)
+  if (exact.is === 'absent') return { kind: 'gone', requestId: null }
+  if (exact.is === 'replaced') return { kind: 'blocked', by: `a different resource with its name: ${exact.why}` }
+  try {
+    const { operation } = await arm.send('delete', exact.id)
+    return { kind: 'accepted', requestId: null, ...(operation === undefined ? {} : { operation }) }
+  } catch (error) {
+    if (isNotFound(error, exact.id)) return { kind: 'gone', requestId: null }
+    if (hasCode(error, /^ScopeLocked$/)) return { kind: 'blocked', by: `a resource lock (${errorText(error)})` }
+    if (isBusy(error)) return { kind: 'retryLater', why: errorText(error), afterSeconds: 15 }
+    throw error
+  }
+}

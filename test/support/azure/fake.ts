@@ -1,0 +1,211 @@
+/** An in-memory Azure Resource Manager: VMs, NICs, public IPs, disks and networks, with slow operations, paging and references. */
+import { randomUUID } from 'node:crypto'
+
+export const subscription = '11111111-2222-3333-4444-555555555555'
+export const regions = ['eastus', 'westeurope']
+
+export const refusal = (status, code, message = code, more = {}) => ({ status, body: { error: { code, message, ...more } } })
+const lower = (text) => text?.toLowerCase()
+const last = (id) => id.slice(id.lastIndexOf('/') + 1)
+const parent = (id, levels = 1) => id.split('/').slice(0, -levels).join('/')
+const guidKeys = { virtualMachines: 'vmId', disks: 'uniqueId' }
+
+export const fakeArm = () => {
+  /** By id in lower case. */
+  const resources = new Map()
+  const groups = new Set()
+  const operations = new Map()
+  /** The running operation of each resource. */
+  const pending = new Map()
+  const fake = {
+    resources,
+    groups,
+    /** How many reads an operation stays in progress for. */
+    lag: 1,
+    pageSize: 1000,
+    disksInheritTags: false,
+    /** Returns the error with which the provisioning of this VM fails, if any. */
+    allocationError: (_vm) => undefined,
+    /** Of every VM ever created, by name. */
+    launches: new Map(),
+    permissions: [{ actions: ['*'], notActions: [] }],
+    subscriptions: [{ subscriptionId: subscription, displayName: 'Test', state: 'Enabled' }],
+    named: (name) => [...resources.values()].find((one) => one.name === name),
+    /** Completes every running operation. */
+    finishAll: () => [...pending.values()].forEach(finish),
+    remove,
+    answer,
+  }
+  const get = (id) => resources.get(lower(id))
+  const nicsOf = (vm) => vm.properties.networkProfile.networkInterfaces.map(({ id }) => get(id))
+  const addressesOf = (nic) => nic.properties.ipConfigurations.flatMap(({ properties }) => get(properties.publicIPAddress?.id) ?? [])
+
+  /** Azure releases what a resource uses before the resource itself disappears. */
+  const detach = (resource) => {
+    const { storageProfile, ipConfigurations } = resource.properties
+    if (ipConfigurations) for (const address of addressesOf(resource)) delete address.properties.ipConfiguration
+    if (!storageProfile) return
+    for (const nic of nicsOf(resource)) delete nic?.properties.virtualMachine
+    delete get(storageProfile.osDisk.managedDisk?.id)?.managedBy
+  }
+  function remove(resource) {
+    detach(resource)
+    resources.delete(lower(resource.id))
+  }
+  function finish(operation) {
+    pending.delete(operation.key)
+    operation.error = operation.end()
+    operation.status = operation.error ? 'Failed' : 'Succeeded'
+  }
+  const tick = (operation) => operation?.status === 'InProgress' && operation.reads++ >= fake.lag && finish(operation)
+  const begin = (origin, resource, end) => {
+    const [name, key] = [randomUUID(), lower(resource.id)]
+    const operation = { key, end, reads: 0, status: 'InProgress' }
+    operations.set(name, operation)
+    pending.set(key, operation)
+    if (fake.lag === 0) finish(operation)
+    const path = `/subscriptions/${subscription}/providers/${parent(resource.type)}/locations/${resource.location}/operations/${name}`
+    return { 'azure-asyncoperation': `${origin}${path}?api-version=1&s=${'signed'.repeat(500)}`, 'retry-after': '0' }
+  }
+  const store = (id, body, provisioningState) => {
+    const type = parent(id).split('/providers/')[1]
+    const timeCreated = type.startsWith('Microsoft.Compute') ? { timeCreated: new Date().toISOString() } : {}
+    const properties = { ...body.properties, ...timeCreated, provisioningState, [guidKeys[last(type)] ?? 'resourceGuid']: randomUUID() }
+    const resource = { ...body, id, name: last(id), type, etag: `W/"${randomUUID()}"`, properties }
+    resources.set(lower(id), resource)
+    return resource
+  }
+  const unusable = (ids) => {
+    const missing = ids.find((id) => id && !get(id))
+    if (missing) return refusal(400, 'InvalidResourceReference', `Resource ${missing} was not found.`)
+    return ids.some((id) => id && get(id).properties.provisioningState !== 'Succeeded') ? refusal(429, 'RetryableError') : undefined
+  }
+
+  const putVm = (origin, id, body) => {
+    const { hardwareProfile, storageProfile, networkProfile, osProfile } = body.properties
+    if (!/^Standard_[A-Z]\d/.test(hardwareProfile.vmSize))
+      return refusal(400, 'InvalidParameter', 'The size is not valid.', { target: 'vmSize' })
+    if (storageProfile.imageReference.publisher !== 'Canonical') return refusal(404, 'PlatformImageNotFound', 'The image is not available.')
+    const refused = unusable(networkProfile.networkInterfaces.map((nic) => nic.id))
+    if (refused) return refused
+    const { customData = '', ...profile } = osProfile
+    const vm = store(id, { ...body, properties: { ...body.properties, osProfile: profile } }, 'Creating')
+    fake.launches.set(vm.name, {
+      count: (fake.launches.get(vm.name)?.count ?? 0) + 1,
+      userData: Buffer.from(customData, 'base64').toString(),
+    })
+    // Links spell the resource group in capitals.
+    const link = id.replace(/(?<=resourceGroups\/)[^/]+/, (name) => name.toUpperCase())
+    for (const nic of nicsOf(vm)) nic.properties.virtualMachine = { id: link }
+    const { osDisk } = storageProfile
+    osDisk.managedDisk = { ...osDisk.managedDisk, id: `${parent(id, 2)}/disks/${osDisk.name}` }
+    const accepted = structuredClone(vm)
+    const headers = begin(origin, vm, () => {
+      const error = fake.allocationError(vm)
+      vm.properties.provisioningState = error ? 'Failed' : 'Succeeded'
+      if (error) return error
+      vm.power = 'running'
+      const disk = { location: vm.location, managedBy: link, ...(fake.disksInheritTags ? { tags: { ...vm.tags } } : {}) }
+      if (!osDisk.diffDiskSettings) store(osDisk.managedDisk.id, disk, 'Succeeded')
+      return undefined
+    })
+    return { status: 201, headers, body: accepted }
+  }
+
+  const putNic = (id, body) => {
+    const [configuration] = body.properties.ipConfigurations
+    const { subnet, publicIPAddress } = configuration.properties
+    const refused = unusable([parent(subnet.id, 2), publicIPAddress?.id, body.properties.networkSecurityGroup?.id])
+    if (refused) return refused
+    configuration.properties.privateIPAddress = '127.0.0.2'
+    const nic = store(id, { ...body, properties: { hostedWorkloads: [], tapConfigurations: [], ...body.properties } }, 'Succeeded')
+    for (const address of addressesOf(nic)) address.properties.ipConfiguration = { id: `${id}/ipConfigurations/${configuration.name}` }
+    return { status: 201, body: nic }
+  }
+
+  const put = (origin, id, body, headers) => {
+    const existing = get(id)
+    if (existing ? headers['if-none-match'] === '*' : headers['if-match']) return refusal(412, 'PreconditionFailed')
+    if (existing)
+      return { status: 200, body: Object.assign(existing, body, { properties: { ...existing.properties, ...body.properties } }) }
+    if (!regions.includes(body.location)) return refusal(400, 'LocationNotAvailableForResourceType')
+    if (id.includes('/virtualMachines/')) return putVm(origin, id, body)
+    if (id.includes('/networkInterfaces/')) return putNic(id, body)
+    const resource = store(id, body, 'Updating')
+    const accepted = structuredClone(resource)
+    const done = { provisioningState: 'Succeeded', ...(id.includes('/publicIPAddresses/') ? { ipAddress: '127.0.0.1' } : {}) }
+    return { status: 201, headers: begin(origin, resource, () => void Object.assign(resource.properties, done)), body: accepted }
+  }
+
+  const destroy = (origin, resource) => {
+    if (!resource) return { status: 204 }
+    const { virtualMachine, ipConfiguration } = resource.properties
+    if (virtualMachine) return refusal(400, 'NicInUse')
+    if (ipConfiguration) return refusal(400, 'PublicIPAddressCannotBeDeleted')
+    if (resource.managedBy) return refusal(409, 'OperationNotAllowed', `Disk ${resource.name} is attached to VM ${resource.managedBy}.`)
+    const earlier = pending.get(lower(resource.id))
+    if (earlier && resource.properties.provisioningState === 'Deleting') return { status: 202, headers: earlier.headers }
+    if (earlier) earlier.status = 'Canceled'
+    resource.properties.provisioningState = 'Deleting'
+    detach(resource)
+    const headers = begin(origin, resource, () => remove(resource))
+    if (pending.has(lower(resource.id))) pending.get(lower(resource.id)).headers = headers
+    return { status: 202, headers }
+  }
+
+  const shown = ({ power, ...resource }, url) => {
+    if (url.searchParams.get('$expand') !== 'instanceView') return resource
+    return {
+      ...resource,
+      properties: { ...resource.properties, instanceView: { statuses: power ? [{ code: `PowerState/${power}` }] : [] } },
+    }
+  }
+  const list = (url) => {
+    const all = [...resources].filter(([id]) => parent(id) === lower(url.pathname))
+    const from = Number(url.searchParams.get('$skiptoken') ?? 0)
+    const next = new URL(url)
+    next.searchParams.set('$skiptoken', String(from + fake.pageSize))
+    const value = all.slice(from, from + fake.pageSize).map(([, one]) => shown(one, url))
+    return { status: 200, body: { value, ...(from + fake.pageSize < all.length ? { nextLink: next.href } : {}) } }
+  }
+  const notFound = (id) =>
+    id.includes('/disks/')
+      ? refusal(404, 'NotFound', `Disk ${last(id)} is not found.`)
+      : refusal(404, 'ResourceNotFound', `The Resource '${id.split('/providers/')[1]}' was not found.`)
+
+  const inGroup = (method, url, body, headers) => {
+    const [, id, child] = /^(.*?\/providers\/[^/]+\/[^/]+(?:\/[^/]+)?)(\/.*)?$/.exec(url.pathname)
+    if (url.pathname.endsWith('/Microsoft.Authorization/permissions')) return { status: 200, body: { value: fake.permissions } }
+    if (id.split('/').length === 8) return list(url)
+    if (method === 'GET') tick(pending.get(lower(id)))
+    const resource = get(id)
+    if (!child && method === 'PUT') return put(url.origin, id, body, headers)
+    if (!child && method === 'DELETE') return destroy(url.origin, resource)
+    if (!resource) return notFound(id)
+    if (child === '/deallocate') resource.power = 'deallocated'
+    else if (child?.startsWith('/securityRules/')) resource.properties.securityRules.push({ name: last(child), ...body })
+    else if (body?.operation === 'Merge') resource.tags = { ...resource.tags, ...body.properties.tags }
+    else if (body?.operation === 'Delete') for (const key of Object.keys(body.properties.tags)) delete resource.tags[key]
+    else if (child || method !== 'GET') return refusal(400, 'NotModelled')
+    return { status: 200, body: shown(resource, url) }
+  }
+
+  function answer(method, url, body, headers) {
+    const path = url.pathname
+    if (!url.searchParams.has('api-version')) return refusal(400, 'MissingApiVersionParameter')
+    if (path === '/subscriptions') return { status: 200, body: { value: fake.subscriptions } }
+    const [, , id, section, name, rest] = path.split('/')
+    if (id !== subscription) return refusal(404, 'SubscriptionNotFound', `The subscription '${id}' could not be found.`)
+    if (section === undefined) return { status: 200, body: fake.subscriptions[0] }
+    if (section === 'locations') return { status: 200, body: { value: regions.map((one) => ({ name: one })) } }
+    if (section === 'providers') {
+      const operation = operations.get(last(path))
+      tick(operation)
+      return { status: 200, headers: { 'retry-after': '0' }, body: { status: operation.status, error: operation.error } }
+    }
+    if (rest === undefined && method === 'PUT') groups.add(lower(name))
+    if (!groups.has(lower(name))) return refusal(404, 'ResourceGroupNotFound', `Resource group '${name}' could not be found.`)
+    return rest === undefined ? { status: 200, body: { name } } : inGroup(method, url, body, headers)
+  }
+  return fake
+}
