@@ -23,8 +23,12 @@ export default defineConfig({
     // Spawning a process costs time in proportion to the parent's memory, and the prune suites spawn git thousands of times.
     execArgv: ['--max-semi-space-size=4', '--max-old-space-size=1024'],
     // Node.js processes that tests start reuse compiled code instead of stripping types again.
-    // The AWS SDK would otherwise look for a metadata service.
-    env: { NODE_COMPILE_CACHE: join(import.meta.dirname, '.tmp/compiled'), AWS_EC2_METADATA_DISABLED: 'true' },
+    // The cloud SDKs would otherwise look for a metadata service.
+    env: {
+      NODE_COMPILE_CACHE: join(import.meta.dirname, '.tmp/compiled'),
+      AWS_EC2_METADATA_DISABLED: 'true',
+      METADATA_SERVER_DETECTION: 'none',
+    },
     sequence: { sequencer: Sequencer },
     // For two cores. In the full run, one worker is usually waiting for Docker or for a lock to expire.
     maxWorkers: fullRun ? 3 : 2,

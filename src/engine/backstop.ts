@@ -87,6 +87,16 @@ const postponeAll = async (context: EngineContext, machines: readonly Machine[])
   return `the backstop of ${which} could not be postponed: ${first.name} and its disk will be destroyed at ${iso(first.at)}${unless}. Copy any data that you need before then`
 }
 
+/** The cloud's own limit on a direct machine, which neither a hold nor `keep` lifts. */
+const limitWarning = (machines: readonly Machine[]): string | null => {
+  const each = machines.flatMap(({ attempt }) => {
+    const at = identityOf(attempt)?.facts['destroyedAt']
+    return at === undefined ? [] : [`${attempt.native_id} and its disk will be destroyed at ${at}`]
+  })
+  if (each.length === 0) return null
+  return `the cloud's lifetime limit cannot be lifted: ${each.join(', ')}. Copy any data that you need before then`
+}
+
 /** A guard obeys only its machine's labels, which a hold does not change. */
 const guardWarning = (machines: readonly Machine[]): string | null => {
   const unkept = machines.filter(({ lease }) => lease.keep === 0)
@@ -113,7 +123,8 @@ export const postponeForHold = async (context: EngineContext, hold: HoldView): P
   )
   const holds = [{ id: hold.id, targetType: hold.targetType, targetId: hold.targetID }]
   const machines = (await machinesOf(context, leases)).filter((machine) => isCovered(holds, machine))
-  return context.direct ? guardWarning(machines) : postponeAll(context, machines)
+  if (!context.direct) return postponeAll(context, machines)
+  return [guardWarning(machines), limitWarning(machines)].filter((warning) => warning !== null).join('; ') || null
 }
 
 export const postponeForRetention = async (
@@ -121,5 +132,6 @@ export const postponeForRetention = async (
   { id, provider, releaseDeletesServer }: LeaseView,
 ): Promise<string | null> => {
   if (releaseDeletesServer !== false || !destroying(context).includes(provider)) return null
-  return postponeAll(context, await machinesOf(context, await context.store.read((session) => leasesByIds(session, [id]))))
+  const machines = await machinesOf(context, await context.store.read((session) => leasesByIds(session, [id])))
+  return context.direct ? limitWarning(machines) : postponeAll(context, machines)
 }

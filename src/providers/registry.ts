@@ -47,6 +47,14 @@ export const providerRegistry: readonly ProviderDescriptor[] = [
     sweepIntervalSeconds: 3600,
     load: async () => (await import('./azure/index.ts')).createAzureProvider(),
   },
+  {
+    name: 'gcp',
+    cloud: true,
+    smallest: { type: 'e2-micro', diskGB: 10 },
+    callsPerSecond: 20,
+    sweepIntervalSeconds: 3600,
+    load: async () => (await import('./gcp/index.ts')).createGcpProvider(),
+  },
 ]
 
 export const providerNames: readonly string[] = providerRegistry.map(({ name }) => name)

@@ -7,6 +7,7 @@ import { applications } from './applications.ts'
 import { awsExpiry, awsSweep } from './aws.ts'
 import { azureSweep } from './azure.ts'
 import { drain } from './drain.ts'
+import { gcpSweep } from './gcp.ts'
 import { heartbeats } from './heartbeats.ts'
 import { hung } from './hung.ts'
 import { idle } from './idle.ts'
@@ -37,6 +38,7 @@ const benches: Record<string, Bench> = {
   'aws-sweep': awsSweep,
   'aws-expiry': awsExpiry,
   'azure-sweep': azureSweep,
+  'gcp-sweep': gcpSweep,
 }
 const { values } = parseArgs({ options: { only: { type: 'string' }, database: { type: 'string' }, json: { type: 'boolean' } } })
 const unknown = values.only !== undefined && !(values.only in benches)

@@ -3,6 +3,7 @@
  * safety switches go through the API's own routes, which are loaded only then and listen on nothing.
  */
 import type { Door } from '../../engine/direct/door.ts'
+import { postponeForRetention } from '../../engine/backstop.ts'
 import { continueDirect, releaseDirect } from '../../engine/direct/end.ts'
 import { asClaimed, resolveDirect, viewDirect } from '../../engine/direct/record.ts'
 import { touchDirect } from '../../engine/direct/touch.ts'
@@ -64,7 +65,8 @@ export const directClient = (door: Door, answer: <T>(work: Promise<T>) => Promis
     if (action === 'release') {
       const lease = await releaseDirect(door, id, body as object)
       released.add(id)
-      return { lease }
+      const warning = await postponeForRetention({ ...door.context, direct: true }, lease)
+      return { lease, ...(warning === null ? {} : { warnings: [warning] }) }
     }
     if (released.has(id)) await continueDirect(door, id)
     return { lease: await viewDirect(door, id) }

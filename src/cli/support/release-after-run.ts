@@ -48,7 +48,8 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
     if (!quiet && !over) cli.say(text)
   })
   try {
-    const released = await release(session, lease)
+    const { lease: released, warnings = [] } = await release(session, lease)
+    for (const warning of warnings) cli.warn(warning)
     if (session.direct && released.releaseDeletesServer === false)
       return cli.warn(`kept the box of ${lease.id} because it is marked keep; delete it with "leasehold stop ${lease.id}"`)
     if (!wait) {
@@ -96,5 +97,7 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
   }
 }
 
-const release = async ({ client }: Session, lease: LeaseView): Promise<LeaseView> =>
-  (await client.call<{ lease: LeaseView }>('POST', `${leasePath(lease.id)}/release`, { ...patiently, body: {} })).body.lease
+type Released = { lease: LeaseView; warnings?: string[] }
+
+const release = async ({ client }: Session, lease: LeaseView): Promise<Released> =>
+  (await client.call<Released>('POST', `${leasePath(lease.id)}/release`, { ...patiently, body: {} })).body

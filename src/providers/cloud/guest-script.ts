@@ -26,8 +26,8 @@ const common = ({ readUptime, timeout }: GuestSystem): string => `
 set -f
 LC_ALL=C
 state=\${STATE_DIRECTORY:?} bin=\${0%/*} poll=\${LEASEHOLD_POLL_SECONDS:-15}
-seen='' age=0 counted='' said='' votes=0
-[ ! -f "$state/age" ] || read -r seen age < "$state/age"
+seen='' age=0 counted='' since='' boot='' said='' votes=0
+[ ! -f "$state/age" ] || read -r seen age since < "$state/age"
 case $age in '' | *[!0-9]*) age=0 ;; esac
 say() {
   [ "$1" = "$said" ] || printf 'leasehold: %s\\n' "$1"
@@ -41,7 +41,7 @@ age_of() {
   up=\${up%.*}
   if [ "$1" = "$seen" ]; then age=$((age + up - \${counted:-$up})); else seen=$1 age=0; fi
   counted=$up
-  printf '%s %s\\n' "$seen" "$age" > "$state/age"
+  printf '%s %s %s\\n' "$seen" "$age" "$boot/$up" > "$state/age"
 }
 look() {
   why='unarmed: the tags cannot be read'
@@ -114,6 +114,22 @@ while :; do
   pause
 done
 `
+
+/** One run of a timer. The time since the previous run counts if that was in the same boot. The second read catches a late heartbeat. */
+const once = `
+read -r boot < /proc/sys/kernel/random/boot_id
+[ "\${since%/*}" != "$boot" ] || counted=\${since#*/}
+if look && due && look && due; then
+  say "deleting this machine: $why"
+  timeout 60 sh -e "$bin/self-delete" && exit
+  why='unarmed: the machine could not delete itself'
+fi
+say "$why"
+timeout 30 sh -e "$bin/report" "$why" || true
+`
+
+/** The guard for a cloud whose tags are read atomically and without delay. */
+export const timedGuardScript = (guard: string, provider: string): string => common(linux) + guarded(guard, provider) + once
 
 export interface GuestRole {
   /** The account that receives a granted key; null if the machine was created with its holder's key. */

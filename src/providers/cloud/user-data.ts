@@ -1,7 +1,7 @@
 /** The cloud-init user data of an SSH box. It holds no Leasehold token and no cloud credential, because cloud APIs can read it back. */
 import { labelValue } from '../../model/labels.ts'
 import type { CreateRequest } from '../contract.ts'
-import { guestScript, scriptFolder } from './guest-script.ts'
+import { guestScript, scriptFolder, timedGuardScript } from './guest-script.ts'
 
 /** The scripts are POSIX sh, run as root with `-e` and a time limit. */
 export interface Guest {
@@ -13,6 +13,10 @@ export interface Guest {
   readId?: string
   /** Deletes the machine. It is run again at each poll until it succeeds. */
   selfDelete: string
+  /** The cloud itself ends the machine at its backstop. The guard then runs from a timer, and only a fleet's box has the service. */
+  hasOwnBackstop?: true
+  /** Publishes the status of a timed guard, which is its argument. */
+  report?: string
 }
 
 /** The `folder` of a machine's address. It is created on entry. */
@@ -32,26 +36,64 @@ OOMScoreAdjust=-900
 WantedBy=multi-user.target
 `
 
+const guardService = `[Unit]
+Description=Deletes this machine if its Leasehold lease has expired
+Wants=network-online.target
+After=network-online.target
+[Service]
+Type=oneshot
+ExecStart=/bin/sh ${scriptFolder}/guest
+StateDirectory=leasehold
+TimeoutStartSec=240
+OOMScoreAdjust=-900
+`
+
+const guardTimer = `[Unit]
+Description=Runs the Leasehold guard every 2 minutes
+[Timer]
+OnActiveSec=0
+OnUnitActiveSec=2min
+AccuracySec=1s
+RandomizedDelaySec=30s
+[Install]
+WantedBy=timers.target
+`
+
+/** The files that run on the machine, and the unit to start; null if it needs none. */
+const agentOf = ({ ssh, direct, labels }: CreateRequest, guest: Guest): { unit: string; files: Record<string, string> } | null => {
+  const grantTo = ssh?.authorizedKey === null ? guest.user : null
+  const guard = direct ? { guard: direct.guard, provider: labelValue(labels['provider'] ?? '') } : null
+  const scripts = (main: string): Record<string, string> => ({
+    [`${scriptFolder}/guest`]: main,
+    [`${scriptFolder}/read-tags`]: guest.readTags,
+    [`${scriptFolder}/read-id`]: guest.readId ?? '',
+    [`${scriptFolder}/self-delete`]: guest.selfDelete,
+  })
+  if (guest.hasOwnBackstop && guard) {
+    const files = {
+      '/etc/systemd/system/leasehold-guard.service': guardService,
+      '/etc/systemd/system/leasehold-guard.timer': guardTimer,
+      [`${scriptFolder}/report`]: guest.report ?? '',
+      ...scripts(timedGuardScript(guard.guard, guard.provider)),
+    }
+    return { unit: 'leasehold-guard.timer', files }
+  }
+  if (guest.hasOwnBackstop && grantTo === null) return null
+  const files = { '/etc/systemd/system/leasehold.service': service, ...scripts(guestScript({ grantTo, direct: guard })) }
+  return { unit: 'leasehold.service', files }
+}
+
 /** sshd uses the first value that it reads, so this file sorts before those of the image. */
 const sshdFile = '/etc/ssh/sshd_config.d/00-leasehold.conf'
 const sshdSettings = 'PasswordAuthentication no\nKbdInteractiveAuthentication no\nClientAliveInterval 60\nAcceptEnv LC_LEASEHOLD\n'
 
 /** The result depends on neither the time nor the lifetime, so every call of an attempt sends the same text. */
-export const cloudInit = ({ ssh, direct, labels }: CreateRequest, { user, readTags, readId = '', selfDelete }: Guest): string => {
+export const cloudInit = (request: CreateRequest, guest: Guest): string => {
+  const [{ ssh }, { user }] = [request, guest]
   if (!ssh) throw new Error('the create request has no SSH keys')
   if (!loginNamePattern.test(user)) throw new Error(`"${user}" is not a valid login name`)
-  const guest = guestScript({
-    grantTo: ssh.authorizedKey === null ? user : null,
-    direct: direct ? { guard: direct.guard, provider: labelValue(labels['provider'] ?? '') } : null,
-  })
-  const files = {
-    [sshdFile]: sshdSettings,
-    '/etc/systemd/system/leasehold.service': service,
-    [`${scriptFolder}/guest`]: guest,
-    [`${scriptFolder}/read-tags`]: readTags,
-    [`${scriptFolder}/read-id`]: readId,
-    [`${scriptFolder}/self-delete`]: selfDelete,
-  }
+  const agent = agentOf(request, guest)
+  const files = { [sshdFile]: sshdSettings, ...agent?.files }
   const keys = ssh.authorizedKey === null ? {} : { ssh_authorized_keys: [ssh.authorizedKey] }
   const config = {
     users: [{ name: user, shell: '/bin/bash', sudo: 'ALL=(ALL) NOPASSWD:ALL', lock_passwd: true, ...keys }],
@@ -59,7 +101,7 @@ export const cloudInit = ({ ssh, direct, labels }: CreateRequest, { user, readTa
     ssh_deletekeys: true,
     ssh_keys: { ed25519_private: ssh.hostKey.privateKey, ed25519_public: ssh.hostKey.publicKey },
     write_files: Object.entries(files).map(([path, content]) => ({ path, content })),
-    runcmd: [['systemctl', 'enable', '--now', '--no-block', 'leasehold.service']],
+    ...(agent ? { runcmd: [['systemctl', 'enable', '--now', '--no-block', agent.unit]] } : {}),
   }
   // JSON is YAML, and keeps every value a string.
   return `#cloud-config\n${JSON.stringify(config)}\n`

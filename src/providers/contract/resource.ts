@@ -31,7 +31,10 @@ export interface ResourceIdentity {
   nativeId: string
   /** Set at creation and never reused by the service. */
   immutableId: string
-  /** Other immutable attributes, kept as evidence. No secrets. */
+  /**
+   * Other immutable attributes, kept as evidence. No secrets. The engine reads only `destroyedAt`: the ISO time from which the service
+   * may delete a direct box, whatever its labels say.
+   */
   facts: Record<string, string>
 }
 

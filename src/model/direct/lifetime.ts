@@ -1,0 +1,13 @@
+/** The lifetime that a cloud may enforce on a direct box, in case its guard fails. */
+import { decideDirect, directTable } from './table.ts'
+
+/** Leaves the guard several runs to act first. */
+const marginSeconds = 600
+
+const longestGraceSeconds = Math.max(...directTable.rows.map(({ rule }) => (rule.kind === 'expiry' ? rule.graceSeconds : 0)))
+
+/** Longer than any row of the table allows, because no heartbeat extends the TTL. Null for a kept box, which must have no limit. */
+export const directLifetimeSeconds = (labels: Readonly<Record<string, string>>): number | null => {
+  const ttlSeconds = Number(labels['ttl_secs'])
+  return ttlSeconds > 0 && decideDirect(labels, 0).reason !== 'keep' ? ttlSeconds + longestGraceSeconds + marginSeconds : null
+}

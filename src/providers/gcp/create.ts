@@ -1,0 +1,125 @@
+/** Creates an instance with its boot disk. The attempt token determines the name and the `requestId`, so the call can be repeated. */
+import { errorText } from '../../lib/redact.ts'
+import { sha256 } from '../../lib/sha256.ts'
+import { directLifetimeSeconds } from '../../model/direct/lifetime.ts'
+import type { MachineSpec, Placement } from '../../model/machine.ts'
+import { CloudError, hasCode, rejection, wasRefused } from '../cloud/errors.ts'
+import { guardTags } from '../cloud/guest-tags.ts'
+import { placementsIn } from '../cloud/machines.ts'
+import { attemptTags, type Tags } from '../cloud/tags.ts'
+import { cloudInit } from '../cloud/user-data.ts'
+import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
+import { failureOf, finished, type Gcp, type Operation } from './client.ts'
+import { imageFormat, regionsOf, typeFormat, zonesIn, type GcpConfig } from './config.ts'
+import { guestOf } from './guest.ts'
+import { ensureRule, interfaceOf, managesRule, ruleName } from './network.ts'
+import { get, placeOf } from './read.ts'
+import { describe, nameOf } from './resources.ts'
+
+export const placementsOf = (machine: MachineSpec, config: GcpConfig): Placement[] =>
+  placementsIn(machine, config, (region) => zonesIn(config, region).map((zone) => ({ zone })))
+
+export const labelProblem = (labels: Readonly<Tags>): string | null => {
+  const [key] = Object.entries(labels).find(([name, value]) => !/^[a-z][a-z0-9_-]*$/.test(name) || !/^[a-z0-9_-]{0,63}$/.test(value)) ?? []
+  return key === undefined
+    ? null
+    : `Compute Engine does not allow the label "${key}"; use up to 63 lower-case letters, digits, "_" and "-", and start keys with a letter`
+}
+
+/** Only Leasehold's descriptive labels, such as `owner`, can need this. User labels have passed `labelProblem`. */
+const asLabels = (tags: Readonly<Tags>): Tags =>
+  Object.fromEntries(Object.entries(tags).map(([key, value]) => [key, value.toLowerCase().replace(/[^a-z0-9_-]/g, '_')]))
+
+export const imagePath = (image: string, type: string): string => {
+  if (!imageFormat[0].test(image)) throw new CloudError('refused', 'UnknownImage', `"${image}" is not an image. Use ${imageFormat[1]}`)
+  const year = /^ubuntu-(\d\d)\.04$/.exec(image)?.[1]
+  if (year === undefined) return `projects/${image.replace('/', '/global/images/')}`
+  // Series such as t2a and c4a are Arm. The x86 families have had a suffix since 24.04.
+  const architecture = /^[a-z]\da-/.test(type) ? '-arm64' : Number(year) >= 24 ? '-amd64' : ''
+  return `projects/ubuntu-os-cloud/global/images/family/ubuntu-${year}04${Number(year) % 2 === 0 ? '-lts' : ''}${architecture}`
+}
+
+const requestIdOf = (attemptToken: string): string =>
+  sha256(attemptToken).replace(/^(.{8})(.{4}).(.{3}).(.{3})(.{12}).*$/, '$1-$2-4$3-8$4-$5')
+
+/** Compute Engine deletes the instance after `maxRunDuration`, which is at least 30 s and cannot be changed while it runs. */
+const schedulingOf = ({ direct, labels, maximumLifetimeSeconds }: CreateRequest, isSpot: boolean): object => {
+  const seconds = direct ? directLifetimeSeconds(labels) : Math.max(30, Math.ceil(maximumLifetimeSeconds))
+  return {
+    ...(isSpot ? { provisioningModel: 'SPOT', automaticRestart: false, onHostMaintenance: 'TERMINATE' } : {}),
+    ...(seconds === null ? {} : { maxRunDuration: { seconds: String(seconds) } }),
+    ...(isSpot || seconds !== null ? { instanceTerminationAction: 'DELETE' } : {}),
+  }
+}
+
+const instanceOf = (gcp: Gcp, request: CreateRequest, { type = '', zone = '', market }: Placement['choice']): object => {
+  const { config } = gcp
+  const { machine, direct, attemptToken } = request
+  if (!typeFormat[0].test(type)) throw new CloudError('refused', 'UnknownType', `"${type}" is not valid. Use ${typeFormat[1]}`)
+  const name = nameOf('instance', attemptToken, zone)
+  const labels = asLabels(attemptTags(request))
+  const metadata = {
+    'user-data': cloudInit(request, guestOf(gcp, zone, name, direct !== undefined)),
+    'block-project-ssh-keys': 'TRUE',
+    'enable-oslogin': 'FALSE',
+    ...(direct ? { 'enable-guest-attributes': 'TRUE' } : {}),
+  }
+  const initializeParams = {
+    diskName: nameOf('disk', attemptToken, zone),
+    description: request.name,
+    sourceImage: imagePath(machine.image ?? config.image, type),
+    diskSizeGb: String(machine.diskGB ?? config.diskGB),
+    ...(config.diskType === null ? {} : { diskType: `zones/${zone}/diskTypes/${config.diskType}` }),
+    labels,
+  }
+  const email = direct ? config.guardServiceAccount : null
+  return {
+    name,
+    description: request.name,
+    machineType: `zones/${zone}/machineTypes/${type}`,
+    labels: direct ? guardTags(labels, direct.nowMs) : labels,
+    disks: [{ boot: true, autoDelete: true, initializeParams }],
+    networkInterfaces: [interfaceOf(gcp, request.location)],
+    tags: { items: managesRule(config) ? [ruleName(config)] : config.networkTags },
+    metadata: { items: Object.entries(metadata).map(([key, value]) => ({ key, value })) },
+    scheduling: schedulingOf(request, market === 'spot'),
+    serviceAccounts: email === null ? [] : [{ email, scopes: ['https://www.googleapis.com/auth/compute'] }],
+  }
+}
+
+const permission = 'compute.instances.create'
+
+/** Waits for the operation, because capacity errors arrive only there. */
+export const createInstance = async (gcp: Gcp, request: CreateRequest, context: CallContext): Promise<CreateOutcome> => {
+  const { config, root } = gcp
+  const { location: region, attemptToken } = request
+  let stage: 'preparing' | 'inserting' | 'inserted' = 'preparing'
+  try {
+    if (!regionsOf(config).includes(region))
+      throw new CloudError('refused', 'location_unknown', `the backend has no region ${region}; use one of ${config.regions.join(', ')}`)
+    const choice = { ...placementsOf({ ...request.machine, region }, config)[0]?.choice, ...request.choice }
+    const { zone = '' } = choice
+    const body = instanceOf(gcp, request, choice)
+    if (managesRule(config)) await ensureRule(gcp, context)
+    context.signal.throwIfAborted()
+    stage = 'inserting'
+    const query = { requestId: requestIdOf(attemptToken) }
+    const started = await gcp
+      .send<Operation>({ permission, method: 'POST', path: `${root}/zones/${zone}/instances`, query, body }, context)
+      .catch((error: unknown) => {
+        // An earlier call created it, and Google has forgotten that request.
+        if (hasCode(error, /^alreadyExists$/)) return null
+        throw error
+      })
+    stage = 'inserted'
+    const failure = started && failureOf(await finished(gcp, zone, started, context), permission)
+    const key = (!failure && started?.targetId) || nameOf('instance', attemptToken, zone)
+    const instance = await get(gcp, placeOf(gcp, 'instance', zone, key), context)
+    if (instance && !failure) return { kind: 'created', resource: describe(gcp, 'instance', instance).resource, ready: false }
+    if (!instance && failure) return rejection(failure)
+    throw failure ?? new Error('the instance was created but cannot be found')
+  } catch (error) {
+    if (stage === 'preparing' || (stage === 'inserting' && wasRefused(error))) return rejection(error)
+    return { kind: 'uncertain', message: errorText(error), resource: null }
+  }
+}

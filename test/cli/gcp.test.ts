@@ -1,0 +1,90 @@
+/** The real command with provider `gcp` on the fake. No machine is entered. */
+import { mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
+import { guardAccount, startGcp } from '../support/gcp/server.ts'
+import { addBackend } from '../support/guest/cloud.ts'
+import { boxAt } from './boxes/box.ts'
+
+const id = 'lh_0123456789ab'
+let root, gcp, box
+beforeEach(async () => {
+  root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-gcp-cli-')))
+  gcp = await startGcp()
+  box = boxAt(root, id, { ...gcp.env, LEASEHOLD_DATA: root })
+})
+afterEach(async () => {
+  await killCoordinators()
+  await gcp.stop()
+  rmSync(root, { recursive: true })
+})
+const cli = (line) => box.cli(line.split(' '))
+const setUp = async (mode, settings = {}) => {
+  if (mode === 'brokered') await startCoordinator({ data: root, port: await freePort(), env: gcp.env })
+  expect(await box.cli(addBackend('gcp', { ...gcp.settings, ...settings }))).toMatchObject({ status: 0 })
+}
+const warmup = (flags = '') => cli(`warmup --provider gcp --id ${id}${flags}`)
+
+it('needs the SDK only for a backend, and says how to install it', async () => {
+  const hook = join(root, 'hook.cjs')
+  const resolve = "(name, context, next) => next(name.includes('google') ? '@not/installed' : name, context)"
+  writeFileSync(hook, `require('node:module').registerHooks({ resolve: ${resolve} })`)
+  const env = { NODE_OPTIONS: `--require ${hook}` }
+  const { out } = await box.cli('backend policy --provider gcp --mode report'.split(' '), { env })
+  expect(JSON.parse(out).includedPermissions).toContain('compute.instances.list')
+  expect((await box.cli(addBackend('gcp', gcp.settings), { env })).err).toContain('npm install --global google-auth-library')
+})
+
+it('needs no settings for doctor and a first lease, and deletes a boot disk that outlives its instance', async () => {
+  expect(await cli('doctor --provider gcp')).toMatchObject({
+    status: 0,
+    out: expect.stringContaining('permissions on projects/test-project'),
+  })
+  expect(await warmup()).toMatchObject({ status: 0 })
+  const [instance] = gcp.instances.values()
+  instance.disks[0].autoDelete = false
+  expect(await cli(`stop ${id}`)).toMatchObject({ status: 0 })
+  expect([gcp.instances.size, gcp.disks.size]).toEqual([0, 0])
+})
+
+it('falls back to the next zone, and says that a machine without a service account has no guard', async () => {
+  await setUp('direct')
+  gcp.failure = (type, zone) => (type === 'insert' && zone === 'us-central1-a' ? [503, 'ZONE_RESOURCE_POOL_EXHAUSTED'] : undefined)
+  expect(await warmup()).toMatchObject({ status: 0, err: expect.stringMatching(/is not armed: .*guardServiceAccount/) })
+  expect([...gcp.instances.values()].map(({ zone }) => zone.split('/').at(-1))).toEqual(['us-central1-b'])
+})
+
+it('gives one error for an exhausted quota, and leaves nothing', async () => {
+  await setUp('direct', { zones: 'us-central1-a', types: 'e2-micro' })
+  gcp.failure = (type) => (type === 'insert' ? [403, 'QUOTA_EXCEEDED'] : undefined)
+  expect(await warmup()).toMatchObject({ status: 1, err: expect.stringMatching(/quota is exhausted.*no resources remain/) })
+  expect([gcp.instances.size, gcp.disks.size, readdirSync(join(root, 'claims'))]).toEqual([0, 0, []])
+})
+
+it.each([
+  ['brokered', '', true],
+  ['direct', '', true],
+  ['direct', ' --keep', false],
+])('a hold and a retaining release of a %s%s machine say when it will be destroyed: %s', async (mode, flags, isLimited) => {
+  await setUp(mode, { guardServiceAccount: guardAccount })
+  expect(await warmup(flags)).toMatchObject({ status: 0, err: expect.not.stringContaining('not armed') })
+  const [{ name, creationTimestamp, scheduling }] = gcp.instances.values()
+  const end = Date.parse(creationTimestamp) + 1000 * Number(scheduling.maxRunDuration?.seconds)
+  for (const line of [`hold add ${id} --reason test`, `stop ${id} --retain`]) {
+    const { status, err } = await cli(line)
+    const at = new RegExp(`${name} and its disk will be destroyed at (\\S+Z)`).exec(err)?.[1]
+    expect([line, status, at !== undefined, Math.floor((end - Date.parse(at)) / 3_600_000) === 0]).toEqual([line, 0, isLimited, isLimited])
+  }
+})
+
+it('sweeps, and reports a copy without deleting it', async () => {
+  await setUp('brokered', { marginSeconds: 0 })
+  await warmup()
+  const [original] = gcp.instances.values()
+  const copy = gcp.add('us-central1-b', { name: 'copy', labels: original.labels })
+  await expect.poll(async () => (await cli('sweep --backend gcp')).out).toMatch(/copy|clone/)
+  expect(await cli(`stop ${id}`)).toMatchObject({ status: 0 })
+  expect([[...gcp.instances.keys()], gcp.disks.size]).toEqual([[copy.id], 0])
+})
