@@ -10,8 +10,9 @@ const fullRunOnly = ['test/system/{azure-delete-kill,azure-kill,demo,direct-crow
 const lag = Boolean(process.env.LEASEHOLD_TEST_LAG)
 
 export default defineConfig({
+  resolve: { alias: { 'leasehold/provider': join(import.meta.dirname, 'src/plugin/index.ts') } },
   test: {
-    include: ['test/**/*.test.ts'],
+    include: ['test/**/*.test.ts', 'docs/examples/**/*.test.js'],
     exclude: fullRun ? [] : fullRunOnly,
     globalSetup: ['test/support/services/global.ts'],
     setupFiles: ['test/support/intervals.ts', ...(lag ? ['test/support/lag.ts'] : [])],

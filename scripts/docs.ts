@@ -82,6 +82,10 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     flag: null,
     text: "The controller's own stack, which is never pruned. Detected automatically unless its service sets `hostname`.",
   },
+  providerPackages: {
+    flag: null,
+    text: 'A list of [packages that add providers](provider-contract.md#in-another-package). A `leasehold.yml` in the working directory may set it only if `--config` names that file.',
+  },
   abandon: {
     flag: '--abandon',
     text: 'Comma-separated ids or names of Swarms removed from `swarms` that still have releases. Needed for one start; audited.',

@@ -1,7 +1,7 @@
 /**
  * The interface between the engine and a provider. A provider creates, reads, lists and deletes resources; the engine makes every decision.
  *
- * To write one, implement `Provider` in a folder of its own, add it to `registry.ts`, and run `test/conformance/suite.ts` against it.
+ * To write one, implement `Provider` in a folder of its own, add it to `registry.ts`, and run the conformance suite against it.
  * `cloud/` has the code that clouds share. The engine calls a provider in this order:
  *
  * 1. `parseConfig` and `scope` when a backend is added.

@@ -1,4 +1,4 @@
-/** Every provider of this program. Commands read this list without loading any provider. */
+/** The built-in providers, and those of configured packages. Commands read this list without loading any provider. */
 import type { InstallationId } from '../model/ids.ts'
 import type { MachineSpec } from '../model/machine.ts'
 import type { ProviderDefaults } from '../model/settings/provider.ts'
@@ -23,7 +23,15 @@ export interface ProviderDescriptor extends ProviderDefaults {
   door?(): Promise<ExecDoor>
 }
 
-export const providerRegistry: readonly ProviderDescriptor[] = [
+/** Raised only by a change that breaks providers in other packages. */
+export const contractVersion = 1
+
+/** The default export of a provider package. */
+export interface ProviderPackage extends ProviderDescriptor {
+  contractVersion: number
+}
+
+const descriptors: ProviderDescriptor[] = [
   {
     name: 'process',
     load: async ({ boxesFolder, installation }) =>
@@ -57,7 +65,27 @@ export const providerRegistry: readonly ProviderDescriptor[] = [
   },
 ]
 
-export const providerNames: readonly string[] = providerRegistry.map(({ name }) => name)
+const names = descriptors.map(({ name }) => name)
+
+export const providerRegistry: readonly ProviderDescriptor[] = descriptors
+export const providerNames: readonly string[] = names
+
+/** Adds the default export of a provider package, unless it was added before. @throws if this version cannot use it */
+export const registerProvider = (exported: unknown): void => {
+  const descriptor = exported as ProviderPackage
+  if (descriptors.includes(descriptor)) return
+  const { contractVersion: version, name, load } = (exported ?? {}) as Record<string, unknown>
+  if (typeof version !== 'number' || typeof load !== 'function')
+    throw new Error('its default export is not a provider package, which has contractVersion, name and load')
+  if (version !== contractVersion)
+    throw new Error(
+      `it was written for version ${version} of the provider contract, and this Leasehold has version ${contractVersion}. Upgrade ${version > contractVersion ? 'Leasehold' : 'the package'}`,
+    )
+  if (typeof name !== 'string' || !/^[a-z][a-z0-9-]{0,30}$/.test(name)) throw new Error('its name must be lower-case letters, digits and -')
+  if (names.includes(name)) throw new Error(`a provider named ${name} exists already`)
+  descriptors.push(descriptor)
+  names.push(name)
+}
 
 export const isCloud = (provider: string): boolean => providerRegistry.some(({ name, cloud }) => name === provider && cloud)
 

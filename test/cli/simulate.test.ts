@@ -2,7 +2,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { createSimulatedProvider } from '../../src/providers/simulated/index.ts'
-import { context, createRequest } from '../conformance/request.ts'
+import { context, createRequest } from '../../src/plugin/conformance/request.ts'
 import { startCoordinator, type FakeCoordinator } from './coordinator.ts'
 import { sandbox, type Sandbox } from './run-cli.ts'
 

@@ -1,7 +1,7 @@
 import { awsWorld } from '../providers/aws/support.ts'
 import { withAws } from '../support/aws/suite.ts'
-import { providerConformance } from './suite.ts'
-import type { ConformanceWorld } from './world.ts'
+import { providerConformance } from '../../src/plugin/conformance/suite.ts'
+import type { ConformanceWorld } from '../../src/plugin/conformance/world.ts'
 
 const setup = async (): Promise<ConformanceWorld> => {
   const world = await awsWorld({ pageSize: 5 })

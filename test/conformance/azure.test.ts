@@ -1,7 +1,7 @@
 import { azureWorld } from '../providers/azure/support.ts'
 import { subscription } from '../support/azure/fake.ts'
-import { providerConformance } from './suite.ts'
-import type { ConformanceWorld } from './world.ts'
+import { providerConformance } from '../../src/plugin/conformance/suite.ts'
+import type { ConformanceWorld } from '../../src/plugin/conformance/world.ts'
 
 const setup = async (): Promise<ConformanceWorld> => {
   const { fake, provider, config, launch, refuse } = await azureWorld()

@@ -6,8 +6,8 @@ import { states } from '../../src/providers/docker/words.ts'
 import { openBoxes } from '../providers/docker/support.ts'
 import { until } from '../providers/process/support.ts'
 import { withDocker } from '../support/services/docker-suite.ts'
-import { providerConformance } from './suite.ts'
-import type { ConformanceWorld } from './world.ts'
+import { providerConformance } from '../../src/plugin/conformance/suite.ts'
+import type { ConformanceWorld } from '../../src/plugin/conformance/world.ts'
 
 const nativeId = (container: string): string => `container:${container.slice(0, 12)}`
 

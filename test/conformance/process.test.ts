@@ -7,9 +7,9 @@ import type { ResourceIdentity } from '../../src/providers/contract.ts'
 import { parseImmutableId } from '../../src/providers/process/identity.ts'
 import { states } from '../../src/providers/process/list.ts'
 import { argumentsOf, carriesRef, openBoxes, pids, running, uniqueSleep, until } from '../providers/process/support.ts'
-import { context } from './request.ts'
-import { providerConformance } from './suite.ts'
-import type { ConformanceWorld } from './world.ts'
+import { context } from '../../src/plugin/conformance/request.ts'
+import { providerConformance } from '../../src/plugin/conformance/suite.ts'
+import type { ConformanceWorld } from '../../src/plugin/conformance/world.ts'
 
 const initOf = (resource: ResourceIdentity) => {
   const identity = parseImmutableId(resource.immutableId)

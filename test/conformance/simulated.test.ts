@@ -1,4 +1,4 @@
-import { providerConformance } from './suite.ts'
+import { providerConformance } from '../../src/plugin/conformance/suite.ts'
 import { simulatedWorld } from '../providers/simulated/support.ts'
 
 const traits = { tagsCanHide: true, versions: true, wipes: true }

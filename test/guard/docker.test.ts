@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { ResourceIdentity } from '../../src/providers/contract.ts'
 import { guardFolder } from '../../src/providers/docker/words.ts'
-import { context } from '../conformance/request.ts'
+import { context } from '../../src/plugin/conformance/request.ts'
 import { type Boxes, openBoxes } from '../providers/docker/support.ts'
-import { type DirectBoxes, directBoxes } from '../support/direct-boxes.ts'
+import { type DirectBoxes, directBoxes } from '../../src/plugin/conformance/direct-boxes.ts'
 import { withDocker } from '../support/services/docker-suite.ts'
 import { guardSuite } from './suite.ts'
 

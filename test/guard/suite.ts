@@ -3,9 +3,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { decideDirect } from '../../src/model/direct/table.ts'
 import type { Provider, ResourceIdentity } from '../../src/providers/contract.ts'
-import { listAll } from '../conformance/listing.ts'
-import { context, createRequest, rearming } from '../conformance/request.ts'
-import { type DirectBoxes, bornMs, directBoxes, expiryMs } from '../support/direct-boxes.ts'
+import { listAll } from '../../src/plugin/conformance/listing.ts'
+import { context, createRequest, rearming } from '../../src/plugin/conformance/request.ts'
+import { type DirectBoxes, bornMs, directBoxes, expiryMs } from '../../src/plugin/conformance/direct-boxes.ts'
 import { until } from '../support/until.ts'
 
 export interface GuardWorld {

@@ -103,7 +103,16 @@ describe.each(['git', 'tarball'])('the package installed from %s', (source) => {
     })
     const files = readdirSync(project('node_modules/leasehold'), { recursive: true, encoding: 'utf8' })
     expect(files).toEqual(expect.arrayContaining(['dist/providers/docker/enter-main.js', 'LICENSE']))
-    expect(files.filter((file) => /^(src|test|scripts|dist\/.*\.ts)$/.test(file))).toEqual([])
+    expect(files.filter((file) => /^(src|test|scripts|dist\/.*(?<!\.d)\.ts)$/.test(file))).toEqual([])
+  })
+
+  it('loads the example provider package, which imports leasehold/provider', async () => {
+    writeFileSync(project('files.yml'), 'providerPackages: [leasehold-provider-file]\n')
+    const script = `cp -r node_modules/leasehold/docs/examples/file-provider node_modules/leasehold-provider-file
+      mkdir boxes; echo one > boxes/account; test -s node_modules/leasehold/dist/plugin/index.d.ts
+      node_modules/.bin/leasehold backend add files --provider file --set folder="$PWD/boxes" --config files.yml
+      node_modules/.bin/leasehold backend test files --config files.yml`
+    expect(await sh(project(), script, { LEASEHOLD_DATA: project('package-data') })).toMatch(/ok +verify/)
   })
 
   it("does not shadow the user's Node.js", () => {

@@ -43,6 +43,8 @@ export const definePolicy = (command: Command, cli: Cli, settingsOf: (flags: Fla
   }
   act(command, async (flags, name) => {
     if ((name === undefined) === (flags['provider'] === undefined)) throw usageError('specify either a backend name or --provider')
+    // Reading the settings loads provider packages.
+    if (name === undefined) await cli.settings(flags)
     const policies = await (name === undefined
       ? ofProvider(flags['provider'], Object.fromEntries(settingsOf(flags)))
       : ofBackend(flags, name))

@@ -40,6 +40,17 @@ export const loadSettings = async (flags: SettingFlags, io: Io): Promise<Setting
     },
   })
   if (!result.ok) throw usageError(result.problem)
+  const { value: packages, origin } = result.settings.providerPackages
+  if (packages !== null) {
+    const namedIn = file && origin.startsWith('file ') ? file.path : null
+    // The working directory may be a repository that someone else wrote.
+    if (config === undefined && namedIn === join(io.folder, 'leasehold.yml'))
+      throw usageError(
+        `${origin}: providerPackages runs code, so it is not read from the working directory. If you trust the file, pass --config leasehold.yml`,
+      )
+    const names = packages.split(',').map((name) => name.trim())
+    await (await import('./provider-packages.ts')).loadProviderPackages(names, origin, namedIn)
+  }
   return result.settings
 }
 

@@ -43,6 +43,8 @@ interface Definition<T> {
   emptyIsGiven?: true
   /** In the file it may be a mapping, which is read as its JSON. */
   mapping?: true
+  /** In the file it may be a list, which is read as its items separated by commas. */
+  list?: true
   read: (text: string) => Read<T>
   fallback: (sources: ConfigSources) => T
 }
@@ -281,6 +283,13 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     read: text(/^[\w.-]+$/, 'must be the name of a stack'),
     fallback: () => null,
   },
+  providerPackages: {
+    environment: 'LEASEHOLD_PROVIDER_PACKAGES',
+    flag: null,
+    list: true,
+    read: text(/^[^,\0]+(?:,[^,\0]+)*$/, 'must be a list of package names or paths'),
+    fallback: () => null,
+  },
 }
 
 export const settingNames = Object.keys(definitions) as SettingName[]
@@ -324,6 +333,10 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
     }
     // `port:` with nothing behind it is the default, as everywhere.
     if (entry.value === null) continue
+    if (Array.isArray(entry.value) && entry.value.every(isPlain) && definitions[entry.key as SettingName].list) {
+      if (entry.value.length > 0) entries.set(entry.key, { ...entry, value: entry.value.join(',') })
+      continue
+    }
     const isMapping = typeof entry.value === 'object' && !Array.isArray(entry.value)
     if (!isPlain(entry.value) && !(isMapping && definitions[entry.key as SettingName].mapping))
       return { ok: false, problem: `${place}: ${entry.key} must be a single scalar value` }

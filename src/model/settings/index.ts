@@ -82,5 +82,7 @@ export interface Settings {
   pruneGraceSeconds: Setting<number>
   /** The stack that the controller runs as (prune R27). */
   controllerStack: Setting<string | null>
+  /** Names or paths of packages, separated by commas. */
+  providerPackages: Setting<string | null>
 }
 export type SettingName = keyof Settings

@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest'
-import { context, created } from '../../conformance/request.ts'
+import { context, created } from '../../../src/plugin/conformance/request.ts'
 import { withAws } from '../../support/aws/suite.ts'
 import { awsWorld, ubuntu, type AwsWorld } from './support.ts'
 

@@ -7,7 +7,7 @@ import { accessTo, createLease, getLease, releaseLease } from '../../../src/engi
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
 import { sweepSettings } from '../../../src/model/settings/sweep.ts'
-import { context as callContext } from '../../conformance/request.ts'
+import { context as callContext } from '../../../src/plugin/conformance/request.ts'
 import { fakeHosts } from '../../support/aws/hosts.ts'
 import { errorReply } from '../../support/aws/query.ts'
 import { withAws } from '../../support/aws/suite.ts'

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { listAll } from '../../conformance/listing.ts'
-import { context, rearming } from '../../conformance/request.ts'
+import { listAll } from '../../../src/plugin/conformance/listing.ts'
+import { context, rearming } from '../../../src/plugin/conformance/request.ts'
 import { enforce } from '../../support/aws/iam.ts'
 import { withAws } from '../../support/aws/suite.ts'
 import { awsWorld, type AwsWorld } from './support.ts'

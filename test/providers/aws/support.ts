@@ -3,7 +3,7 @@ import { EC2 } from '@aws-sdk/client-ec2'
 import { vi } from 'vitest'
 import { createAwsProvider } from '../../../src/providers/aws/index.ts'
 import type { CreateRequest } from '../../../src/providers/contract.ts'
-import { context, createRequest, created } from '../../conformance/request.ts'
+import { context, createRequest, created } from '../../../src/plugin/conformance/request.ts'
 import { otherAccountKey } from '../../support/aws/proxy.ts'
 import { newAwsAccount } from '../../support/aws/suite.ts'
 

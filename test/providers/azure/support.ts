@@ -6,7 +6,7 @@ import { createLease, getLease, releaseLease } from '../../../src/engine/leases/
 import { hex } from '../../../src/lib/ids.ts'
 import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
 import { createAzureProvider } from '../../../src/providers/azure/index.ts'
-import { context, createRequest, created } from '../../conformance/request.ts'
+import { context, createRequest, created } from '../../../src/plugin/conformance/request.ts'
 import { subscription } from '../../support/azure/fake.ts'
 import { dummyToken, startAzure } from '../../support/azure/server.ts'
 import { sqliteDatabase } from '../../support/databases.ts'

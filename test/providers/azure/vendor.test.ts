@@ -3,7 +3,7 @@ import { Ajv } from 'ajv'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { context } from '../../conformance/request.ts'
+import { context } from '../../../src/plugin/conformance/request.ts'
 import { subscription } from '../../support/azure/fake.ts'
 import { azureWorld } from './support.ts'
 

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { CreateOutcome, CreateRequest, ResourceIdentity } from '../../../src/providers/contract.ts'
 import { partName } from '../../../src/providers/docker/identity.ts'
-import { context, createRequest, created } from '../../conformance/request.ts'
+import { context, createRequest, created } from '../../../src/plugin/conformance/request.ts'
 import { withDocker } from '../../support/services/docker-suite.ts'
 import { patience } from '../../support/until.ts'
 import { until } from '../process/support.ts'

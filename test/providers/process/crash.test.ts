@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { processStat } from '../../../src/lib/host.ts'
 import type { Ref } from '../../../src/model/ids.ts'
-import { context } from '../../conformance/request.ts'
+import { context } from '../../../src/plugin/conformance/request.ts'
 import { carriesRef, openBoxes, pids, until } from './support.ts'
 
 const modes = ['namespace', 'session'].filter(

@@ -1,7 +1,7 @@
 import { existsSync, rmSync, symlinkSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { context } from '../../conformance/request.ts'
+import { context } from '../../../src/plugin/conformance/request.ts'
 import { openBoxes } from './support.ts'
 
 it('the folder of a box that was made under another data folder is reported, and not called gone', async () => {

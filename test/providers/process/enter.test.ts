@@ -4,7 +4,7 @@ import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { spawnInBox } from '../../../src/providers/process/enter.ts'
-import { context } from '../../conformance/request.ts'
+import { context } from '../../../src/plugin/conformance/request.ts'
 import { type Boxes, initAlive, initOf, openBoxes, until } from './support.ts'
 
 const possible = spawnSync('unshare', ['--user', '--map-current-user', '--pid', '--fork', '--kill-child', '--', 'true']).status === 0

@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { bootId, processAlive, processStart } from '../../../src/lib/host.ts'
 import type { ResourceIdentity } from '../../../src/providers/contract.ts'
-import { context } from '../../conformance/request.ts'
+import { context } from '../../../src/plugin/conformance/request.ts'
 import { type Boxes, initAlive, initOf, openBoxes, uniqueSleep, until } from './support.ts'
 
 const possible = spawnSync('unshare', ['--user', '--map-current-user', '--pid', '--fork', '--kill-child', '--', 'true']).status === 0

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { listAll } from '../../conformance/listing.ts'
+import { listAll } from '../../../src/plugin/conformance/listing.ts'
 import { type Boxes, argumentsOf, initOf, openBoxes, running, uniqueSleep, until } from './support.ts'
 
 let boxes: Boxes

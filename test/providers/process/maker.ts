@@ -1,7 +1,7 @@
 /** Makes boxes until it is killed, by `crash.test.ts`. Writes each ref before it asks for a box of it. */
 import { writeSync } from 'node:fs'
 import { createProcessProvider } from '../../../src/providers/process/index.ts'
-import { context, createRequest } from '../../conformance/request.ts'
+import { context, createRequest } from '../../../src/plugin/conformance/request.ts'
 
 const [dataFolder, mode] = process.argv.slice(2) as [string, string]
 const provider = createProcessProvider({ dataFolder })

@@ -10,7 +10,7 @@ import type { ResourceIdentity } from '../../../src/providers/contract.ts'
 import { BoxUnreachableError, signalInBox, spawnInBox } from '../../../src/providers/process/enter.ts'
 import { locate } from '../../../src/providers/process/locate.ts'
 import { removeBox } from '../../../src/providers/process/remove.ts'
-import { context, rearming } from '../../conformance/request.ts'
+import { context, rearming } from '../../../src/plugin/conformance/request.ts'
 import { type Boxes, argumentsOf, initAlive, initOf, openBoxes, pids, running, uniqueSleep, until } from './support.ts'
 
 const possible = spawnSync('unshare', ['--user', '--map-current-user', '--pid', '--fork', '--kill-child', '--', 'true']).status === 0

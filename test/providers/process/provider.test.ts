@@ -11,7 +11,7 @@ import { immutableIdOf, parseImmutableId, parseInitFile, parseNativeId } from '.
 import { createProcessProvider } from '../../../src/providers/process/index.ts'
 import { enterScript, initScript } from '../../../src/providers/process/scripts.ts'
 import { type ProcessTable, type TableEntry, lookAtSessions, namespaceMembers } from '../../../src/providers/process/table.ts'
-import { context, createRequest } from '../../conformance/request.ts'
+import { context, createRequest } from '../../../src/plugin/conformance/request.ts'
 
 const provider = createProcessProvider({ dataFolder: '/nonexistent', installation: 'abcdefgh' as InstallationId })
 const shellcheck = spawnSync('shellcheck', ['--version']).status === 0

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { processAlive, processStart, processStat } from '../../../src/lib/host.ts'
 import type { ResourceIdentity } from '../../../src/providers/contract.ts'
 import { signalInBox, spawnInBox } from '../../../src/providers/process/enter.ts'
-import { context } from '../../conformance/request.ts'
+import { context } from '../../../src/plugin/conformance/request.ts'
 import { type Boxes, initAlive, initOf, openBoxes, running, uniqueSleep, until } from './support.ts'
 
 describe.skipIf(process.platform !== 'linux')('a box that is a session', () => {

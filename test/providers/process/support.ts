@@ -9,7 +9,7 @@ import { processAlive, processStat } from '../../../src/lib/host.ts'
 import type { CreateRequest, Provider, ResourceIdentity } from '../../../src/providers/contract.ts'
 import { spawnInBox } from '../../../src/providers/process/enter.ts'
 import { createProcessProvider } from '../../../src/providers/process/index.ts'
-import { context, createRequest, created } from '../../conformance/request.ts'
+import { context, createRequest, created } from '../../../src/plugin/conformance/request.ts'
 
 /** Polls until it answers something truthy; fails after the deadline. */
 export const until = async <T>(what: string, probe: () => T | Promise<T>, milliseconds = 8000): Promise<NonNullable<T>> => {

@@ -1,6 +1,6 @@
 /** Run as an ordinary user by `unprivileged.test.ts`: one box from create to gone. Prints what it saw as JSON. */
 import { once } from 'node:events'
-import { context, createRequest, rearming } from '../../conformance/request.ts'
+import { context, createRequest, rearming } from '../../../src/plugin/conformance/request.ts'
 import { spawnInBox } from '../../../src/providers/process/enter.ts'
 import { createProcessProvider } from '../../../src/providers/process/index.ts'
 

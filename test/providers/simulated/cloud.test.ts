@@ -9,7 +9,7 @@ import { ConfigError } from '../../../src/providers/contract.ts'
 import { openCloud } from '../../../src/providers/simulated/cloud.ts'
 import { createSimulatedProvider } from '../../../src/providers/simulated/index.ts'
 import { idOf, parseId } from '../../../src/providers/simulated/resource.ts'
-import { context, createRequest, rearming } from '../../conformance/request.ts'
+import { context, createRequest, rearming } from '../../../src/plugin/conformance/request.ts'
 import { type Account, openAccount } from './support.ts'
 
 let account: Account

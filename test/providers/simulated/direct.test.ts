@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { context, rearming } from '../../conformance/request.ts'
-import { type DirectBoxes, directBoxes } from '../../support/direct-boxes.ts'
+import { context, rearming } from '../../../src/plugin/conformance/request.ts'
+import { type DirectBoxes, directBoxes } from '../../../src/plugin/conformance/direct-boxes.ts'
 import { type Account, openAccount } from './support.ts'
 
 describe('a direct machine', () => {

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { effects, faultProblem } from '../../../src/providers/simulated/faults.ts'
 import { operations } from '../../../src/providers/simulated/words.ts'
-import { context, createRequest } from '../../conformance/request.ts'
+import { context, createRequest } from '../../../src/plugin/conformance/request.ts'
 import { type Account, openAccount } from './support.ts'
 
 let account: Account

@@ -2,8 +2,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { Listed } from '../../../src/providers/simulated/cloud.ts'
 import { type Page, readCell } from '../../../src/providers/simulated/list.ts'
-import { context } from '../../conformance/request.ts'
-import { listAll } from '../../conformance/listing.ts'
+import { context } from '../../../src/plugin/conformance/request.ts'
+import { listAll } from '../../../src/plugin/conformance/listing.ts'
 import { type Account, openAccount } from './support.ts'
 
 let account: Account

@@ -7,9 +7,9 @@ import { type Cloud, openCloud } from '../../../src/providers/simulated/cloud.ts
 import type { FaultSpec } from '../../../src/providers/simulated/faults.ts'
 import { createSimulatedProvider } from '../../../src/providers/simulated/index.ts'
 import { states } from '../../../src/providers/simulated/words.ts'
-import { type Listing, listAll } from '../../conformance/listing.ts'
-import { context, createRequest, created } from '../../conformance/request.ts'
-import type { ConformanceWorld } from '../../conformance/world.ts'
+import { type Listing, listAll } from '../../../src/plugin/conformance/listing.ts'
+import { context, createRequest, created } from '../../../src/plugin/conformance/request.ts'
+import type { ConformanceWorld } from '../../../src/plugin/conformance/world.ts'
 
 export interface Clock {
   now: number

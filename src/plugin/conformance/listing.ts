@@ -1,9 +1,9 @@
-/** The part of the conformance suite about listings: groups, coverage, refs, the two facts, and that a failure never looks like emptiness. */
+/** Conformance of listings: groups, coverage, ownership evidence, and that a failure never looks empty. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { Contradiction, Coverage, CreateRequest, ListedResource, Provider, ResourceIdentity } from '../../src/providers/contract.ts'
-import { letterFirst } from '../../src/lib/ids.ts'
-import type { Ref } from '../../src/model/ids.ts'
-import { context, createRequest, created } from './request.ts'
+import type { Contradiction, Coverage, CreateRequest, ListedResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
+import { letterFirst } from '../../lib/ids.ts'
+import type { Ref } from '../../model/ids.ts'
+import { context, createRequest, created, deleteFully } from './request.ts'
 import type { ConformanceTraits, ConformanceWorld } from './world.ts'
 
 export interface Listing {
@@ -12,7 +12,6 @@ export interface Listing {
   contradictions: Contradiction[]
 }
 
-/** A whole listing, gathered. */
 export const listAll = async (
   provider: Provider,
   config: Record<string, unknown>,
@@ -32,7 +31,7 @@ export const listAll = async (
 }
 
 export const listingConformance = (name: string, setup: () => Promise<ConformanceWorld>, traits: ConformanceTraits): void => {
-  describe(`${name} lists as the contract says`, () => {
+  describe(`${name}: a listing`, () => {
     let world: ConformanceWorld
     let provider: Provider
     const make = async (changes: Partial<CreateRequest> = {}) => {
@@ -42,13 +41,7 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
     const list = (signal?: AbortSignal) => listAll(provider, world.config, signal)
     const groupOf = ({ resources }: Listing, request: CreateRequest): ListedResource[] =>
       resources.filter((one) => one.tags.ref === request.ref && one.tags.attempt === request.attemptToken)
-    const removeForGood = async (resource: ResourceIdentity) => {
-      for (;;) {
-        const outcome = await provider.remove(resource, world.config, context())
-        if (outcome.kind === 'gone') return
-        if (outcome.kind !== 'accepted' && outcome.kind !== 'retryLater') throw new Error(`not removed: ${JSON.stringify(outcome)}`)
-      }
-    }
+    const removeForGood = (resource: ResourceIdentity): Promise<void> => deleteFully(world, resource)
 
     beforeEach(async () => {
       world = await setup()
@@ -56,7 +49,7 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
     })
     afterEach(() => world.dispose())
 
-    it('with one coverage for each location and kind, complete when nothing is wrong, also when there is nothing (orphans R21)', async () => {
+    it('has one complete coverage for each location and kind, even if it is empty', async () => {
       const cells = provider.locations.flatMap((location) => provider.kinds.map((kind) => `${location} ${kind} complete`))
       const empty = await list()
       expect(empty.coverage.map(({ location, kind, state }) => `${location} ${kind} ${state.kind}`).toSorted()).toEqual(cells.toSorted())
@@ -66,7 +59,7 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       expect(provider.kinds[0]).toBe(provider.ownerKind)
     })
 
-    it('an owner under the identity that create gave it, with the tags and one fact fixed at creation (orphans R16, R20)', async () => {
+    it('shows an owner with its identity, tags and fixed attempt token', async () => {
       const { request, resource } = await make()
       await make()
       const owners = groupOf(await list(), request).filter((one) => one.resource.kind === provider.ownerKind)
@@ -88,7 +81,7 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       expect(owners[0]?.createdAt).toBeGreaterThan(0)
     })
 
-    it('what it reads: a listing and an exact read agree', async () => {
+    it('agrees with reads', async () => {
       const { request } = await make()
       for (const { resource, tags, fixedAttemptToken, providerState, existence } of groupOf(await list(), request)) {
         const read = await provider.read(resource, world.config, context())
@@ -96,7 +89,7 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       }
     })
 
-    it('groups that hang together: every member carries both facts, the keyed tag where there is room, and stands on the owner by its attachments (orphans R18)', async () => {
+    it('shows tags and attachments on every member of a group', async () => {
       const { request, resource } = await make()
       const group = groupOf(await list(), request)
       expect(
@@ -114,7 +107,7 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       expect([...byId.keys()].filter((id) => !standsOn(id))).toEqual([])
     })
 
-    it('two attempts of one ref as two groups (orphans R13, U14)', async () => {
+    it('shows two attempts of one ref as two groups', async () => {
       const one = await make()
       const two = await make({ ref: one.request.ref, installation: one.request.installation, attemptNumber: 2 })
       const listing = await list()
@@ -124,7 +117,7 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       expect(new Set(ids).size).toBe(ids.length)
     })
 
-    it('nothing that carries no ref (orphans R27)', async () => {
+    it('omits resources without a ref', async () => {
       const stranger = await world.stranger()
       const { resources, contradictions } = await list()
       const ids = [...resources.map((one) => one.resource.immutableId), ...contradictions.map((one) => one.nativeId)]
@@ -132,7 +125,7 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       expect(ids).not.toContain(stranger.identity.nativeId)
     })
 
-    it('a copy of all tags without the second fact, or as a contradiction (orphans R103)', async () => {
+    it('shows a copy without a fixed attempt token, or as a contradiction', async () => {
       const { request, resource } = await make()
       const copy = await world.copy(resource)
       const listing = await list()
@@ -141,12 +134,11 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       expect([listed, contradiction].filter((one) => one !== undefined)).toHaveLength(1)
       if (listed) expect([listed.tags.ref, listed.fixedAttemptToken]).toEqual([request.ref, null])
       else expect(contradiction?.why).toContain(request.ref)
-      // The twin: the original still has both.
       const original = listing.resources.find((one) => one.resource.immutableId === resource.immutableId)
       expect(original?.fixedAttemptToken).toBe(request.attemptToken)
     })
 
-    it.each([' r000000abcd1', 'R000000ABCD1', 'x'])('a malformed ref as it is written, %j (case B4)', async (ref) => {
+    it.each([' r000000abcd1', 'R000000ABCD1', 'x'])('shows the malformed ref %j as it is', async (ref) => {
       const id = await world.tagged(ref)
       const { resources, contradictions } = await list()
       const listed = resources.find((one) => one.resource.nativeId === id)
@@ -155,7 +147,7 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       else expect(contradiction?.why).toContain(ref)
     })
 
-    it('a cell that failed as partial, with the reason, and never as empty (orphans R22, I5)', async () => {
+    it('reports a failure as partial, with the reason, and never as empty', async () => {
       const { request } = await make()
       const mend = await world.breakListing()
       const { coverage } = await list()
@@ -165,7 +157,7 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       const cells = coverage.map((one) => `${one.location} ${one.kind}`)
       expect(new Set(cells).size).toBe(provider.locations.length * provider.kinds.length)
       expect(cells).toHaveLength(provider.locations.length * provider.kinds.length)
-      // A look for one ref that fails the same way says so too.
+      // `find` must report the same failure.
       expect((await provider.find(request.ref, world.config, context())).kind).toBe('incomplete')
       await mend()
       const mended = await list()
@@ -173,13 +165,13 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       expect(groupOf(mended, request).length).toBeGreaterThan(0)
     })
 
-    it('no cell as complete when its call was ended before it began', async () => {
+    it('reports nothing as complete in an aborted call', async () => {
       await make()
       const { coverage } = await list(AbortSignal.abort()).catch(() => ({ coverage: [] }))
       expect(coverage.filter(({ state }) => state.kind === 'complete')).toEqual([])
     })
 
-    it('what was removed no more, and what was not removed all the same', async () => {
+    it('omits a deleted resource, and keeps the others', async () => {
       const [one, two] = [await make(), await make()]
       await removeForGood(one.resource)
       const listing = await list()
@@ -190,7 +182,7 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       expect(groupOf(listing, two.request).length).toBeGreaterThan(0)
     })
 
-    it('states of its published table, and with their meaning (orphans U10)', async () => {
+    it('reports only the documented states', async () => {
       const [one, two] = [await make(), await make()]
       await world.kill(two.resource)
       const seen = (await list()).resources
@@ -199,18 +191,16 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
         expect([world.states[providerState] ?? []].flat(), providerState).toContain(existence)
     })
 
-    // Where tags are read from the process itself they can't be hidden, so there is nothing to show.
     if (traits.tagsCanHide) {
-      it('a machine whose tags can not be read, made with a token as ours are, so that a look for a ref never says that there is none (I5, case I2)', async () => {
+      it('makes find incomplete while a machine has unreadable tags', async () => {
         const { request, resource } = await make()
         await world.hideTags?.(resource)
         expect(await provider.find(request.ref as Ref, world.config, context())).toMatchObject({ kind: 'incomplete' })
-        // The twin: without it the answer is whole again.
         await removeForGood(resource)
         expect(await provider.find(request.ref as Ref, world.config, context())).toMatchObject({ kind: 'complete', found: [] })
       })
 
-      it('unreadable tags as null, and not as none (case I2)', async () => {
+      it('reports unreadable tags as null', async () => {
         const { resource } = await make()
         await world.hideTags?.(resource)
         const { resources } = await list()
@@ -219,7 +209,7 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
       })
     }
 
-    it('everything of many, each once, over several pages (case J1, J2)', async () => {
+    it('shows each resource once across several pages', async () => {
       const ref = letterFirst(12) as Ref
       const installation = createRequest(provider, world.config).installation
       const made = []

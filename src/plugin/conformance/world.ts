@@ -1,5 +1,5 @@
 /** What a provider supplies to the conformance suite. */
-import type { FoundResource, Provider, ResourceIdentity } from '../../src/providers/contract.ts'
+import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 
 export interface ConformanceWorld {
   provider: Provider
@@ -8,30 +8,32 @@ export interface ConformanceWorld {
   stranger(): Promise<{ identity: ResourceIdentity; stands(): boolean | Promise<boolean> }>
   /** Identities of a live managed resource with one wrong field each, and a description of each. */
   lies(resource: ResourceIdentity, other: ResourceIdentity): [string, ResourceIdentity][]
-  /** Ends the resource by other hands, leaving whatever the provider has of its own. */
+  /** Ends the resource without the provider, and leaves its companions. */
   kill(resource: ResourceIdentity): Promise<void>
-  /** How many owner resources stand that carry the ref, counted without the provider. */
+  /** How many live owner resources have this ref, counted without the provider. */
   count(ref: string): Promise<number>
-  /** The provider's published state table: its word for a state, and what it can mean. */
+  /** Each native state, and what it can mean. */
   states: Readonly<Record<string, FoundResource['existence'] | readonly FoundResource['existence'][]>>
-  /** Something that carries all tags of the resource and that no attempt made; its native id. */
+  /** Creates a copy with all the resource's tags, and returns its native id. */
   copy(resource: ResourceIdentity): Promise<string>
-  /** Something that carries a ref tag of this text, whatever it is; its native id. */
+  /** Creates a resource with this text as its ref tag, and returns its native id. */
   tagged(ref: string): Promise<string>
   /** Makes a listing of the owner's kind fail in the first location, and returns a function that undoes this. */
   breakListing(): Promise<() => Promise<void>>
-  /** Makes the account, or the location, of everything answer that it is not there itself; and returns a function that undoes this. */
+  /** Makes the account or location unavailable, and returns a function that undoes this. */
   loseAccount(): Promise<() => Promise<void>>
-  /** Changes something of a resource that its version tells; only where reads show one. */
+  /** Changes a resource, and so its version. Only with `versions`. */
   touch?(resource: ResourceIdentity): Promise<void>
-  /** Leaves something in a living resource as a holder would: more than one thing, where it has several kinds. Only with `wipes`. */
+  /** Leaves files or processes in a box, as a holder would. Only with `wipes`. */
   leave?(resource: ResourceIdentity): Promise<void>
-  /** Makes the tags of a resource unreadable; only where a provider's can be. */
+  /** Makes the tags of a resource unreadable. Only with `tagsCanHide`. */
   hideTags?(resource: ResourceIdentity): Promise<void>
   dispose(): Promise<void>
 }
 
 export interface ConformanceTraits {
+  /** False for a provider without `relabel`. */
+  direct?: boolean
   /** The world has `hideTags`. */
   tagsCanHide?: boolean
   /** Reads show a version; the world has `touch`. */

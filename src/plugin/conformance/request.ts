@@ -1,13 +1,21 @@
-/** What tests of providers ask with. */
+/** Requests and call contexts for tests of providers. */
 import { randomBytes } from 'node:crypto'
-import { hex, letterFirst } from '../../src/lib/ids.ts'
-import { sshKeyPair } from '../../src/lib/ssh-key.ts'
-import type { InstallationId, Ref } from '../../src/model/ids.ts'
-import type { CallContext, CreateOutcome, CreateRequest, Provider, RearmContext, ResourceIdentity } from '../../src/providers/contract.ts'
+import { hex, letterFirst } from '../../lib/ids.ts'
+import { sshKeyPair } from '../../lib/ssh-key.ts'
+import type { InstallationId, Ref } from '../../model/ids.ts'
+import type {
+  CallContext,
+  Config,
+  CreateOutcome,
+  CreateRequest,
+  Provider,
+  RearmContext,
+  ResourceIdentity,
+} from '../../providers/contract.ts'
 
 export const context = (milliseconds = 30_000): CallContext => ({ signal: AbortSignal.timeout(milliseconds) })
 
-/** As whoever has the box asks for its clock to be moved. @param order grows with each holder */
+/** @param order grows with each holder */
 export const rearming = (order = 1, stands = true): RearmContext => ({ ...context(), stands: () => stands, order })
 
 export const createRequest = (
@@ -38,4 +46,16 @@ export const createRequest = (
 export const created = (outcome: CreateOutcome): ResourceIdentity => {
   if (outcome.kind !== 'created') throw new Error(`not created: ${JSON.stringify(outcome)}`)
   return outcome.resource
+}
+
+/** Repeats the delete until the provider reports `gone`. */
+export const deleteFully = async (
+  { provider, config }: { provider: Provider; config: Config },
+  resource: ResourceIdentity,
+): Promise<void> => {
+  for (;;) {
+    const outcome = await provider.remove(resource, config, context())
+    if (outcome.kind === 'gone') return
+    if (outcome.kind !== 'accepted' && outcome.kind !== 'retryLater') throw new Error(`not removed: ${JSON.stringify(outcome)}`)
+  }
 }

@@ -1,13 +1,13 @@
-/** The capability to give one box to one holder after another: what every provider that has it must do, and what one without may not pretend. */
+/** Conformance of the methods that let a fleet reuse a box. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { Provider, ResourceIdentity, Wipe, WipeContext } from '../../src/providers/contract.ts'
+import type { Provider, ResourceIdentity, Wipe, WipeContext } from '../../providers/contract.ts'
 import { context, createRequest, created, rearming } from './request.ts'
 import type { ConformanceTraits, ConformanceWorld } from './world.ts'
 
 const wiping = (stands = true): WipeContext => ({ ...context(), stands: () => stands })
 
 export const wipeConformance = (name: string, setup: () => Promise<ConformanceWorld>, traits: ConformanceTraits): void => {
-  describe(`${name} between two holders`, () => {
+  describe(`${name}: a provider of fleet boxes`, () => {
     let world: ConformanceWorld
     let provider: Provider
     const make = async (): Promise<ResourceIdentity> =>
@@ -25,14 +25,14 @@ export const wipeConformance = (name: string, setup: () => Promise<ConformanceWo
     })
     afterEach(() => world.dispose())
 
-    it.runIf(traits.wipes !== true)('says so where it can prove nothing: no wipe succeeds, and no listing is complete', async () => {
+    it.runIf(traits.wipes !== true)('reports no successful wipe unless it can verify one', async () => {
       const resource = await make()
       if (provider.wipe === undefined) return
       expect((await wipe().clear(resource, world.config, wiping())).kind).toBe('failed')
       expect((await wipe().leftovers(resource, world.config, context())).kind).toBe('incomplete')
     })
 
-    it('moves no clock for who may have lost the box to another holder, and moves it for who has it', async () => {
+    it('moves the backstop only for the current holder', async () => {
       const resource = await make()
       if (provider.rearm === undefined) return
       await expect(provider.rearm(resource, 0, world.config, rearming(1, false))).rejects.toThrow(/no longer own/)
@@ -42,19 +42,19 @@ export const wipeConformance = (name: string, setup: () => Promise<ConformanceWo
       await provider.rearm(resource, 600, world.config, rearming())
     })
 
-    describe.runIf(traits.wipes === true)('where it can wipe', () => {
+    describe.runIf(traits.wipes === true)('with wipes', () => {
       const left = async (): Promise<ResourceIdentity> => {
         const resource = await make()
         await world.leave?.(resource)
         return resource
       }
 
-      it('shows nothing in what was just made, and everything that a holder left', async () => {
+      it('reports no leftovers in a new box, and some in a used one', async () => {
         expect(await leftovers(await make())).toEqual([])
         expect((await leftovers(await left())).length).toBeGreaterThan(0)
       })
 
-      it('takes all of it away and leaves the box itself as it was, however often it is asked', async () => {
+      it('clears a box repeatedly without changing the box itself', async () => {
         const resource = await left()
         const before = await provider.read(resource, world.config, context())
         for (let i = 0; i < 2; i++) expect(await wipe().clear(resource, world.config, wiping())).toEqual({ kind: 'wiped' })
@@ -64,14 +64,14 @@ export const wipeConformance = (name: string, setup: () => Promise<ConformanceWo
         expect((await leftovers(resource)).length).toBeGreaterThan(0)
       })
 
-      it('touches nothing once whoever asked may have lost the box to another', async () => {
+      it('changes nothing once the box may have another holder', async () => {
         const resource = await left()
         const there = await leftovers(resource)
         expect((await wipe().clear(resource, world.config, wiping(false))).kind).toBe('failed')
         expect(await leftovers(resource)).toEqual(there)
       })
 
-      it('touches nothing by an identity that is wrong in one point, and does not call it empty', async () => {
+      it('changes nothing, and reports no empty box, for an identity with one wrong field', async () => {
         const [resource, other] = [await left(), await left()]
         const there = [await leftovers(resource), await leftovers(other)]
         for (const [what, lie] of world.lies(resource, other)) {
@@ -81,7 +81,7 @@ export const wipeConformance = (name: string, setup: () => Promise<ConformanceWo
         expect([await leftovers(resource), await leftovers(other)]).toEqual(there)
       })
 
-      it('is neither wiped nor empty when it is gone', async () => {
+      it('reports a box that is gone as neither wiped nor empty', async () => {
         const resource = await left()
         await world.kill(resource)
         expect((await wipe().clear(resource, world.config, wiping())).kind).toBe('failed')

@@ -1,12 +1,12 @@
-/** The part of the conformance suite about direct boxes: labels that move, and that every way of reading shows alike. */
+/** Conformance of direct boxes, whose labels change with their lease. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { type DirectBoxes, bornMs, directBoxes } from '../support/direct-boxes.ts'
+import { type DirectBoxes, bornMs, directBoxes } from './direct-boxes.ts'
 import { listAll } from './listing.ts'
 import { context, createRequest } from './request.ts'
 import type { ConformanceWorld } from './world.ts'
 
 export const directConformance = (name: string, setup: () => Promise<ConformanceWorld>): void => {
-  describe(`${name} keeps the contract for direct boxes`, () => {
+  describe(`${name}: a provider of direct boxes`, () => {
     let world: ConformanceWorld
     let direct: DirectBoxes
     beforeEach(async () => {
@@ -15,7 +15,7 @@ export const directConformance = (name: string, setup: () => Promise<Conformance
     })
     afterEach(() => world.dispose())
 
-    it('writes the labels at creation, moves them, and shows the same by read, find and list (leases R97, R98)', async () => {
+    it('writes and updates labels, and shows the same in read, find and list', async () => {
       const { provider, config } = world
       const request = direct.request({ state: 'provisioning' })
       const resource = await direct.make(request)
@@ -24,7 +24,7 @@ export const directConformance = (name: string, setup: () => Promise<Conformance
       expect(before.guard?.kind).toBe(provider.access?.(resource, config).kind === 'none' ? 'none' : 'armed')
 
       expect(await direct.move(resource, { state: 'running', lastTouchedAt: bornMs + 5000 })).toEqual({ kind: 'moved' })
-      // A create that is repeated does not bring the first labels back.
+      // A repeated create must not restore the first labels.
       expect(await direct.make(request)).toEqual(resource)
       const labels = { ...before.labels, state: 'running', last_touched_at: '1500000005', expires_at: '1500000605' }
       expect(await direct.read(resource)).toMatchObject({ labels, tags: before.tags, guard: before.guard })
@@ -36,7 +36,7 @@ export const directConformance = (name: string, setup: () => Promise<Conformance
       expect(await direct.move(resource, { keep: true })).toMatchObject({ kind: 'ended' })
     })
 
-    it('moves nothing for a wrong identity, for a call that was ended, or in an account that is not found', async () => {
+    it('changes no label for a wrong identity, an aborted call or a missing account', async () => {
       const [resource, other] = [await direct.make(), await direct.make()]
       for (const [what, lie] of world.lies(resource, other))
         expect([what, (await direct.move(lie, { keep: true })).kind]).not.toEqual([what, 'moved'])
@@ -48,7 +48,7 @@ export const directConformance = (name: string, setup: () => Promise<Conformance
       for (const one of [resource, other]) expect((await direct.read(one)).labels).toMatchObject({ keep: 'false' })
     })
 
-    it('gives a brokered box no guard, and never moves its labels (leases R95)', async () => {
+    it('gives a brokered box no guard, and never changes its labels', async () => {
       const resource = await direct.make(createRequest(world.provider, world.config))
       expect(await direct.move(resource, { state: 'released' })).toMatchObject({ kind: 'replaced' })
       const found = await direct.read(resource)

@@ -1,7 +1,7 @@
-/** Direct boxes, asked for straight from a provider. Their clock is years from this machine's: a guard must go by the time that it is told. */
-import { guardScript } from '../../src/guard/script.ts'
-import { type MovingFacts, directLabels, movingLabels } from '../../src/model/direct/labels.ts'
-import type { CreateRequest, FoundResource, Provider, RelabelOutcome, ResourceIdentity } from '../../src/providers/contract.ts'
+/** Creates direct boxes through a provider. Their clock is years behind this machine's, because a guard must use the time it is given. */
+import { guardScript } from '../../guard/script.ts'
+import { type MovingFacts, directLabels, movingLabels } from '../../model/direct/labels.ts'
+import type { CallContext, CreateRequest, FoundResource, Provider, RelabelOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { context, createRequest, created } from '../conformance/request.ts'
 
 export const bornMs = 1_500_000_000_000
@@ -15,7 +15,14 @@ export const facts: MovingFacts = {
 }
 export const expiryMs = bornMs + 600_000
 
-export const directBoxes = ({ provider, config }: { provider: Provider; config: Record<string, unknown> }) => {
+export interface DirectBoxes {
+  request: (changes?: Partial<MovingFacts>, nowMs?: number) => CreateRequest
+  make: (asked?: CreateRequest) => Promise<ResourceIdentity>
+  read: (resource: ResourceIdentity) => Promise<FoundResource>
+  move: (resource: ResourceIdentity, changes: Partial<MovingFacts>, nowMs?: number, call?: CallContext) => Promise<RelabelOutcome>
+}
+
+export const directBoxes = ({ provider, config }: { provider: Provider; config: Record<string, unknown> }): DirectBoxes => {
   const request = (changes: Partial<MovingFacts> = {}, nowMs = bornMs): CreateRequest =>
     createRequest(provider, config, {
       labels: directLabels(
@@ -23,7 +30,7 @@ export const directBoxes = ({ provider, config }: { provider: Provider; config: 
         { team: 'web' },
       ),
       direct: { guard: guardScript, nowMs },
-      // Over at once, if it counted.
+      // A direct box must ignore this.
       maximumLifetimeSeconds: 1,
     })
   return {
@@ -40,4 +47,3 @@ export const directBoxes = ({ provider, config }: { provider: Provider; config: 
     },
   }
 }
-export type DirectBoxes = ReturnType<typeof directBoxes>

@@ -1,23 +1,22 @@
-/**
- * What every provider must do, whatever it stands for. A provider's own test calls `providerConformance` with the few things
- * that only it knows: how to make a stranger, and which lies to tell.
- */
+/** The tests that every provider must pass. A provider supplies a `ConformanceWorld`, which acts on the service without the provider. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { letterFirst } from '../../src/lib/ids.ts'
-import type { Ref } from '../../src/model/ids.ts'
-import type { CreateRequest, FoundResource, Provider, ResourceIdentity } from '../../src/providers/contract.ts'
-import { shapeOf } from '../../src/model/removal/topology.ts'
+import { letterFirst } from '../../lib/ids.ts'
+import type { Ref } from '../../model/ids.ts'
+import type { CreateRequest, FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
+import { shapeOf } from '../../model/removal/topology.ts'
 import { directConformance } from './direct.ts'
 import { listingConformance } from './listing.ts'
 import { wipeConformance } from './wiping.ts'
-import { context, createRequest, created } from './request.ts'
+import { context, createRequest, created, deleteFully } from './request.ts'
 import type { ConformanceWorld, ConformanceTraits } from './world.ts'
 
-export const providerConformance = (name: string, setup: () => Promise<ConformanceWorld>, traits: ConformanceTraits = {}): void => {
+export type Conformance = (name: string, setup: () => Promise<ConformanceWorld>, traits?: ConformanceTraits) => void
+
+export const providerConformance: Conformance = (name, setup, traits = {}) => {
   listingConformance(name, setup, traits)
   wipeConformance(name, setup, traits)
-  directConformance(name, setup)
-  describe(`${name} keeps the provider contract`, () => {
+  if (traits.direct !== false) directConformance(name, setup)
+  describe(`${name}: the provider`, () => {
     let world: ConformanceWorld
     let provider: Provider
     const make = async (changes: Partial<CreateRequest> = {}) => {
@@ -31,13 +30,7 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
     }
     const read = (resource: ResourceIdentity) => provider.read(resource, world.config, context())
     const remove = (resource: ResourceIdentity) => provider.remove(resource, world.config, context())
-    const removeForGood = async (resource: ResourceIdentity) => {
-      for (;;) {
-        const outcome = await remove(resource)
-        if (outcome.kind === 'gone') return
-        if (outcome.kind !== 'accepted' && outcome.kind !== 'retryLater') throw new Error(`not removed: ${JSON.stringify(outcome)}`)
-      }
-    }
+    const removeForGood = (resource: ResourceIdentity): Promise<void> => deleteFully(world, resource)
 
     beforeEach(async () => {
       world = await setup()
@@ -45,7 +38,7 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
     })
     afterEach(() => world.dispose())
 
-    it('names its scope the same way every time, and in what it makes', async () => {
+    it('reports a stable scope, also on what it creates', async () => {
       const first = await provider.scope(world.config, context())
       expect(first.kind).toBe('known')
       expect(await provider.scope(world.config, context())).toEqual(first)
@@ -54,7 +47,7 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       expect(resource).toMatchObject({ kind: provider.ownerKind, location: provider.locations[0] })
     })
 
-    it('makes one resource for one attempt token, however often it is asked', async () => {
+    it('creates one resource for a repeated attempt token', async () => {
       const { request, resource } = await make()
       const again = await provider.create(request, context())
       expect(created(again)).toEqual(resource)
@@ -62,23 +55,23 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       expect(await find(request.ref)).toHaveLength(1)
     })
 
-    it('makes one resource for one attempt token when asked twice at the same time', async () => {
+    it('creates one resource for concurrent calls with one attempt token', async () => {
       const request = createRequest(provider, world.config)
       const outcomes = await Promise.all([provider.create(request, context()), provider.create(request, context())])
       const made = outcomes.filter((outcome) => outcome.kind === 'created').map(created)
       expect(made.length).toBeGreaterThan(0)
       expect(new Set(made.map((resource) => resource.immutableId)).size).toBe(1)
-      // The loser of the race may still be on its way out.
+      // The second resource may still be shutting down.
       await expect.poll(() => world.count(request.ref)).toBe(1)
     })
 
-    it('makes different resources for different refs', async () => {
+    it('creates different resources for different refs', async () => {
       const [one, two] = [await make(), await make()]
       expect(one.resource.immutableId).not.toBe(two.resource.immutableId)
       expect(one.resource.nativeId).not.toBe(two.resource.nativeId)
     })
 
-    it('finds by ref exactly what create made, with the tags and one more fact that names the attempt (orphans R16)', async () => {
+    it('finds a resource by its ref, with its tags and its fixed attempt token', async () => {
       const { request, resource } = await make()
       await make()
       const [found, ...others] = await find(request.ref)
@@ -96,7 +89,7 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       })
     })
 
-    it('writes no keyed tag where it is given none', async () => {
+    it('writes no signed tag if it is given none', async () => {
       const { request } = await make({ mac: null })
       expect((await find(request.ref)).map((found) => found.tags.mac)).toEqual([null])
     })
@@ -108,7 +101,7 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       expect(ids.toSorted()).toEqual([resource.immutableId, second.resource.immutableId].toSorted())
     })
 
-    it('finds nothing, and completely, for a ref that made nothing', async () => {
+    it('reports a complete, empty result for an unused ref', async () => {
       await make()
       expect(await provider.find(letterFirst(12) as Ref, world.config, context())).toEqual({
         kind: 'complete',
@@ -117,7 +110,7 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       })
     })
 
-    it('reads a resource as present, under the identity that create gave it', async () => {
+    it('reads a resource under the identity that create returned', async () => {
       const { request, resource } = await make()
       const outcome = await read(resource)
       expect(outcome).toMatchObject({
@@ -127,7 +120,7 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       })
     })
 
-    it('removes a resource, and says gone only when it is', async () => {
+    it('deletes a resource, and reports gone only when it is', async () => {
       const { request, resource } = await make()
       await removeForGood(resource)
       expect(await world.count(request.ref)).toBe(0)
@@ -135,14 +128,14 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       expect(await find(request.ref)).toEqual([])
     })
 
-    it('answers gone again when what is asked for is absent already (orphans R25)', async () => {
+    it('reports gone again for an absent resource', async () => {
       const { resource } = await make()
       await removeForGood(resource)
       expect((await remove(resource)).kind).toBe('gone')
       expect((await remove(resource)).kind).toBe('gone')
     })
 
-    it('leaves nothing when two removals of one resource run at once', async () => {
+    it('leaves nothing after two concurrent deletes', async () => {
       const { request, resource } = await make()
       const outcomes = await Promise.all([remove(resource), remove(resource)])
       expect(outcomes.map((outcome) => outcome.kind)).not.toContain('blocked')
@@ -150,14 +143,14 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       expect(await world.count(request.ref)).toBe(0)
     })
 
-    it('removes only what it is asked to remove', async () => {
+    it('deletes only the given resource', async () => {
       const [one, two] = [await make(), await make()]
       await removeForGood(one.resource)
       expect(await read(two.resource)).toMatchObject({ kind: 'present', found: { existence: 'exists' } })
       expect(await world.count(two.request.ref)).toBe(1)
     })
 
-    it('believes "not found" only of the exact resource: of an account or a location that is not there it knows nothing (leases R86)', async () => {
+    it('reports unknown, not absent, if the account or location is missing', async () => {
       const { request, resource } = await make()
       const mend = await world.loseAccount()
       const group = { ref: request.ref, location: resource.location, attemptToken: request.attemptToken, known: [resource] }
@@ -166,13 +159,13 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       if (provider.inspect) expect((await provider.inspect(group, world.config, context())).kind).toBe('incomplete')
       expect(['unknown', 'blocked', 'retryLater']).toContain((await remove(resource)).kind)
       await mend()
-      // The twin: it stood all the while, and once it is gone the exact read says so.
+      // With the account back, the same read distinguishes present from absent.
       expect((await read(resource)).kind).toBe('present')
       await removeForGood(resource)
       expect((await read(resource)).kind).toBe('absent')
     })
 
-    it('removes nothing that changed after it was read, where its reads show a version (leases R91)', async () => {
+    it('refuses to delete a resource whose version has changed, if reads report versions', async () => {
       const { request, resource } = await make()
       const versionNow = async (): Promise<string | undefined> => {
         const outcome = await read(resource)
@@ -189,20 +182,20 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
         expect(await world.count(request.ref)).toBe(1)
         expect(await versionNow()).not.toBe(before)
       }
-      // As it was read right before, it goes.
+      // With the current version, the delete succeeds.
       expect(['gone', 'accepted']).toContain((await asRead(await versionNow())).kind)
       await removeForGood(resource)
       expect(await world.count(request.ref)).toBe(0)
     })
 
-    it('leaves alone what is not ours, whatever identity it is given', async () => {
+    it('does not delete an unmanaged resource under a forged identity', async () => {
       const stranger = await world.stranger()
       const outcome = await remove(stranger.identity)
       expect(['blocked', 'gone', 'denied', 'unknown']).toContain(outcome.kind)
       expect(await stranger.stands()).toBe(true)
     })
 
-    it('refuses each lying identity, and what it points at goes on', async () => {
+    it('refuses each identity with one wrong field', async () => {
       const [mine, other] = [await make(), await make()]
       const lies = world.lies(mine.resource, other.resource)
       expect(lies.length).toBeGreaterThan(0)
@@ -217,19 +210,19 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
           left: [1, 1],
         })
       }
-      // The twin: told the truth, it removes it.
+      // With the correct identity, the delete succeeds.
       await removeForGood(mine.resource)
       expect(await world.count(mine.request.ref)).toBe(0)
     })
 
-    it('shows a group whole when it is inspected, in the shape of its topology, without what belongs to others, and says so when it was cut short (leases R77)', async () => {
+    it('inspects a whole group in the shape of its topology, without foreign resources', async () => {
       const topology = provider.topology?.(world.config)
       expect(topology?.order[0]).toBe(provider.ownerKind)
       const { request, resource } = await make()
       await make({ ref: request.ref, attemptNumber: 2, attemptToken: 'f'.repeat(32) })
       const group = { ref: request.ref, location: resource.location, attemptToken: request.attemptToken, known: [resource] }
       if (!provider.inspect) {
-        // What knows no groups goes in one call.
+        // Without `inspect`, a group must have a single kind.
         expect(topology?.order).toHaveLength(1)
         return
       }
@@ -255,7 +248,7 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
         expect(await read(one.resource)).toMatchObject({ kind: 'present', found: { resource: one.resource } })
       }
       expect(await inspect([resource], AbortSignal.abort())).toMatchObject({ kind: 'incomplete' })
-      // Taken back in that order nothing is in the way, and without its owner the rest is still found.
+      // Deleting in this order must work, and the rest must be found without the owner.
       const cascaded = new Set<string>()
       for (const [i, { one, takesAlong }] of shape.members.entries()) {
         for (const id of takesAlong) cascaded.add(id)
@@ -271,7 +264,7 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       }
     })
 
-    it('still finds and removes what ended by itself', async () => {
+    it('finds and deletes a resource that ended by itself', async () => {
       const { request, resource } = await make()
       await world.kill(resource)
       const outcome = await read(resource)
@@ -282,7 +275,7 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       expect(await find(request.ref)).toEqual([])
     })
 
-    it('makes nothing when its call was ended before it began', async () => {
+    it('creates nothing in an aborted call', async () => {
       const request = createRequest(provider, world.config)
       const outcome = await provider.create(request, { signal: AbortSignal.abort() })
       expect(outcome.kind).toBe('rejected')
@@ -290,21 +283,21 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       expect(await find(request.ref)).toEqual([])
     })
 
-    it('removes nothing when its call was ended before it began', async () => {
+    it('deletes nothing in an aborted call', async () => {
       const { request, resource } = await make()
       const outcome = await provider.remove(resource, world.config, { signal: AbortSignal.abort() })
       expect(['retryLater', 'unknown']).toContain(outcome.kind)
       expect(await world.count(request.ref)).toBe(1)
     })
 
-    it('says that it does not know, and not that there is nothing, when a look is cut short', async () => {
+    it('reports an aborted read as unknown, not as empty', async () => {
       const { request, resource } = await make()
       const ended = { signal: AbortSignal.abort() }
       expect((await provider.find(request.ref, world.config, ended)).kind).toBe('incomplete')
       expect((await provider.read(resource, world.config, ended)).kind).toBe('unknown')
     })
 
-    it('accounts for a create that was cut short anywhere', async () => {
+    it('accounts for a create that is aborted at any point', async () => {
       for (const milliseconds of [1, 5, 10, 15, 20, 30]) {
         const request = createRequest(provider, world.config)
         const outcome = await provider.create(request, { signal: AbortSignal.timeout(milliseconds) })
@@ -315,12 +308,12 @@ export const providerConformance = (name: string, setup: () => Promise<Conforman
       }
     })
 
-    it('refuses a configuration with a key that it does not know, and names it', () => {
+    it('rejects an unknown configuration key by name', () => {
       expect(() => provider.parseConfig({ noSuchKey: 1 })).toThrow(/noSuchKey/)
       expect(provider.parseConfig(provider.parseConfig(world.config))).toEqual(provider.parseConfig(world.config))
     })
 
-    it('reports on itself, with a remedy for whatever is not right', async () => {
+    it('gives a remedy for each doctor check that is not ok', async () => {
       const checks = await provider.doctor(world.config, context())
       expect(checks.length).toBeGreaterThan(0)
       expect(checks.filter((check) => (check.remedy === null) !== (check.level === 'ok'))).toEqual([])
