@@ -1,7 +1,7 @@
 import { gcpWorld } from '../providers/gcp/support.ts'
 import { notFound, project, refusal } from '../support/gcp/compute.ts'
-import { providerConformance } from './suite.ts'
-import type { ConformanceWorld } from './world.ts'
+import { providerConformance } from '../../src/plugin/conformance/suite.ts'
+import type { ConformanceWorld } from '../../src/plugin/conformance/world.ts'
 
 const setup = async (): Promise<ConformanceWorld> => {
   const { gcp, provider, config, launch } = await gcpWorld({ pageSize: 5 })

@@ -1,8 +1,8 @@
 /** Listing, deleting and changing instances, and the permissions that this takes. */
 import { describe, expect, it } from 'vitest'
-import { listAll } from '../../conformance/listing.ts'
-import { context } from '../../conformance/request.ts'
-import { directBoxes } from '../../support/direct-boxes.ts'
+import { listAll } from '../../../src/plugin/conformance/listing.ts'
+import { context } from '../../../src/plugin/conformance/request.ts'
+import { directBoxes } from '../../../src/plugin/conformance/direct-boxes.ts'
 import { refusal } from '../../support/gcp/compute.ts'
 import { testWorld } from './support.ts'
 

@@ -1,7 +1,7 @@
 /** The `gcp` provider on a new fake project. */
 import { onTestFinished, vi } from 'vitest'
 import { createGcpProvider } from '../../../src/providers/gcp/index.ts'
-import { context, createRequest, created } from '../../conformance/request.ts'
+import { context, createRequest, created } from '../../../src/plugin/conformance/request.ts'
 import { guardAccount, startGcp } from '../../support/gcp/server.ts'
 
 export const gcpWorld = async (settings = {}) => {
