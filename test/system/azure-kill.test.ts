@@ -14,7 +14,7 @@ it(title, { timeout }, async () => {
   onTestFinished(azure.stop)
   const { machines } = await createUnderCrashes({
     provider: 'azure',
-    env: azure.env,
+    env: { ...azure.env, LEASEHOLD_AZURE_CALLS_PER_SECOND: 'any' },
     config: { ...azure.settings, onMissingMember: 'continue', visibilitySeconds: 2, createDeadlineSeconds: 60 },
     arm: ({ launched, loses }) =>
       azure.inject(async ({ line }, forward) => {
