@@ -67,28 +67,35 @@ const free = (now: number): Bucket => ({
   peak: null,
 })
 
-/** As it is at `now`: refilled, and with what quiet has given back. Past twice the rate at which it was throttled nothing limits it any more. */
-export const refilled = (bucket: Bucket, now: number): Bucket => {
+/**
+ * The bucket at `now`, with its tokens refilled and its rate recovered. At twice the rate at which it was throttled, it becomes unlimited.
+ * @param burst its capacity, if not the default for its rate
+ */
+export const refilled = (bucket: Bucket, now: number, burst?: number): Bucket => {
   const { rate, peak, throttledAt } = bucket
   if (rate === null) return { ...bucket, at: now }
   const seconds = Math.max(0, now - bucket.at) / 1000
   const regained = peak === null || throttledAt === null ? 0 : peak * regainedASecond * seconds
   const grown = rate + regained
   if (peak !== null && grown >= 2 * peak && (bucket.blockedUntil ?? 0) <= now) return free(now)
-  const tokens = Math.min(burstOf(grown), bucket.tokens + ((rate + grown) / 2) * seconds)
+  const tokens = Math.min(burst ?? burstOf(grown), bucket.tokens + ((rate + grown) / 2) * seconds)
   return { ...bucket, rate: grown, tokens, at: Math.max(now, bucket.at) }
 }
 
-const refilledAll = (budget: Budget, limit: number | null, now: number): Record<BucketName, Bucket> => {
+const refilledAll = (budget: Budget, limit: number | null, now: number, burst: number): Record<BucketName, Bucket> => {
   const of = (name: BucketName): Bucket => refilled(budget[name] ?? free(now), now)
-  const whole = budget.all ?? { ...free(now), tokens: burstOf(limit ?? 0) }
-  const all = refilled({ ...whole, rate: limit, peak: null }, now)
+  const whole = budget.all ?? { ...free(now), tokens: burst }
+  const all = refilled({ ...whole, rate: limit, peak: null }, now, burst)
   return { all, create: of('create'), read: of('read'), delete: of('delete') }
 }
 
-/** What of the account's bucket this class leaves to others. */
-const keptFrom = (operation: OperationClass, all: Bucket): number =>
-  operation === 'create' || all.rate === null ? 0 : burstOf(all.rate) * createShare
+const capacityOf = (limit: number | null, accountBurst = 0): number => Math.max(accountBurst, burstOf(limit ?? 0))
+
+/** Lowers the account's bucket to what the service has left, since other clients draw on it too. */
+export const withRemaining = (budget: Budget, remaining: number, limit: number, now: number, accountBurst?: number): Budget => {
+  const { all } = refilledAll(budget, limit, now, capacityOf(limit, accountBurst))
+  return { ...budget, all: { ...all, tokens: Math.min(all.tokens, remaining) } }
+}
 
 /** Does anything stand between a call of this class and its provider? @param limit the setting: calls a second of the whole account */
 export const isLimited = (budget: Budget, operation: OperationClass, limit: number | null, now: number): boolean => {
@@ -116,17 +123,19 @@ export const reserve = (
   limit: number | null,
   now: number,
   returned = 0,
+  accountBurst?: number,
 ): Reserved => {
-  const buckets = refilledAll(budget, limit, now)
+  const capacity = capacityOf(limit, accountBurst)
+  const buckets = refilledAll(budget, limit, now, capacity)
   const both = [buckets.all, buckets[operation]]
   for (const bucket of both)
     if (bucket.rate !== null) {
-      const burst = burstOf(bucket.rate)
+      const burst = bucket === buckets.all ? capacity : burstOf(bucket.rate)
       bucket.tokens = Math.max(-burst, Math.min(burst, bucket.tokens + returned))
     }
   const blocked = Math.max(...both.map((one) => one.blockedUntil ?? 0))
   if (blocked > now) return { budget: buckets, granted: 0, until: blocked }
-  const kept = keptFrom(operation, buckets.all)
+  const kept = operation === 'create' ? 0 : capacity * createShare
   const within = (bucket: Bucket): number => (bucket.rate === null ? most : bucket.tokens - (bucket === buckets.all ? kept : 0))
   const granted = Math.max(0, Math.floor(Math.min(most, ...both.map(within)) + 1e-9))
   if (granted > 0) {

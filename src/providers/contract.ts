@@ -79,6 +79,11 @@ export interface Provider extends Timing {
   readonly writesLabels?: true
   /** The provider calls `context.charge` before each request. Otherwise each method call counts as one request. */
   readonly countsRequests?: true
+  /**
+   * The service has one slowly refilled token bucket for the whole account. All locations then share a budget that saves up this many
+   * requests, and waiting steps resume in groups so that their reads can be batched. Report the bucket's level with `context.remaining`.
+   */
+  readonly accountBurst?: number
   /** The default of the backend setting with this name. Default: `continue`. */
   readonly onMissingMember?: MissingMemberPolicy
 
@@ -88,8 +93,8 @@ export interface Provider extends Timing {
   completeConfig?(config: Config, context: CallContext): Promise<Config>
   /** The locations of one backend, the preferred one first. Default: `locations`. */
   locationsOf?(config: Config): readonly string[]
-  /** Asks the service which account the credentials belong to. */
-  scope(config: Config, context: CallContext): Promise<ScopeOutcome>
+  /** Asks the service which account the credentials belong to. If it has no account id, create a marker, but only for a new backend. */
+  scope(config: Config, context: CallContext & { isNewBackend?: true }): Promise<ScopeOutcome>
   /** Checks the configuration and permissions without side effects. */
   doctor(config: Config, context: CallContext): Promise<DoctorCheck[]>
   /** The least permissions that this backend needs, in the service's own format: `report` for listing only, and `full`. No request is made. */

@@ -1,6 +1,16 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { burstOf, createShare, isLimited, learn, refilled, reserve, type Budget, type RateReport } from '../../src/model/budget.ts'
+import {
+  burstOf,
+  createShare,
+  isLimited,
+  learn,
+  refilled,
+  reserve,
+  type Budget,
+  type RateReport,
+  withRemaining,
+} from '../../src/model/budget.ts'
 
 const t0 = 1_780_000_000_000
 const throttled = (retryAfterMs: number | null = null): RateReport => ({
@@ -137,4 +147,12 @@ describe('a budget', () => {
       ),
     )
   })
+})
+
+it('saves up an account burst, keeps a quarter for creates, and never assumes more than the service has left', () => {
+  const granted = (budget, operation, now = 0) => reserve(budget, operation, 1000, 1, now, 0, 200).granted
+  expect([granted({}, 'delete'), granted({}, 'create')]).toEqual([150, 200])
+  const low = withRemaining({}, 10, 1, 0, 200)
+  expect([granted(low, 'delete'), granted(low, 'create'), granted(low, 'delete', 60_000)]).toEqual([0, 10, 20])
+  expect(granted(withRemaining(low, 100, 1, 0, 200), 'create')).toBe(10)
 })

@@ -16,7 +16,7 @@ export const visibleBudgets = async (session: Session, context: EngineContext, {
   return (await listBudgets(session))
     .filter((row) => own === null || own.has(row.scope) || own.has(row.scope.replace(/\/[^/]*$/, '')))
     .flatMap((row): BudgetView[] => {
-      const bucket = refilled(bucketOf(row), now)
+      const bucket = refilled(bucketOf(row), now, row.class === 'all' ? context.providers.get(row.provider)?.accountBurst : undefined)
       // A setting that was taken back since limits nothing.
       const rate = row.class === 'all' ? context.callsPerSecond(row.provider) : bucket.rate
       const blockedUntil = bucket.blockedUntil !== null && bucket.blockedUntil > now ? bucket.blockedUntil : null

@@ -3,17 +3,18 @@ import type { OperationClass } from '../../model/budget.ts'
 import type { Provider } from '../../providers/contract.ts'
 import type { Account, Budgets } from './budgets.ts'
 
-type Counted = Pick<Provider, 'name' | 'countsRequests'>
+type Counted = Pick<Provider, 'name' | 'countsRequests' | 'accountBurst'>
 
 interface Where {
   scope: string
   location?: string | undefined
 }
 
-/** A provider that counts its requests has a budget in each location. */
-export const accountOf = ({ name, countsRequests }: Counted, { scope, location }: Where): Account => ({
+/** A provider that counts its requests has a budget in each location, unless the service has one bucket for the account. */
+export const accountOf = ({ name, countsRequests, accountBurst }: Counted, { scope, location }: Where): Account => ({
   provider: name,
-  scope: countsRequests && location !== undefined ? `${scope}/${location}` : scope,
+  scope: countsRequests && accountBurst === undefined && location !== undefined ? `${scope}/${location}` : scope,
+  burst: accountBurst,
 })
 
 /**

@@ -8,6 +8,7 @@ import {
   learn,
   operationClasses,
   reserve,
+  withRemaining,
   type Budget,
   type OperationClass,
   type RateReport,
@@ -24,10 +25,15 @@ const mostCounted = 10_000
 /** Most waiters of one account are told the same moment: so far apart they come back. */
 const spreadMs = 1_000
 const longestQueueMs = 60_000
+const longestGroupedQueueMs = 3_600_000
+/** A removal that resumes also deletes a companion, and has a share in some reads. */
+const requestsPerRemoval = 2.4
 
 export interface Account {
   provider: string
   scope: string
+  /** The provider's `accountBurst`. */
+  burst?: number | undefined
 }
 
 export interface Budgets {
@@ -49,6 +55,8 @@ export interface Budgets {
   pace(account: Account, operation: OperationClass, isAdmitted?: boolean): Promise<number>
   /** @returns the database's time in ms when calls of this class go on; null: they go on now */
   heard(account: Account, operation: OperationClass, report: RateReport): Promise<number | null>
+  /** Takes note of how many requests the service has left for the account. */
+  remaining(account: Account, requests: number): Promise<void>
 }
 
 type PerClass<T> = Record<OperationClass, T>
@@ -130,7 +138,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
     const answer = await store.write(async (tx) => {
       const before = await lockBudget(tx, account.provider, account.scope)
       const rate = before[operation]?.rate ?? limit ?? 1
-      const reserved = reserve(before, operation, Math.max(1, Math.ceil(Math.min(rate, most))), limit, tx.now, returned)
+      const reserved = reserve(before, operation, Math.max(1, Math.ceil(Math.min(rate, most))), limit, tx.now, returned, account.burst)
       await saveBudget(tx, account.provider, account.scope, reserved.budget)
       return { ...reserved, now: tx.now }
     })
@@ -145,12 +153,18 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
     return true
   }
 
-  /** Spaces waiting steps at the current rate. Otherwise all of them would come back for each free call. */
+  /**
+   * Spaces waiting steps at the current rate. Otherwise all of them would come back for each free call. With a large
+   * burst, deletes resume in groups of a quarter of it: each must read its resources again, and a group shares those requests.
+   */
   const queued = (local: Local, account: Account, operation: OperationClass, until: number): WaitsForBudget => {
     const rate = Math.min(local.budget[operation]?.rate ?? Infinity, limitOf(account.provider) ?? Infinity)
-    const slot = Math.min(Math.max(until, local.nextSlot[operation]), until + longestQueueMs)
-    local.nextSlot[operation] = slot + 1000 / rate
-    return new WaitsForBudget(Math.ceil(slot))
+    const groupSize = operation === 'delete' ? (account.burst ?? 0) / 4 : 0
+    const slotMs = (groupSize > 0 ? 1000 * requestsPerRemoval : 1000) / rate
+    const groupMs = groupSize * slotMs
+    const slot = Math.min(Math.max(until, local.nextSlot[operation]), until + (groupMs > 0 ? longestGroupedQueueMs : longestQueueMs))
+    local.nextSlot[operation] = slot + slotMs
+    return new WaitsForBudget(Math.ceil(groupMs > 0 ? Math.ceil(slot / groupMs) * groupMs : slot))
   }
 
   const observed = (local: Local, operation: OperationClass): number => {
@@ -207,6 +221,16 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
         local.left[operation]--
         return Math.max(0, error.until - (await store.now()))
       }
+    },
+    async remaining(account, requests) {
+      const limit = limitOf(account.provider)
+      if (limit === null || requests >= (account.burst ?? 0)) return
+      await inTurn(localOf(account), () =>
+        store.write(async (tx) => {
+          const before = await lockBudget(tx, account.provider, account.scope)
+          await saveBudget(tx, account.provider, account.scope, withRemaining(before, requests, limit, tx.now, account.burst))
+        }),
+      )
     },
     async heard(account, operation, report) {
       const local = localOf(account)

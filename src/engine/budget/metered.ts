@@ -42,8 +42,15 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
     if (ahead > 0) await pause(Math.min(longestPaceMs, ahead), undefined, { signal })
   }
   /** The pause ignores the caller's signal, because other callers may share the request. */
-  const charging = <C extends CallContext>({ scope }: Target, context: C): C =>
-    provider.countsRequests ? { ...context, charge: (operation, location) => pace({ scope, location }, operation, undefined) } : context
+  const charging = <C extends CallContext>({ scope }: Target, context: C): C => {
+    if (!provider.countsRequests) return context
+    const known = account({ scope })
+    return {
+      ...context,
+      charge: (operation, location) => pace({ scope, location }, operation, undefined),
+      remaining: async (requests) => (known === null ? undefined : budgets.remaining(known, requests)),
+    }
+  }
 
   /** @throws WaitsForBudget */
   const call = async <C extends CallContext, T>(

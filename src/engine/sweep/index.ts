@@ -319,7 +319,7 @@ export const sweepPipeline = (context: EngineContext): PipelineSpec => ({
         else await tx.db.updateTable('cleanups').set(unlocked(gate.circuitOpenUntil)).where('id', '=', held.id).execute()
       })
     const { provider, scope } = work.backend
-    if (scope !== null) await context.budgets.admit({ provider, scope }, 'read')
+    if (scope !== null) await context.budgets.admit({ provider, scope, burst: context.providers.get(provider)?.accountBurst }, 'read')
     const inspection = await inspect(context, work, held.signal)
     if (inspection.kind === 'raised') context.log.warn({ backend: held.id, error: inspection.error }, 'a sweep failed')
     const ended = await applyOrFail(context, held, work, inspection, occasion)

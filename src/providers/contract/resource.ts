@@ -14,6 +14,8 @@ export interface CallContext {
    * budget of that location and delays it when the budget is used up.
    */
   charge?: (operation: OperationClass, location: string) => Promise<void>
+  /** For providers that set `accountBurst`: reports how many requests the service has left, according to its latest response. */
+  remaining?: (requests: number) => Promise<void>
 }
 
 /** Any outcome can report the rate limit. `throttled` means that the request did nothing: the engine retries it and counts no failure. */
