@@ -63,6 +63,14 @@ const descriptors: ProviderDescriptor[] = [
     sweepIntervalSeconds: 3600,
     load: async () => (await import('./gcp/index.ts')).createGcpProvider(),
   },
+  {
+    name: 'hetzner',
+    cloud: true,
+    smallest: { type: 'cx23' },
+    callsPerSecond: 1,
+    sweepIntervalSeconds: 3600,
+    load: async () => (await import('./hetzner/index.ts')).createHetznerProvider(),
+  },
 ]
 
 const names = descriptors.map(({ name }) => name)

@@ -9,6 +9,7 @@ import { azureSweep } from './azure.ts'
 import { drain } from './drain.ts'
 import { gcpSweep } from './gcp.ts'
 import { heartbeats } from './heartbeats.ts'
+import { hetznerExpiry } from './hetzner.ts'
 import { hung } from './hung.ts'
 import { idle } from './idle.ts'
 import { lists } from './lists.ts'
@@ -39,6 +40,7 @@ const benches: Record<string, Bench> = {
   'aws-expiry': awsExpiry,
   'azure-sweep': azureSweep,
   'gcp-sweep': gcpSweep,
+  'hetzner-expiry': hetznerExpiry,
 }
 const { values } = parseArgs({ options: { only: { type: 'string' }, database: { type: 'string' }, json: { type: 'boolean' } } })
 const unknown = values.only !== undefined && !(values.only in benches)

@@ -77,12 +77,16 @@ export const storedConfig = async (provider: Provider, config: Config): Promise<
   }
 }
 
-export const scopeOf = (provider: Provider, config: Record<string, unknown>): Promise<ScopeOutcome> =>
+export const scopeOf = (
+  provider: Provider,
+  config: Record<string, unknown>,
+  options: { isNewBackend?: true } = {},
+): Promise<ScopeOutcome> =>
   withDeadline(
     `reading the account through ${provider.name}`,
     provider.callDeadlineSeconds * 1000,
     new AbortController().signal,
-    (signal) => provider.scope(config, { signal }),
+    (signal) => provider.scope(config, { ...options, signal }),
   ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }))
 
 /** @throws LeaseholdError forbidden, bad_request, not_found, already_exists, backend_unavailable when the account can't be read */
@@ -92,7 +96,7 @@ export const addBackend = async (context: EngineContext, actor: Actor, input: Ba
   const project = projectFor(actor, input.project)
   const provider = providerNamed(context, input.provider)
   const config = await storedConfig(provider, input.config ?? {})
-  const answer = await scopeOf(provider, config)
+  const answer = await scopeOf(provider, config, { isNewBackend: true })
   if (answer.kind === 'unknown')
     throw new LeaseholdError(
       'backend_unavailable',

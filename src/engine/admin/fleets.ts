@@ -112,6 +112,12 @@ export const createFleet = async (context: EngineContext, actor: Actor, input: F
   const { backend } = await choosePlace(context, actor, project, input.backend === undefined ? {} : { backend: input.backend })
   const machine = normaliseMachine(input.machine)
   requireAllowed(context, actor, backend, machine, labels)
+  const provider = context.providers.get(backend.provider)
+  if (provider?.ssh && !provider.grant)
+    throw new LeaseholdError(
+      'bad_request',
+      `backend "${backend.name}" cannot have a fleet: provider ${provider.name} cannot add a holder's SSH key to a running machine. Create leases on the backend directly, or choose another backend`,
+    )
   const fleet = await context.store.write(async (tx) => {
     const before = await requireRoom(tx, project, input.name)
     const values = {

@@ -21,7 +21,7 @@ export const directConformance = (name: string, setup: () => Promise<Conformance
       const resource = await direct.make(request)
       const before = await direct.read(resource)
       expect(before.labels).toMatchObject(request.labels)
-      expect(before.guard?.kind).toBe(provider.access?.(resource, config).kind === 'none' ? 'none' : 'armed')
+      expect(before.guard?.kind).toBe(world.guard ?? (provider.access?.(resource, config).kind === 'none' ? 'none' : 'armed'))
 
       expect(await direct.move(resource, { state: 'running', lastTouchedAt: bornMs + 5000 })).toEqual({ kind: 'moved' })
       // A repeated create must not restore the first labels.

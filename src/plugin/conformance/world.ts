@@ -12,6 +12,8 @@ export interface ConformanceWorld {
   kill(resource: ResourceIdentity): Promise<void>
   /** How many live owner resources have this ref, counted without the provider. */
   count(ref: string): Promise<number>
+  /** Set if direct boxes cannot end themselves, and reads say so. */
+  guard?: 'unarmed'
   /** Each native state, and what it can mean. */
   states: Readonly<Record<string, FoundResource['existence'] | readonly FoundResource['existence'][]>>
   /** Creates a copy with all the resource's tags, and returns its native id. */

@@ -88,11 +88,11 @@ const sshdFile = '/etc/ssh/sshd_config.d/00-leasehold.conf'
 const sshdSettings = 'PasswordAuthentication no\nKbdInteractiveAuthentication no\nClientAliveInterval 60\nAcceptEnv LC_LEASEHOLD\n'
 
 /** The result depends on neither the time nor the lifetime, so every call of an attempt sends the same text. */
-export const cloudInit = (request: CreateRequest, guest: Guest): string => {
+export const cloudInit = (request: CreateRequest, guest: Guest | Pick<Guest, 'user'>): string => {
   const [{ ssh }, { user }] = [request, guest]
   if (!ssh) throw new Error('the create request has no SSH keys')
   if (!loginNamePattern.test(user)) throw new Error(`"${user}" is not a valid login name`)
-  const agent = agentOf(request, guest)
+  const agent = 'readTags' in guest ? agentOf(request, guest) : null
   const files = { [sshdFile]: sshdSettings, ...agent?.files }
   const keys = ssh.authorizedKey === null ? {} : { ssh_authorized_keys: [ssh.authorizedKey] }
   const config = {

@@ -1,0 +1,73 @@
+/** Creates an SSH key, a primary IP and a server. All three are named after the attempt token, so the call can be repeated. */
+import { randomBytes } from 'node:crypto'
+import { errorText } from '../../lib/redact.ts'
+import { sshKeyPair } from '../../lib/ssh-key.ts'
+import { labelValue } from '../../model/labels.ts'
+import type { MachineSpec, Placement } from '../../model/machine.ts'
+import { CloudError, rejection, wasRefused } from '../cloud/errors.ts'
+import { placementsIn } from '../cloud/machines.ts'
+import { attemptTags, type Tags } from '../cloud/tags.ts'
+import { cloudInit } from '../cloud/user-data.ts'
+import type { CreateContext, CreateOutcome, CreateRequest } from '../contract.ts'
+import { creating, ensure } from './client.ts'
+import type { HetznerConfig } from './config.ts'
+import { markerOf, sshFirewall, type OpenProject } from './project.ts'
+import { describe, locationLabel, nameLabel, nameOf, pathOf, type Action, type Item, type Kind } from './resources.ts'
+
+export const placementsOf = (machine: MachineSpec, config: HetznerConfig): Placement[] =>
+  placementsIn(machine, { ...config, spot: false }, () => [])
+
+const labelText = /^[a-z0-9](?:[\w.-]{0,61}[a-z0-9])?$/i
+
+export const labelProblem = (labels: Readonly<Tags>): string | null => {
+  const isValid = (key: string, value: string): boolean =>
+    labelText.test(key.replace(/^(?!hetzner\.cloud\/)[a-z0-9.-]+\//, '')) && (value === '' || labelText.test(value))
+  const [key] = Object.entries(labels).find((label) => !isValid(...label)) ?? []
+  return key === undefined
+    ? null
+    : `Hetzner does not allow the label "${key}"; use up to 63 letters, digits, "_", "." and "-", with a letter or digit at each end`
+}
+
+export const createServer = async (open: OpenProject, request: CreateRequest, given: CreateContext): Promise<CreateOutcome> => {
+  const context = creating(given)
+  const { location, machine } = request
+  let isSent = false
+  try {
+    const project = await open(context)
+    const { api } = project
+    const { config } = api
+    if (!config.regions.includes(location))
+      throw new CloudError('refused', 'location_unknown', `the backend has no region ${location}; use one of ${config.regions.join(', ')}`)
+    const userData = cloudInit(request, { user: config.user })
+    const firewalls = [markerOf(project), await sshFirewall(api, context)].map((firewall) => ({ firewall }))
+    const labels = { ...attemptTags(request), [nameLabel]: labelValue(request.name), [locationLabel]: location }
+    const common = { name: nameOf(request.attemptToken), labels }
+    const companion = async (kind: Kind, body: object): Promise<number> => {
+      const { item } = await ensure<Item>(api, pathOf(kind), { ...common, ...body }, context)
+      await context.record?.(describe(project, kind, item).resource)
+      return item.id
+    }
+    context.signal.throwIfAborted()
+    isSent = true
+    // The key only keeps Hetzner from setting a root password, and its private half is discarded. The holder's key is in the user data:
+    // a project can store each public key once, and leases may share one.
+    await companion('ssh-key', { public_key: sshKeyPair(randomBytes(32)).publicKey })
+    const ipv4 = await companion('primary-ip', { type: 'ipv4', location, assignee_type: 'server', auto_delete: true })
+    const body = {
+      ...common,
+      location,
+      server_type: request.choice['type'] ?? machine.type ?? config.types[0],
+      image: machine.image ?? config.image,
+      ssh_keys: [common.name],
+      firewalls,
+      public_net: { enable_ipv4: true, enable_ipv6: false, ipv4 },
+      user_data: userData,
+    }
+    const { item, answer } = await ensure<Item, { action: Action; next_actions: Action[] }>(api, 'servers', body, context)
+    const operation = answer ? { operation: [answer.action, ...answer.next_actions].map(({ id }) => id).join() } : {}
+    return { kind: 'created', resource: describe(project, 'server', item).resource, ready: false, ...operation }
+  } catch (error) {
+    if (!isSent || wasRefused(error)) return rejection(error)
+    return { kind: 'uncertain', message: errorText(error), resource: null }
+  }
+}

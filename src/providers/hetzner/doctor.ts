@@ -1,0 +1,58 @@
+/** Checks the token and the backend's choices. No request here changes anything. */
+import type { DoctorCheck } from '../../model/wire/index.ts'
+import { checksOf } from '../cloud/checks.ts'
+import { allPages } from '../cloud/pages.ts'
+import type { CallContext } from '../contract.ts'
+import { byName, pagesOf, type Api } from './client.ts'
+import { accountBurst } from './lookup.ts'
+import { markerName, type OpenProject } from './project.ts'
+
+const { ok, problem, failed, openSsh } = checksOf('hetzner')
+
+export const checkRegions = async (api: Api, context: CallContext): Promise<void> => {
+  const known = (await allPages(pagesOf<{ id: number; name: string }>(api, 'locations', {}, context))).map(({ name }) => name)
+  const unknown = api.config.regions.find((region) => !known.includes(region))
+  if (unknown !== undefined) throw new Error(`location ${unknown} does not exist. Use one of ${known.join(', ')}`)
+}
+
+const checkType = async (api: Api, name: string, context: CallContext): Promise<DoctorCheck> => {
+  type Answer = { server_types: { locations: { name: string; available: boolean }[] }[] }
+  const [type] = (await api.send<Answer>({ path: 'server_types', query: { name } }, context)).server_types
+  const remedy = 'choose the backend\'s types from "hcloud server-type list"'
+  if (!type) return problem('error', 'type', `server type ${name} does not exist`, remedy)
+  const where = api.config.regions.filter((region) => type.locations.some((one) => one.name === region && one.available))
+  return where.length > 0
+    ? ok('type', `${name} is available in ${where.join(', ')}`)
+    : problem('warning', 'type', `${name} is not available in ${api.config.regions.join(', ')}`, remedy)
+}
+
+/** A snapshot has only an id. */
+const checkImage = async (api: Api, context: CallContext): Promise<DoctorCheck> => {
+  const { image } = api.config
+  const exists = /^\d+$/.test(image)
+    ? (await allPages(pagesOf(api, 'images', {}, context))).some(({ id }) => `${id}` === image)
+    : await byName(api, 'images', image, context)
+  return exists
+    ? ok('image', `${image} exists`)
+    : problem('error', 'image', `image ${image} does not exist`, 'choose one from "hcloud image list"')
+}
+
+export const checkBackend = async (open: OpenProject, context: CallContext): Promise<DoctorCheck[]> => {
+  try {
+    const { api, marker, scope } = await open(context, 'fresh')
+    await checkRegions(api, context)
+    const choices = await Promise.all([...api.config.types.map((type) => checkType(api, type, context)), checkImage(api, context)])
+    const project = marker === null ? `a project without the firewall ${markerName}, which a new backend creates` : scope
+    const left = `${api.remaining ?? 'an unknown number of'} API requests are left`
+    return [
+      ok('token', `the token can read ${project}; only "leasehold backend test" shows whether it can write`),
+      ...choices,
+      (api.remaining ?? Infinity) < accountBurst
+        ? problem('warning', 'rate', `only ${left}`, 'wait, or move other API clients to another project')
+        : ok('rate', left),
+      ...openSsh(api.config.sshCidrs),
+    ]
+  } catch (error) {
+    return [failed('project', error)]
+  }
+}

@@ -1,0 +1,101 @@
+/** Reads of one resource, of an attempt's group, of actions, and of the whole project. */
+import { listingFailure } from '../cloud/errors.ts'
+import { allPages } from '../cloud/pages.ts'
+import { ownerTag } from '../cloud/tags.ts'
+import type {
+  CallContext,
+  Coverage,
+  FoundResource,
+  InspectRequest,
+  ListingItem,
+  OperationOutcome,
+  ReadOutcome,
+  ResourceIdentity,
+} from '../contract.ts'
+import { byName, pagesOf } from './client.ts'
+import { hetznerError } from './errors.ts'
+import { markerOf, type Project } from './project.ts'
+import { describe, idOf, kinds, nameOf, pathOf, type Item, type Kind } from './resources.ts'
+
+/** Throws for an identity of another project, in which a "not found" would prove nothing. */
+export const locate = (project: Project, { scope, kind: named, nativeId, immutableId }: ResourceIdentity): { kind: Kind; id: number } => {
+  markerOf(project)
+  if (scope !== project.scope) throw new Error(`${nativeId} is in ${scope}, but the token belongs to ${project.scope}`)
+  const [kind, id] = [kinds.find((one) => one === named), Number(/\d+$/.exec(immutableId)?.[0])]
+  if (!kind || !id || nativeId !== immutableId || immutableId !== idOf(kind, id)) throw new Error(`${nativeId} is not a Hetzner ${named}`)
+  return { kind, id }
+}
+
+export const readResource = async (project: Project, resource: ResourceIdentity, context: CallContext): Promise<ReadOutcome> => {
+  const { kind, id } = locate(project, resource)
+  const item = await project.lookups.read(kind, id, resource.facts['attempt'], context)
+  if (!item) return { kind: 'absent', proof: `Hetzner has no ${kind} with id ${id}`, contradictions: [] }
+  const found = describe(project, kind, item, resource.location)
+  if (found.resource.location !== resource.location)
+    return { kind: 'replaced', why: `${resource.nativeId} is in ${found.resource.location}` }
+  return { kind: 'present', found, contradictions: [] }
+}
+
+type Attempt = Omit<InspectRequest, 'ref'>
+
+/** Finds an attempt's resource by its name, whatever its labels are. */
+const byToken = async (project: Project, kind: Kind, attempt: Attempt, context: CallContext): Promise<FoundResource[]> => {
+  const item = await byName<Item>(project.api, pathOf(kind), nameOf(attempt.attemptToken), context)
+  return item ? [describe(project, kind, item, attempt.location)] : []
+}
+
+export const findServers = async (
+  project: Project,
+  ref: string,
+  attempt: Attempt | undefined,
+  context: CallContext,
+): Promise<FoundResource[]> => {
+  markerOf(project)
+  const items = await allPages(pagesOf<Item>(project.api, 'servers', { label_selector: `${ownerTag.ref}=${ref}` }, context))
+  const found = items.map((item) => describe(project, 'server', item))
+  if (!attempt || found.some(({ fixedAttemptToken }) => fixedAttemptToken === attempt.attemptToken)) return found
+  return [...found, ...(await byToken(project, 'server', attempt, context))]
+}
+
+/** Recorded members are read by id, so a later resource with the same name is not a member. */
+export const inspectGroup = async (project: Project, group: InspectRequest, context: CallContext): Promise<FoundResource[]> => {
+  markerOf(project)
+  const recorded = group.known.map(async (one) => {
+    const read = await readResource(project, one, context)
+    if (read.kind === 'replaced') throw new Error(read.why)
+    return read.kind === 'present' ? [read.found] : []
+  })
+  const unrecorded = kinds.filter((kind) => !group.known.some((one) => one.kind === kind))
+  return (await Promise.all([...recorded, ...unrecorded.map((kind) => byToken(project, kind, group, context))])).flat()
+}
+
+/** @param operation the ids of one or more actions, separated by commas */
+export const pollActions = async ({ lookups }: Project, operation: string, context: CallContext): Promise<OperationOutcome> => {
+  const actions = await Promise.all(operation.split(',').map((id) => lookups.action(id, context)))
+  const failed = actions.find((action) => action?.status === 'error')
+  if (failed) {
+    const { failure, message } = hetznerError(400, failed.error ?? { code: 'unknown', message: 'no reason was given' }, failed.command)
+    return { kind: 'failed', why: message, ...(failure === 'capacity' || failure === 'quota' ? { tryElsewhere: failure } : {}) }
+  }
+  if (actions.includes(undefined)) throw new Error(`Hetzner did not report all of the actions ${operation}`)
+  return { kind: actions.every((action) => action?.status === 'success') ? 'done' : 'running' }
+}
+
+/** One listing of each kind covers all locations. */
+export async function* listProject(project: Project, locations: readonly string[], context: CallContext): AsyncGenerator<ListingItem> {
+  for (const kind of kinds) {
+    let pages = 0
+    let outcome: Pick<Coverage, 'state' | 'rate'> = { state: { kind: 'complete' } }
+    try {
+      for await (const items of pagesOf<Item>(project.api, pathOf(kind), { label_selector: ownerTag.ref }, context)) {
+        pages++
+        const listed = items.map((item) => describe(project, kind, item))
+        for (const location of locations)
+          yield { type: 'page', location, kind, resources: listed.filter(({ resource }) => resource.location === location) }
+      }
+    } catch (error) {
+      outcome = listingFailure(error)
+    }
+    for (const location of locations) yield { type: 'coverage', coverage: { location, kind, pages, ...outcome } }
+  }
+}

@@ -1,0 +1,78 @@
+/** The real command with provider `hetzner` on the fake. No server is entered. */
+import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
+import { addBackend } from '../support/guest/cloud.ts'
+import { refusal } from '../support/hetzner/fake.ts'
+import { isCreate, startHetzner } from '../support/hetzner/server.ts'
+import { boxAt } from './boxes/box.ts'
+
+const id = 'lh_0123456789ab'
+let root, cloud, fake, box
+beforeEach(async () => {
+  root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-hetzner-cli-')))
+  cloud = await startHetzner()
+  fake = cloud.fake
+  box = boxAt(root, id, { ...cloud.env, LEASEHOLD_DATA: root })
+})
+afterEach(async () => {
+  await killCoordinators()
+  await cloud.stop()
+  rmSync(root, { recursive: true })
+})
+const cli = (line) => box.cli(line.split(' '))
+const setUp = async (mode, settings = {}) => {
+  if (mode === 'brokered') await startCoordinator({ data: root, port: await freePort(), env: cloud.env })
+  expect(await box.cli(addBackend('hetzner', { ...cloud.settings, ...settings }))).toMatchObject({ status: 0 })
+}
+const warmup = (flags = '') => cli(`warmup --provider hetzner --id ${id}${flags}`)
+
+it('changes nothing in doctor and a dry run, and needs no settings for a direct lease that cleanup ends', async () => {
+  expect(await cli('doctor --provider hetzner')).toMatchObject({ status: 0, out: expect.stringContaining('cx23 is available'), err: '' })
+  expect(await cli('cleanup --provider hetzner --dry-run')).toMatchObject({ status: 0 })
+  expect(cloud.calls.filter(({ method }) => method !== 'GET')).toEqual([])
+  const made = await warmup(' --type cax11 --region hel1')
+  expect(made).toMatchObject({ status: 0, err: expect.stringMatching(/cannot delete itself.*billed.*leasehold cleanup/) })
+  const [server] = fake.servers.values()
+  expect([server.server_type.name, server.location.name]).toEqual(['cax11', 'hel1'])
+  expect([(await cli('cleanup --provider hetzner')).status, fake.left()]).toEqual([0, [1, 1, 1]])
+  Object.assign(server.labels, { expires_at: '1500000000' })
+  expect((await cli('cleanup --provider hetzner --dry-run')).out).toMatch(/^delete lease=.*reason=expired/)
+  expect(fake.left()).toEqual([1, 1, 1])
+  expect([(await cli('cleanup --provider hetzner')).status, fake.left()]).toEqual([0, [0, 0, 0]])
+})
+
+it('falls back over types and locations, also after a failed action, and deletes an IP that outlives its server', async () => {
+  await setUp('brokered')
+  cloud.inject((call) => isCreate(call) && call.body.location === 'nbg1' && refusal(412, 'resource_unavailable'))
+  fake.actionError = (command, { server_type }) =>
+    command === 'create_server' && server_type.name === 'cx23' ? { code: 'resource_unavailable', message: 'no host' } : null
+  expect(await warmup()).toMatchObject({ status: 0 })
+  await expect.poll(fake.left, { timeout: 20_000 }).toEqual([1, 1, 1])
+  expect([...fake.servers.values()]).toMatchObject([{ server_type: { name: 'cpx22' }, location: { name: 'fsn1' } }])
+  for (const ip of fake.primary_ips.values()) ip.auto_delete = false
+  expect(await cli(`stop ${id}`)).toMatchObject({ status: 0 })
+  await expect.poll(fake.left, { timeout: 20_000 }).toEqual([0, 0, 0])
+})
+
+it('gives one error for an exhausted limit, and leaves nothing', async () => {
+  await setUp('direct', { region: 'nbg1', types: 'cx23' })
+  cloud.inject((call) => isCreate(call) && refusal(403, 'resource_limit_exceeded', 'server limit reached'))
+  expect(await warmup()).toMatchObject({ status: 1, err: expect.stringMatching(/limit is reached: server limit.*request an increase/) })
+  expect(fake.left()).toEqual([0, 0, 0])
+})
+
+it('refuses a fleet, reports a copy without deleting it, and deletes a renamed server', async () => {
+  await setUp('brokered', { marginSeconds: 0, visibilitySeconds: 0 })
+  expect((await cli('fleet create ci --backend hetzner --size 1')).err).toContain('cannot have a fleet')
+  await warmup()
+  const [original] = fake.servers.values()
+  const copy = fake.launch({ name: 'copy', labels: original.labels, public_net: { enable_ipv4: false, enable_ipv6: false } })
+  await expect.poll(async () => (await cli('sweep --backend hetzner')).out).toMatch(/copy|clone/)
+  original.name = 'renamed'
+  expect(await cli(`stop ${id}`)).toMatchObject({ status: 0 })
+  await expect.poll(fake.left, { timeout: 20_000 }).toEqual([1, 0, 0])
+  expect([...fake.servers.keys()]).toEqual([copy.id])
+})
