@@ -5,7 +5,9 @@ import { Sequencer } from './test/support/sequencer.ts'
 import { patience } from './test/support/until.ts'
 
 /** Need no service, but are too slow for the quick run. */
-const fullRunOnly = ['test/system/{azure-delete-kill,azure-kill,demo,direct-crowd,direct-kill,install,kill,soak,unattended}.test.ts']
+const fullRunOnly = [
+  'test/system/{azure-delete-kill,azure-kill,demo,direct-crowd,direct-kill,install,kill,notifications,soak,unattended}.test.ts',
+]
 
 const lag = Boolean(process.env.LEASEHOLD_TEST_LAG)
 

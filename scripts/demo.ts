@@ -4,6 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import type { EventView, ExplanationView, FindingView, InstanceView, LeaseView, SweepView } from '../src/model/wire/index.ts'
+import { dashboardSettings, populate } from './demo/dashboard.ts'
 import { command, gap, good, heading, mute, output, say, typed } from './demo/screen.ts'
 import { DemoError, makeStage, type Ran, type Stage } from './demo/stage.ts'
 
@@ -198,7 +199,24 @@ const play = async (stage: Stage): Promise<void> => {
   say(`That took ${Math.round((performance.now() - began) / 1000)} s. README.md has a tour to try it yourself.`)
 }
 
-const stage = await makeStage(settings)
+/** Runs until a signal ends it. */
+const showDashboard = async (stage: Stage): Promise<void> => {
+  say('Starting a coordinator with a simulated cloud, leases and two leaked machines. This takes about 20 s.')
+  await stage.serve()
+  await populate(stage)
+  await stage.run('dashboard')
+  gap()
+  say(`For a new link, run: LEASEHOLD_DATA=${stage.settings['LEASEHOLD_DATA']} bin/leasehold dashboard`)
+  say('Ctrl-C stops the coordinator and deletes its data.')
+  await new Promise(() => {})
+}
+
+const flags = process.argv.slice(2)
+if (flags.some((flag) => flag !== '--dashboard')) {
+  process.stderr.write('usage: npm run demo [-- --dashboard]\n')
+  process.exit(2)
+}
+const stage = await makeStage(flags.length > 0 ? dashboardSettings : settings)
 let ending = false
 const end = async (status: number): Promise<never> => {
   ending = true
@@ -220,7 +238,7 @@ process.stdout.on('error', () => {
 })
 
 try {
-  await play(stage)
+  await (flags.length > 0 ? showDashboard : play)(stage)
   await end(0)
 } catch (error) {
   // What fails because it was stopped is no failure of the demo's.

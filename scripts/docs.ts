@@ -86,6 +86,11 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     flag: null,
     text: 'A list of [packages that add providers](provider-contract.md#in-another-package). A `leasehold.yml` in the working directory may set it only if `--config` names that file.',
   },
+  publicUrl: {
+    flag: null,
+    text: 'The address at which browsers reach the coordinator, such as that of a TLS proxy. Links to the dashboard use it.',
+  },
+  notifications: { flag: null, text: 'A mapping of names to [notification targets](../guide/notifications.md); as JSON in the variable.' },
   abandon: {
     flag: '--abandon',
     text: 'Comma-separated ids or names of Swarms removed from `swarms` that still have releases. Needed for one start; audited.',

@@ -27,8 +27,8 @@ export interface Stage {
   run(...words: string[]): Promise<Ran>
   /** As `run`, but its output is shown when it is asked for: the command goes on in the background. */
   begin(...words: string[]): () => Promise<Ran>
-  /** Asks the API, without showing it, what the story needs to know. With a body it is a POST. */
-  ask<T>(path: string, body?: unknown): Promise<T>
+  /** Calls the API without showing it. With a body it is a POST. @param token default: the admin's */
+  ask<T>(path: string, body?: unknown, token?: string): Promise<T>
   /** `kill -9` of the coordinator once the first process of a new box runs. @returns the box's name, null: no box came in time */
   killInsideCreate(): Promise<string | null>
   boxes(): string[]
@@ -133,8 +133,7 @@ export const makeStage = async (settings: Record<string, string>): Promise<Stage
       const ended = finish(start(words, 'pipe'))
       return async () => show(await ended)
     },
-    async ask<T>(path: string, body?: unknown) {
-      const token = readFileSync(join(data, 'admin.token'), 'utf8').trim()
+    async ask<T>(path: string, body?: unknown, token = readFileSync(join(data, 'admin.token'), 'utf8').trim()) {
       const response = await fetch(`http://127.0.0.1:${port}${path}`, {
         method: body === undefined ? 'GET' : 'POST',
         headers: { authorization: `Bearer ${token}`, ...(body === undefined ? {} : { 'content-type': 'application/json' }) },

@@ -2,6 +2,7 @@
 import type {
   FastifyBaseLogger,
   FastifyInstance,
+  FastifyRequest,
   FastifyTypeProvider,
   RawReplyDefaultExpression,
   RawRequestDefaultExpression,
@@ -10,6 +11,7 @@ import type {
 import type { Static, TSchema } from 'typebox'
 import type { Actor } from '../engine/actor.ts'
 import type { EngineContext } from '../engine/context.ts'
+import type { Outbox } from '../engine/notify/outbox.ts'
 import type { Prune } from '../prune/loop/index.ts'
 import type { Metrics } from '../telemetry/metrics.ts'
 import { ref } from './schemas/kinds.ts'
@@ -28,8 +30,8 @@ declare module 'fastify' {
     actor: Actor
   }
   interface FastifyContextConfig {
-    /** `public`: no token; `lease`: a lease's own token too; missing: a token. */
-    access?: 'public' | 'lease'
+    /** `public` and `sign-in`: no token. `lease`: a lease token too. `reader`: a reader too, although it is no GET. Missing: a token. */
+    access?: 'public' | 'sign-in' | 'lease' | 'reader'
   }
 }
 
@@ -57,6 +59,11 @@ export interface Wiring {
   closing: AbortSignal
   /** After a revocation: nobody is let in by what was remembered. */
   forgetTokens: () => void
+  /** Counts a failed sign-in. @returns the error to answer with */
+  refuseSignIn: (request: FastifyRequest, error: unknown) => unknown
+  /** The address at which browsers reach the coordinator, if it is configured. */
+  publicUrl: string | null
+  outbox: Outbox
 }
 
 const error = ref(ErrorAnswer)

@@ -1,6 +1,7 @@
 /** From the `Authorization` header to who asks. Only a token's hash is looked up, compared and remembered. */
 import type { Actor } from '../engine/actor.ts'
 import { hashOfToken, tokenPrefix } from '../engine/admin/index.ts'
+import { sessionPrefix, tokenOfSession } from '../engine/admin/sessions.ts'
 import type { EngineContext } from '../engine/context.ts'
 import { leaseOfToken } from '../engine/leases/token.ts'
 import { LeaseholdError } from '../model/errors.ts'
@@ -25,7 +26,7 @@ const unauthorized = (message: string): never => {
   throw new LeaseholdError('unauthorized', message)
 }
 
-const tokenIn = (header: string | undefined): string => {
+export const tokenIn = (header: string | undefined): string => {
   if (header === undefined) return unauthorized('the request has no token; send authorization: Bearer <token>')
   const [scheme, token, ...rest] = header.trim().split(/\s+/)
   if (scheme?.toLowerCase() !== 'bearer' || token === undefined || rest.length > 0)
@@ -42,15 +43,15 @@ export const createAuthenticator = (context: EngineContext): Authenticator => {
     remembered.set(hash, { actor, until: performance.now() + ms })
   }
 
-  const lookUp = async (hash: string): Promise<Actor> => {
+  const lookUp = async (hash: string, isSession: boolean): Promise<Actor> => {
     const begun = generation
-    const row = await context.store.read((session) => tokenByHash(session, hash))
-    if (!row) return unauthorized('the token is not valid for this coordinator')
+    const row = await context.store.read((session) => (isSession ? tokenOfSession : tokenByHash)(session, hash))
+    if (!row) return unauthorized(isSession ? 'the session has ended; sign in again' : 'the token is not valid for this coordinator')
     if (row.revoked_at !== null) return unauthorized('the token is revoked')
     const left = row.expires_at === null ? rememberMs : row.expires_at - (await context.store.now())
-    if (left <= 0) return unauthorized('the token has expired')
+    if (left <= 0) return unauthorized(isSession ? 'the session has expired; sign in again' : 'the token has expired')
     const actor: Actor = { name: row.name, role: row.role, project: row.project, onlyLease: null }
-    // A revocation that came between the read and here must not be outlived.
+    // Do not cache a token that may have been revoked since the read.
     if (begun === generation) remember(hash, actor, Math.min(rememberMs, left))
     return actor
   }
@@ -66,12 +67,13 @@ export const createAuthenticator = (context: EngineContext): Authenticator => {
     identify(header) {
       const token = tokenIn(header)
       if (!shape.test(token)) return unauthorized('the token is not valid for this coordinator')
-      if (!token.startsWith(tokenPrefix)) return ofLease(token)
+      const isSession = token.startsWith(sessionPrefix)
+      if (!isSession && !token.startsWith(tokenPrefix)) return ofLease(token)
       const hash = hashOfToken(token)
       const known = remembered.get(hash)
       if (known && known.until > performance.now()) return known.actor
       remembered.delete(hash)
-      return lookUp(hash)
+      return lookUp(hash, isSession)
     },
     forget() {
       generation++

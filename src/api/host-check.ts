@@ -1,7 +1,6 @@
 /**
- * A web page can make a browser send requests to 127.0.0.1 under a name that resolves there (DNS rebinding). On a loopback bind nobody has
- * a reason to use another name, so any other `Host` is refused before anything else is looked at. A public bind is reached by names that
- * only its owner knows, and every request there needs a token that a browser does not have.
+ * Checks against other web pages. A page can reach 127.0.0.1 under a name of its own (DNS rebinding), so a loopback bind accepts only
+ * loopback names and the host of `publicUrl`. Browser sessions are accepted only from the dashboard's own origin.
  */
 import { isIPv4, isIPv6 } from 'node:net'
 import { LeaseholdError } from '../model/errors.ts'
@@ -25,17 +24,32 @@ const hostOf = (header: string): string | null => {
  * @param bind the address that the server listens on
  * @returns the check to make of every request: throws LeaseholdError bad_request
  */
-export const createHostCheck = (bind: string): ((header: string | undefined) => void) => {
+export const createHostCheck = (bind: string, publicUrl: string | null = null): ((header: string | undefined) => void) => {
   if (!isLoopback(bind)) return () => {}
-  const allowed = new Set(['localhost', '127.0.0.1', '::1', bare(bind)])
+  const allowed = new Set(['localhost', '127.0.0.1', '::1', bare(bind), ...(publicUrl === null ? [] : [bare(new URL(publicUrl).hostname)])])
   return (header) => {
-    // Browsers always send one; what does not is none.
+    // Browsers always send one.
     if (header === undefined) return
     const name = hostOf(header)
     if (name === null || !allowed.has(name))
       throw new LeaseholdError(
         'bad_request',
-        `host name not allowed: this coordinator listens on ${bind} and accepts only localhost, 127.0.0.1 and [::1]; to use another name, change the "host" setting (--host or LEASEHOLD_HOST) to a non-loopback address`,
+        `host name not allowed: this coordinator listens on ${bind} and accepts only localhost, 127.0.0.1 and [::1]; to use another name, set "publicUrl", or change the "host" setting (--host or LEASEHOLD_HOST) to a non-loopback address`,
       )
   }
+}
+
+/** Without `publicUrl`, a browser's origin must be the host that it asked. With it, any other host must be a loopback name. */
+export const checkBrowser = (
+  { host = '', origin }: { host?: string | undefined; origin?: string | undefined },
+  publicUrl: string | null,
+): void => {
+  const own = publicUrl === null ? null : new URL(publicUrl)
+  const hostIsOwn = own === null || host.toLowerCase() === own.host || isLoopback(hostOf(host) ?? '')
+  const originIsOwn = origin === undefined || origin === own?.origin || origin.replace(/^https?:\/\//, '') === host.toLowerCase()
+  if (!hostIsOwn || !originIsOwn)
+    throw new LeaseholdError(
+      'forbidden',
+      'browser sessions work only at the address of the dashboard; if you reach it through a proxy, set "publicUrl" to that address',
+    )
 }

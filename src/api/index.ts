@@ -5,15 +5,18 @@
 import helmet from '@fastify/helmet'
 import { fastify, type FastifyRequest } from 'fastify'
 import { requireFull, type Actor } from '../engine/actor.ts'
+import { sessionPrefix } from '../engine/admin/sessions.ts'
 import type { EngineContext, Log } from '../engine/context.ts'
+import { openOutbox, type Outbox } from '../engine/notify/outbox.ts'
 import { hex } from '../lib/ids.ts'
 import { decodeText, oddSpaceNote } from '../lib/text.ts'
 import { LeaseholdError } from '../model/errors.ts'
 import { nestsDeeperThan } from '../model/nesting.ts'
 import type { Api, EngineState, PruneDoor, SchemaTypes, Wiring } from './app.ts'
 import { createAuthenticator, type Authenticator } from './authenticate.ts'
+import { dashboardRoutes } from './dashboard.ts'
 import { createErrorHandler, largestBody, rawBadRequest } from './errors.ts'
-import { createHostCheck } from './host-check.ts'
+import { checkBrowser, createHostCheck } from './host-check.ts'
 import { describeApi } from './openapi.ts'
 import { adminLeaseRoutes } from './routes/admin-leases.ts'
 import { installationRoutes } from './routes/installation.ts'
@@ -21,6 +24,8 @@ import { leaseRoutes } from './routes/leases.ts'
 import { backendRoutes, projectRoutes } from './routes/projects.ts'
 import { readRoutes } from './routes/reads.ts'
 import { serviceRoutes } from './routes/service.ts'
+import { notificationRoutes } from './routes/notifications.ts'
+import { sessionRoutes } from './routes/sessions.ts'
 import { fleetRoutes } from './routes/fleets.ts'
 import { hostRoutes } from './routes/hosts.ts'
 import { freezeRoutes, holdRoutes } from './routes/stops.ts'
@@ -56,6 +61,10 @@ export interface ApiOptions {
   metrics?: Metrics
   /** The address that it will listen on; on loopback only its names are answered to. Default 127.0.0.1. */
   host?: string
+  /** The address at which browsers reach it, such as that of a proxy. */
+  publicUrl?: string | null
+  /** Default: one without targets. */
+  outbox?: Outbox
   /** For the doctor to look at. */
   dataFolder?: string
   /** Missing or null: no app set is named in the settings. */
@@ -70,15 +79,19 @@ const routeNotFound = (request: FastifyRequest): LeaseholdError =>
     `no route for ${request.method} ${(request.url.split('?')[0] as string).slice(0, 100)}; see /openapi.json for the routes`,
   )
 
-/** Before anything else: an id for every answer, the host, and whether there is such a route. */
-const addFirstLook = (app: Api, host: string): void => {
-  const checkHost = createHostCheck(host)
+const isSession = new RegExp(`\\s${sessionPrefix}`)
+
+/** Runs first: sets the request id, and checks the host, the route and a browser's origin. */
+const addFirstLook = (app: Api, host: string, publicUrl: string | null): void => {
+  const checkHost = createHostCheck(host, publicUrl)
   app.addHook('onRequest', (request, reply, done) => {
     reply.header('x-request-id', request.id)
     reply.header('cache-control', 'no-store')
     try {
       checkHost(request.headers.host)
       if (request.is404) throw routeNotFound(request)
+      if (request.routeOptions.config.access === 'sign-in' || isSession.test(request.headers.authorization ?? ''))
+        checkBrowser(request.headers, publicUrl)
     } catch (error) {
       return done(error as Error)
     }
@@ -86,12 +99,15 @@ const addFirstLook = (app: Api, host: string): void => {
   })
 }
 
-const addSignIn = (app: Api, authenticator: Authenticator): (() => void) => {
+const addSignIn = (app: Api, authenticator: Authenticator): Pick<Wiring, 'forgetTokens' | 'refuseSignIn'> => {
   const failures = createSignInFailures()
   app.decorateRequest('actor', null as unknown as Actor)
 
   const admit = (request: FastifyRequest, actor: Actor): void => {
-    if (request.routeOptions.config.access !== 'lease') requireFull(actor)
+    const { access } = request.routeOptions.config
+    if (access !== 'lease') requireFull(actor)
+    if (actor.role === 'reader' && access !== 'reader' && request.method !== 'GET' && request.method !== 'HEAD')
+      throw new LeaseholdError('forbidden', 'the role reader can change nothing; use a token with another role')
     request.actor = actor
   }
   const refuse = (request: FastifyRequest, error: unknown): unknown => {
@@ -110,9 +126,10 @@ const addSignIn = (app: Api, authenticator: Authenticator): (() => void) => {
     }
     done(problem as Error | undefined)
   }
-  // With callbacks: a token that was seen lately is let in without waiting for anything.
+  // Uses callbacks, so that a cached token is admitted synchronously.
   app.addHook('onRequest', (request, _reply, done) => {
-    if (request.routeOptions.config.access === 'public') return done()
+    const { access } = request.routeOptions.config
+    if (access === 'public' || access === 'sign-in') return done()
     try {
       const actor = authenticator.identify(request.headers.authorization)
       if (actor instanceof Promise) return void admitLater(request, actor, done)
@@ -122,7 +139,7 @@ const addSignIn = (app: Api, authenticator: Authenticator): (() => void) => {
     }
     done()
   })
-  return () => authenticator.forget()
+  return { forgetTokens: () => authenticator.forget(), refuseSignIn: refuse }
 }
 
 const deepestBody = 100
@@ -166,7 +183,7 @@ const addLog = (app: Api, log: Log): void => {
 
 /** @returns the server, with all its routes and not listening yet: more may be added before it is ready. */
 export const createApi = async (options: ApiOptions): Promise<Api> => {
-  const { context, engine, version, log, host = '127.0.0.1' } = options
+  const { context, engine, version, log, host = '127.0.0.1', publicUrl = null } = options
   const closing = new AbortController()
   const server = fastify({
     genReqId: () => `rq_${hex(10)}`,
@@ -207,8 +224,8 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     VolumeCoverage,
   ])
     app.addSchema(schema)
-  addFirstLook(app, host)
-  const forgetTokens = addSignIn(app, options.authenticator ?? createAuthenticator(context))
+  addFirstLook(app, host, publicUrl)
+  const signIn = addSignIn(app, options.authenticator ?? createAuthenticator(context))
   addBodies(app)
   addLog(app, log)
   app.addHook('preClose', (done) => {
@@ -223,7 +240,9 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     dataFolder: options.dataFolder ?? null,
     prune: options.prune ?? null,
     closing: closing.signal,
-    forgetTokens,
+    publicUrl,
+    outbox: options.outbox ?? (await openOutbox(context, [])),
+    ...signIn,
   }
   for (const add of [
     leaseRoutes,
@@ -245,6 +264,9 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     pruneRoutes,
     auditRoutes,
     serviceRoutes,
+    sessionRoutes,
+    notificationRoutes,
+    dashboardRoutes,
   ])
     add(app, wiring)
   return app

@@ -37,7 +37,8 @@ export const describeApi = async (app: Api, version: string): Promise<void> => {
           bearer: {
             type: 'http',
             scheme: 'bearer',
-            description: 'An API token (`lhx_…`), or a lease token (`lht_…`), which can only renew and release its lease.',
+            description:
+              'An API token (`lhx_…`), a browser session (`lhs_…`), or a lease token (`lht_…`), which can only renew and release its lease.',
           },
         },
       },
@@ -47,6 +48,7 @@ export const describeApi = async (app: Api, version: string): Promise<void> => {
         { name: 'reads', description: 'Instances, findings and events.' },
         { name: 'admin', description: 'Leases of all owners.' },
         { name: 'tokens' },
+        { name: 'sessions', description: 'Browser sign-in.' },
         { name: 'projects' },
         { name: 'backends' },
         { name: 'holds', description: 'Protection of resources from deletion.' },

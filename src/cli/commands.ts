@@ -32,6 +32,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'stop', alias: 'release', summary: 'Release a lease and delete its box', direct: true, load: () => import('./stop.ts') },
   ],
   'Inspect:': [
+    { name: 'dashboard', summary: 'Open the dashboard in a browser', load: () => import('./dashboard.ts') },
     { name: 'explain', summary: 'Show whether a resource will be deleted, when and why', load: () => import('./explain.ts') },
     { name: 'receipt', summary: 'Show the audit trail of a deletion', direct: true, load: () => import('./receipt.ts') },
     { name: 'events', summary: 'List or follow events', direct: true, load: () => import('./events.ts') },
@@ -49,6 +50,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'serve', summary: 'Run the coordinator', load: () => import('./serve/command.ts') },
     { name: 'doctor', summary: 'Check this machine, the coordinator and its providers', load: () => import('./doctor.ts') },
     { name: 'backend', summary: 'Add, change, test or remove backends', direct: true, load: () => import('./backend.ts') },
+    { name: 'notify', summary: 'List or test notification targets', load: () => import('./notify.ts') },
     { name: 'fleet', summary: 'Manage warm pools of boxes', load: () => import('./fleet.ts') },
     {
       name: 'admin',

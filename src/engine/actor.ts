@@ -56,7 +56,7 @@ export const listedProject = (actor: Actor, named: string | undefined): string |
 
 export const mayManageLease = (actor: Actor, lease: { id: string; owner: string; project: string }): boolean =>
   actor.onlyLease === null
-    ? seesProject(actor, lease.project) && (lease.owner === actor.name || isOperator(actor))
+    ? seesProject(actor, lease.project) && ((lease.owner === actor.name && actor.role !== 'reader') || isOperator(actor))
     : actor.onlyLease === lease.id
 
 export const maySeeLease = (actor: Actor, lease: { id: string; project: string }): boolean =>

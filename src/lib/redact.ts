@@ -3,7 +3,7 @@
 // Every repetition is bounded or can't be entered twice at one place: a provider's answer of any size costs time in proportion to its length.
 const patterns: readonly [RegExp, string][] = [
   [/-----BEGIN [A-Z ]{0,40}PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]{0,40}PRIVATE KEY-----|$)/g, '*** private key ***'],
-  [/\b(lht|lhx)_[A-Za-z0-9_-]{8,}/g, '$1_***'],
+  [/\b(lh[lstx])_[A-Za-z0-9_-]{8,}/g, '$1_***'],
   [/\b(gh[pousr]|github_pat)_[A-Za-z0-9_]{16,}/g, '$1_***'],
   [/(authorization\\?["']?\s{0,5}[:=]\s{0,5}\\?["']?)(bearer|basic|token|digest|negotiate|apikey)\s{1,5}[^\s"',\\]+/gi, '$1$2 ***'],
   [/\b(bearer)\s{1,5}[A-Za-z0-9._~+/=-]{8,}/gi, '$1 ***'],

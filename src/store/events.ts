@@ -56,6 +56,7 @@ export interface EventFilter {
   limit: number
   /** An id or a name of a target; owners that no longer exist included. */
   target: string | null
+  codes?: readonly string[]
 }
 
 export const readEvents = async (store: Store, filter: EventFilter): Promise<{ event: EventRow; targets: EventTargetRow[] }[]> => {
@@ -68,6 +69,7 @@ export const readEvents = async (store: Store, filter: EventFilter): Promise<{ e
       .where('seq', '>', filter.after)
       .$if(before !== undefined, (query) => query.where('seq', '<', before as number))
       .$if(filter.project !== null, (query) => query.where('project', '=', filter.project))
+      .$if(filter.codes !== undefined, (query) => query.where('code', 'in', filter.codes as string[]))
       .$if(filter.target !== null, (query) =>
         query.where('id', 'in', (sub) =>
           sub

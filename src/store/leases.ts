@@ -67,11 +67,16 @@ export interface LeaseFilter {
   provider: string | null
   owner: string | null
   report?: ReportConditions
+  search?: string | undefined
+  /** Only older leases. */
+  before?: Pick<LeaseRow, 'id' | 'created_at'> | undefined
   limit: number
 }
 
 const filtered = (session: Session, filter: LeaseFilter) => {
   const report = filter.report === undefined ? null : leaseCondition(session.dialect, filter.report)
+  const { search, before } = filter
+  const pattern = `%${search?.toLowerCase().replace(/[!%_]/g, '!$&')}%`
   return session.db
     .selectFrom('leases')
     .selectAll()
@@ -79,6 +84,8 @@ const filtered = (session: Session, filter: LeaseFilter) => {
     .$if(filter.states !== null, (query) => query.where('state', 'in', filter.states as LeaseState[]))
     .$if(filter.provider !== null, (query) => query.where('provider', '=', filter.provider as string))
     .$if(filter.owner !== null, (query) => query.where('owner', '=', filter.owner as string))
+    .$if(search !== undefined, (query) => query.where(sql<boolean>`lower(id || ' ' || slug || ' ' || owner) like ${pattern} escape '!'`))
+    .$if(before !== undefined, (query) => query.where(sql<boolean>`(created_at, id) < (${before?.created_at}, ${before?.id})`))
     .$if(report !== null, (query) => query.where(report as NonNullable<typeof report>))
 }
 

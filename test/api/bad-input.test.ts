@@ -83,7 +83,7 @@ describe('the API refuses bad input', () => {
 
   test.each([
     ['/v1/tokens', {}, /"name" is missing.*string/],
-    ['/v1/tokens', { name: 'ci', role: 'root' }, 'role: must be one of user, operator, approver, admin, not "root"'],
+    ['/v1/tokens', { name: 'ci', role: 'root' }, 'role: must be one of reader, user, operator, approver, admin, not "root"'],
     ['/v1/tokens', { name: 'system', role: 'user' }, /^name: "system" is not a valid/],
     ['/v1/tokens', { name: 'ci', role: 'user', expiresInSeconds: 0 }, 'expiresInSeconds: must be an integer from 1 to 316224000, not 0'],
     ['/v1/projects', { name: 'Web' }, /^name: .*at most 39.*not "Web"$/],
@@ -130,7 +130,7 @@ describe('the API refuses bad input', () => {
         ['GET', '/v1/lease'],
         ['POST', '/v1/leases/x/y'],
         ['PATCH', '/v1/leases'],
-        ['GET', '/'],
+        ['GET', '/leases'],
         ['GET', '/v1/Leases'],
       ] as const) {
         const { status, body } = await bench().call(method, path, method === 'POST' ? '{broken' : undefined, { token })

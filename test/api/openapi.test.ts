@@ -52,6 +52,14 @@ describe('/openapi.json', () => {
         'POST /v1/findings/{id}/resolve',
         'POST /v1/findings/{id}/dismiss',
         'GET /v1/events',
+        'GET /v1/findings/{id}',
+        'GET /v1/activity',
+        'GET /v1/notifications',
+        'POST /v1/notifications/test',
+        'POST /v1/sign-in-links',
+        'POST /v1/session',
+        'GET /v1/session',
+        'DELETE /v1/session',
         'GET /v1/admin/leases',
         'GET /v1/admin/audit',
         'GET /v1/admin/audit/verify',
@@ -189,12 +197,13 @@ describe('/openapi.json', () => {
       '/v1/prune/volumes/acknowledge',
       '/v1/removals/{id}/acknowledge-absence',
       '/v1/removals/{id}/close',
+      '/v1/session',
       '/v1/tokens',
     ])
   })
 
   test('asks for a token everywhere but on the public routes', async () => {
     const open = operations(await read()).filter(({ operation }) => operation.security?.length === 0)
-    expect(open.map(({ path }) => path)).toEqual(['/v1/health', '/v1/ready', '/openapi.json', '/v1/prune/webhook'])
+    expect(open.map(({ path }) => path)).toEqual(['/v1/health', '/v1/ready', '/openapi.json', '/v1/session', '/v1/prune/webhook'])
   })
 })

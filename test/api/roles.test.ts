@@ -27,6 +27,13 @@ const matrix: readonly [method: string, path: string, body: object | undefined, 
   ['POST', '/v1/findings/fd_0/resolve', { reason: 'r' }, ['approver', 'admin', 'all-approver', 'all-admin']],
   ['POST', '/v1/findings/fd_0/dismiss', { reason: 'r' }, ['approver', 'admin', 'all-approver', 'all-admin']],
   ['GET', '/v1/events', undefined, every],
+  ['GET', '/v1/findings/fd_0', undefined, every],
+  ['GET', '/v1/activity', undefined, every],
+  ['GET', '/v1/notifications', undefined, ['all-admin']],
+  ['POST', '/v1/notifications/test', {}, ['all-admin']],
+  ['POST', '/v1/sign-in-links', {}, every],
+  ['GET', '/v1/session', undefined, every],
+  ['DELETE', '/v1/session', undefined, every],
   ['GET', '/v1/status', undefined, every],
   ['GET', '/v1/projects', undefined, every],
   ['GET', '/v1/backends', undefined, every],
@@ -126,6 +133,12 @@ describe('roles and routes', () => {
     expect(Object.values(found).every((status) => status < 500)).toBe(true)
   })
 
+  test.each(matrix)('a reader: %s %s', async (method, path, body, allowed) => {
+    const { status } = await bench().call(method, path, body, { token: tokens.get('all-reader') as string })
+    const mayCall = method === 'GET' ? allowed.includes('all-user') : /^\/v1\/(session|sign-in-links)$/.test(path)
+    expect(status === 403).toBe(!mayCall)
+  })
+
   test('the matrix has every route of the document but the public ones', async () => {
     const document = bench().api.swagger() as { paths: Record<string, object> }
     const isIn = (method: string, path: string): boolean =>
@@ -133,7 +146,7 @@ describe('roles and routes', () => {
     const left = Object.entries(document.paths).flatMap(([path, operations]) =>
       Object.keys(operations).flatMap((method) => (isIn(method.toUpperCase(), path) ? [] : [path])),
     )
-    expect(left).toEqual(['/v1/health', '/v1/ready', '/openapi.json', '/v1/prune/webhook'])
+    expect(left).toEqual(['/v1/health', '/v1/ready', '/openapi.json', '/v1/session', '/v1/prune/webhook'])
   })
 
   test("a lease of another project is 404 for everybody of this one, and 403 for none: ids don't leak (decisions, Roles)", async () => {

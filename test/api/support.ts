@@ -86,6 +86,7 @@ const createContract = (api: Api) => {
 export interface BenchOptions {
   log?: Log
   host?: string
+  publicUrl?: string
   /** false: the pipelines stand still. */
   start?: boolean
   /** The applications behind it; missing: there are none. */
@@ -121,6 +122,7 @@ export const makeBench = async (store: Store, options: BenchOptions = {}): Promi
     metrics,
     ...(options.host === undefined ? {} : { host: options.host }),
     prune: options.prune ?? null,
+    publicUrl: options.publicUrl ?? null,
   })
   await api.ready()
   const admin = adminToken as string

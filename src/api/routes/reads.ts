@@ -1,10 +1,12 @@
 /** What is there and what happened: instances, findings, events. */
 import { Type } from 'typebox'
 import { createFeedWatch, getInstance, listFindings, listInstances, readFeed } from '../../engine/admin/index.ts'
+import { readActivity } from '../../engine/admin/activity.ts'
+import { getFinding } from '../../engine/admin/findings.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
-import { waitSeconds } from '../schemas/admin.ts'
+import { byId, waitSeconds } from '../schemas/admin.ts'
 import {
   answer,
   closed,
@@ -14,10 +16,12 @@ import {
   limit,
   may,
   nothing,
+  numberOrNull,
   oneOf,
   ref,
   reportFilters,
   text,
+  time,
   unknownCount,
   whole,
 } from '../schemas/kinds.ts'
@@ -99,6 +103,43 @@ export const readRoutes = (app: Api, { context, closing }: Wiring): void => {
       const findings = await listFindings(context, request.actor, { ...request.query, limit: request.query.limit ?? defaultLimit })
       return { findings, unknown: countUnknown(findings) }
     },
+  )
+
+  app.get(
+    '/v1/findings/:id',
+    {
+      schema: {
+        operationId: 'getFinding',
+        summary: 'Read a finding',
+        tags,
+        params: byId,
+        querystring: nothing,
+        response: answers({ 200: answer('The finding.', { finding: ref(Finding) }) }),
+      },
+    },
+    async ({ actor, params }) => ({ finding: await getFinding(context, actor, params.id) }),
+  )
+
+  const seconds = numberOrNull({ description: 'From the order to delete until its verification.' })
+  const hour = closed({
+    from: time(),
+    leasesCreated: whole(),
+    deletions: whole(),
+    meanDeletionSeconds: seconds,
+    longestDeletionSeconds: seconds,
+  })
+  app.get(
+    '/v1/activity',
+    {
+      schema: {
+        operationId: 'getActivity',
+        summary: 'Count leases and deletions by hour',
+        tags,
+        querystring: closed({ hours: may(whole({ minimum: 1, maximum: 168, default: 24 })), project }),
+        response: answers({ 200: answer('Oldest first, up to the current hour.', { activity: Type.Array(hour) }) }),
+      },
+    },
+    async ({ actor, query }) => ({ activity: await readActivity(context, actor, query.hours ?? 24, query.project) }),
   )
 
   app.get(

@@ -3,7 +3,7 @@ import { Type } from 'typebox'
 import { addFreeze, addHold, listFreezes, listHolds, removeFreeze, removeHold } from '../../engine/admin/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { byId, byScope, freezeBody, holdBody, unfreezeBody } from '../schemas/admin.ts'
-import { answer, closed, flag, may, nothing, ref, withoutNulls } from '../schemas/kinds.ts'
+import { answer, closed, flag, may, nothing, ref, text, withoutNulls } from '../schemas/kinds.ts'
 import { Freeze, Hold } from '../schemas/views.ts'
 
 export const holdRoutes = (app: Api, { context }: Wiring): void => {
@@ -15,11 +15,17 @@ export const holdRoutes = (app: Api, { context }: Wiring): void => {
         operationId: 'listHolds',
         summary: 'List holds',
         tags,
-        querystring: closed({ all: may(flag({ description: 'Includes removed and expired holds.' })) }),
+        querystring: closed({
+          all: may(flag({ description: 'Includes removed and expired holds.' })),
+          target: may(text({ minLength: 1, description: 'Only holds on this target, or the hold with this id.' })),
+        }),
         response: answers({ 200: answer('Newest first.', { holds: Type.Array(ref(Hold)) }) }),
       },
     },
-    async (request) => ({ holds: await listHolds(context, request.actor, request.query.all ?? false) }),
+    async ({ actor, query: { all = false, target } }) => {
+      const holds = await listHolds(context, actor, all)
+      return { holds: holds.filter(({ id, targetID }) => target === undefined || target === targetID || target === id) }
+    },
   )
   app.post(
     '/v1/holds',
@@ -48,10 +54,11 @@ export const holdRoutes = (app: Api, { context }: Wiring): void => {
         tags,
         params: byId,
         querystring: nothing,
+        body: unfreezeBody,
         response: answers({ 200: answer('The removed hold.', { hold: ref(Hold) }) }),
       },
     },
-    async (request) => ({ hold: await removeHold(context, request.actor, request.params.id) }),
+    async (request) => ({ hold: await removeHold(context, request.actor, request.params.id, withoutNulls(request.body).reason) }),
   )
 }
 

@@ -226,7 +226,12 @@ export const adminReleaseBody = closed({ delete: may(flagOrNull({ description: '
 
 const states = may(Type.Array(oneOf(leaseStates), { description: 'Filter by these values, repeated or comma-separated.' }))
 const common = { state: states, provider: may(text({ minLength: 1 })), project: may(text({ minLength: 1 })), limit: limit() }
-export const leaseQuery = closed({ ...common, ...reportFilters })
+export const leaseQuery = closed({
+  ...common,
+  ...reportFilters,
+  search: may(text({ minLength: 1, maxLength: 100, description: 'Text that the id, slug or owner contains, in any case.' })),
+  before: may(text({ minLength: 1, description: 'For the next page: the id of the last lease on this one.' })),
+})
 export const debtQuery = closed({ ...common, owner: may(text({ minLength: 1 })) })
 
 export const leaseKey = closed({ id: text({ description: 'The id of a lease, or the slug of a live one.', minLength: 1 }) })

@@ -7,6 +7,7 @@ import { createApi } from '../../api/index.ts'
 import { firstStart, needsAdminToken } from '../../engine/admin/index.ts'
 import { createEngine, type Engine } from '../../engine/engine.ts'
 import { installationOf } from '../../engine/installation/index.ts'
+import { openOutbox } from '../../engine/notify/outbox.ts'
 import { secret } from '../../lib/ids.ts'
 import { withTeardown, type AtEnd } from '../../lib/teardown.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
@@ -18,6 +19,7 @@ import { createLog, type Logger } from '../../telemetry/log.ts'
 import { createMetrics } from '../../telemetry/metrics.ts'
 import { loadProviders } from '../../providers/registry.ts'
 import { openPrune, startPrune } from './prune.ts'
+import { openReceivers } from './receivers.ts'
 import { packageVersion } from '../support/version.ts'
 import { CliError, exitCodes, messageOf } from '../support/errors.ts'
 import type { ServeOptions } from '../support/serve-options.ts'
@@ -130,6 +132,7 @@ const serveOnce = async (
 ): Promise<End> => {
   const asked = Promise.withResolvers<NodeJS.Signals>()
   for (const name of stopSignals) atEnd(() => process.removeListener(name, asked.resolve))
+  const receivers = await openReceivers(settings, process.env)
   const data = settings.data.value
   mkdirSync(data, { recursive: true, mode: 0o700 })
   chmodSync(data, 0o700)
@@ -181,6 +184,8 @@ const serveOnce = async (
   const tokenFile = await ensureAdminToken(engine, data)
   const served = prune === null ? null : await openPrune(prune, engine.context, data, process.env)
   atEnd(() => served?.close(stopGraceMs))
+  const outbox = await openOutbox(engine.context, receivers)
+  atEnd(outbox.stop)
   await engine.start()
   const api = await createApi({
     context: engine.context,
@@ -190,6 +195,8 @@ const serveOnce = async (
     metrics,
     dataFolder: data,
     host: settings.host.value,
+    publicUrl: settings.publicUrl.value,
+    outbox,
     prune: served?.prune ?? null,
   })
   atEnd(() => api.close())
@@ -208,6 +215,7 @@ const serveOnce = async (
   }
   const { port } = api.server.address() as AddressInfo
   url = `http://${settings.host.value.includes(':') ? `[${settings.host.value}]` : settings.host.value}:${port}`
+  outbox.start(settings.publicUrl.value ?? url)
   // So that this user's commands find it also when the port came by a flag.
   writeFileSync(join(data, 'serve.url'), `${url}\n`, { mode: 0o600 })
   // Node writes what it compiled only at a clean exit: a coordinator that is killed would compile everything again at each start.
@@ -216,6 +224,7 @@ const serveOnce = async (
     { url, database: store.description, data, installation: engine.context.installation.installation_id },
     `Leasehold ${packageVersion()} serves on ${url}`,
   )
+  log.info({}, 'open the dashboard with "leasehold dashboard"')
   if (tokenFile !== null)
     log.info({}, `first start: wrote the admin token to ${tokenFile}; this user's local commands read it automatically`)
   warnOfDirect(data, log)

@@ -8,7 +8,7 @@ import { requireKnown } from '../known.ts'
 import { iso } from '../views.ts'
 import type { FeedWatch } from './feed-watch.ts'
 
-const eventView = ({ event, targets }: { event: EventRow; targets: readonly EventTargetRow[] }): EventView => ({
+export const eventView = ({ event, targets }: { event: EventRow; targets: readonly EventTargetRow[] }): EventView => ({
   id: event.id,
   seq: event.seq as number,
   at: iso(event.at),

@@ -1,7 +1,9 @@
 /** Reading findings: what was seen and needs time or a person. */
+import { LeaseholdError } from '../../model/errors.ts'
 import { eligibleAt } from '../../model/sweep/quarantine.ts'
 import type { FindingView } from '../../model/wire/index.ts'
 import { shownBy, type ReportFilter, type Shown } from '../../model/report-filter.ts'
+import { rowsIn } from '../../store/bulk.ts'
 import { listFindings as list, type FindingFilter, type FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import { requireFull, type Actor } from '../actor.ts'
@@ -43,6 +45,21 @@ export const findingView = (context: EngineContext, row: FindingRow): FindingVie
       ? null
       : { action: row.dismissed_at === null ? 'resolve' : 'dismiss', by: row.reviewed_by, reason: row.review_reason ?? '' },
 })
+
+/** A finding without a project, such as a stop of a whole account, is visible to the projects that it concerns. */
+export const getFinding = (context: EngineContext, actor: Actor, id: string): Promise<FindingView> =>
+  context.store.read(async (session) => {
+    const [row] = await rowsIn(session, 'findings', 'id', [id])
+    const { project } = actor
+    const inScope = async (scope: string | null): Promise<boolean> =>
+      scope === null || (await scopesOfProject(session, project ?? '')).has(scope)
+    if (row && (project === null || row.project === project || (row.project === null && (await inScope(row.scope)))))
+      return findingView(context, row)
+    throw new LeaseholdError(
+      'not_found',
+      `no finding "${id}" exists, or this token cannot read it; "leasehold findings" lists the open ones`,
+    )
+  })
 
 export interface FindingsInput extends ReportFilter {
   state?: 'open' | 'resolved'

@@ -148,7 +148,7 @@ export const listHolds = async (context: EngineContext, actor: Actor, all = fals
  * What it held back is tried again at once, and what it protected is judged anew. Removing twice changes nothing.
  * @throws LeaseholdError forbidden, not_found
  */
-export const removeHold = async (context: EngineContext, actor: Actor, id: string): Promise<HoldView> => {
+export const removeHold = async (context: EngineContext, actor: Actor, id: string, reason?: string): Promise<HoldView> => {
   requireOperator(actor)
   const row = await context.store.write(async (tx) => {
     const hold = await holdById(tx, id)
@@ -164,7 +164,7 @@ export const removeHold = async (context: EngineContext, actor: Actor, id: strin
       tx,
       actor,
       { project: hold.project, scope: null },
-      { action: 'hold.remove', hold: id, targetType: hold.target_type, targetID: hold.target_id },
+      { action: 'hold.remove', hold: id, targetType: hold.target_type, targetID: hold.target_id, ...(reason ? { reason } : {}) },
     )
     await wakeCleanupsOfHold(tx, id)
     await wakeHeldRemovals(tx)

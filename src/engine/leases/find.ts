@@ -75,6 +75,8 @@ export interface ListInput extends ReportFilter {
   state?: string[]
   provider?: string
   project?: string
+  search?: string
+  before?: string
   limit: number
 }
 
@@ -92,7 +94,8 @@ export const listLeases = async (context: EngineContext, actor: Actor, input: Li
   }
   return context.store.read(async (session) => {
     const project = await requireKnown(context, session, actor, input)
-    const rows = await list(session, { ...filter, project })
+    const before = input.before === undefined ? undefined : await resolveLease(session, actor, input.before, now)
+    const rows = await list(session, { ...filter, project, before, search: input.search })
     if (rows.length === 0 && input.label !== undefined) await requireLabel(session, project, input.label)
     const kinds =
       input.kind === undefined

@@ -6,6 +6,7 @@ import { parseDuration } from '../../lib/duration.ts'
 import { parsePostgresUrl } from '../../lib/postgres-url.ts'
 import { oddSpaceNote } from '../../lib/text.ts'
 import { defaultLeaseCheckSeconds } from '../lease-check.ts'
+import { parseTargets } from '../notify/targets.ts'
 import { defaultLimits } from '../sweep/limits.ts'
 import { controllerIdProblem, controllerNameProblem, defaultControllerId } from '../prune/owner.ts'
 import { parseSwarms } from '../prune/swarm-settings.ts'
@@ -118,6 +119,15 @@ const readEngines = (what: 'Swarm' | 'node', value: string): Read<string> => {
   return read.ok ? good(value) : bad(read.problem)
 }
 
+const readTargets = (value: string): Read<string> => {
+  try {
+    parseTargets(value)
+    return good(value)
+  } catch (error) {
+    return bad((error as Error).message)
+  }
+}
+
 const path = (environment: string, flag: string, what: string): Definition<string | null> => ({
   environment,
   flag,
@@ -161,6 +171,12 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
   },
   port: { environment: 'LEASEHOLD_PORT', flag: '--port', read: readPort, fallback: () => 7400 },
   url: { environment: 'LEASEHOLD_URL', flag: '--url', read: readUrl, fallback: () => null },
+  publicUrl: {
+    environment: 'LEASEHOLD_PUBLIC_URL',
+    flag: null,
+    read: (value) => (/^https?:/.test(value) ? readUrl(value) : bad('must be an http:// or https:// address')),
+    fallback: () => null,
+  },
   token: {
     environment: 'LEASEHOLD_TOKEN',
     flag: null,
@@ -281,6 +297,14 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     environment: 'LEASEHOLD_CONTROLLER_STACK',
     flag: null,
     read: text(/^[\w.-]+$/, 'must be the name of a stack'),
+    fallback: () => null,
+  },
+  notifications: {
+    environment: 'LEASEHOLD_NOTIFICATIONS',
+    flag: null,
+    secret: 'whole',
+    mapping: true,
+    read: readTargets,
     fallback: () => null,
   },
   providerPackages: {

@@ -17,6 +17,8 @@ export interface Settings {
   port: Setting<number>
   /** Where the coordinator is; `none`: there is none (leases R2); null: not said. */
   url: Setting<string | null>
+  /** The address at which browsers reach the coordinator. */
+  publicUrl: Setting<string | null>
   token: Setting<string | null>
   /** null: SQLite in the data folder. */
   databaseUrl: Setting<string | null>
@@ -84,5 +86,7 @@ export interface Settings {
   controllerStack: Setting<string | null>
   /** Names or paths of packages, separated by commas. */
   providerPackages: Setting<string | null>
+  /** As `parseTargets` reads it. */
+  notifications: Setting<string | null>
 }
 export type SettingName = keyof Settings

@@ -4,9 +4,12 @@
  */
 import type { MachineSpec } from '../machine.ts'
 import type { RemovalState } from '../removal/state.ts'
+import type { Role } from './dashboard.ts'
 
+export type * from './dashboard.ts'
 export type * from './fleets.ts'
 export type * from './installation.ts'
+export type * from './notifications.ts'
 export type * from './status.ts'
 export type * from './sweeps.ts'
 
@@ -169,8 +172,7 @@ export interface EventView {
   payload: Record<string, unknown>
 }
 
-export type Role = 'user' | 'operator' | 'approver' | 'admin'
-export const roles: readonly Role[] = ['user', 'operator', 'approver', 'admin']
+export const roles: readonly Role[] = ['reader', 'user', 'operator', 'approver', 'admin']
 
 export interface TokenView {
   id: string

@@ -27,6 +27,8 @@ import { age } from './0022-age.ts'
 import { review } from './0023-review.ts'
 import { clouds } from './0024-clouds.ts'
 import { progress } from './0025-progress.ts'
+import { sessions } from './0026-sessions.ts'
+import { outbox } from './0027-outbox.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -55,4 +57,6 @@ export const migrations: readonly Migration[] = [
   review,
   clouds,
   progress,
+  sessions,
+  outbox,
 ]

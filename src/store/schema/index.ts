@@ -73,6 +73,23 @@ export interface ProjectsTable {
   created_at: number
   deleted_at: number | null
 }
+export interface OutboxTable {
+  name: string
+  after_seq: number
+  failures: number
+  error: string | null
+  delivered_at: number | null
+  busy_until: number
+  sender: string | null
+}
+/** Sign-in links and browser sessions. */
+export interface SessionsTable {
+  hash: string
+  kind: 'link' | 'session'
+  token_id: string
+  role: Role
+  expires_at: number
+}
 export interface TokensTable {
   id: string
   name: string
@@ -279,6 +296,8 @@ export interface Schema extends PruneTables {
   replicas: ReplicasTable
   projects: ProjectsTable
   tokens: TokensTable
+  sessions: SessionsTable
+  outbox: OutboxTable
   backends: BackendsTable
   scopes: ScopesTable
   fleets: FleetsTable

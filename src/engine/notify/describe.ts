@@ -1,0 +1,28 @@
+/** Turns an event into a notification, with links and, for an open orphan, its deletion time and cost. */
+import { redact } from '../../lib/redact.ts'
+import type { Notification, OrphanNews } from '../../model/notify/messages.ts'
+import type { EventView } from '../../model/wire/index.ts'
+import { rowsIn } from '../../store/bulk.ts'
+import { findingView } from '../admin/findings.ts'
+import type { EngineContext } from '../context.ts'
+import { providerOfTarget } from '../explain/judged.ts'
+
+const orphanNews = async (context: EngineContext, findingId: string, url: string): Promise<OrphanNews | null> => {
+  const [row] = await context.store.read((session) => rowsIn(session, 'findings', 'id', [findingId]))
+  if (row?.code !== 'orphan' || row.state !== 'open') return null
+  const { target, quarantine } = findingView(context, row)
+  const deletes = context.sweepSettings(providerOfTarget(target.id)).mode.value === 'delete'
+  const deleteAfter = deletes ? (quarantine?.eligibleAt ?? null) : null
+  return { resource: target.id, name: redact(target.name), deleteAfter, price: null, holdUrl: `${url}?hold` }
+}
+
+/** Reasons and names are typed by people, so anything in them that looks like a secret is masked before it leaves the coordinator. */
+const masked = <T>(value: T): T =>
+  JSON.parse(JSON.stringify(value), (_key, one: unknown) => (typeof one === 'string' ? redact(one) : one)) as T
+
+export const describeEvent = async (context: EngineContext, { seq, ...event }: EventView, dashboard: string): Promise<Notification> => {
+  const finding = event.targets.find(({ type }) => type === 'finding')
+  const url = `${dashboard}/#/${finding ? `findings/${finding.id}` : `events/${seq}`}`
+  const orphan = finding && event.code !== 'finding.dismissed' ? await orphanNews(context, finding.id, url) : null
+  return { ...masked(event), url, ...(orphan ? { orphan } : {}) }
+}

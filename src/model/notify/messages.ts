@@ -1,0 +1,64 @@
+/** What each kind of receiver is sent. */
+import type { EventView } from '../wire/index.ts'
+
+/** What a person needs in order to decide about an orphan. */
+export interface OrphanNews {
+  resource: string
+  name: string
+  /** The first sweep after this time deletes it. Null while sweeps only report. */
+  deleteAfter: string | null
+  /** Null: unknown. */
+  price: { perHour: number; currency: string } | null
+  /** Opens the dashboard's hold dialog, and changes nothing by itself. */
+  holdUrl: string
+}
+
+export interface Notification extends Omit<EventView, 'seq'> {
+  /** The page of the event's subject. */
+  url: string
+  orphan?: OrphanNews
+}
+
+const orphanLines = ({ resource, name, deleteAfter, price }: OrphanNews): string[] => [
+  `Resource: ${resource} (${name})`,
+  deleteAfter === null
+    ? 'Deletion: none, because sweeps are in report mode'
+    : `Deletion: at the first sweep after ${deleteAfter}, unless it is held or needs approval`,
+  `Cost: ${price ? `${price.perHour} ${price.currency} an hour` : 'unknown'}`,
+]
+
+export const webhookBody = ({ code, at, ...data }: Notification): string => JSON.stringify({ type: code, timestamp: at, data })
+
+/** Slack reads `<…>` as a link or a mention, in the fallback text too. */
+const escaped = (text: string): string => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;')
+
+/** Names and reasons go only into `plain_text` blocks, which Slack does not format, and into the escaped fallback text. */
+export const slackBody = ({ message, code, project, url, orphan }: Notification): string => {
+  const plain = (text: string): object => ({ type: 'plain_text', text: text.slice(0, 2900).toWellFormed(), emoji: false })
+  const links = [...(orphan ? [`<${escaped(orphan.holdUrl)}|Hold this machine>`] : []), `<${escaped(url)}|Open in Leasehold>`]
+  return JSON.stringify({
+    text: escaped(message),
+    mrkdwn: false,
+    unfurl_links: false,
+    blocks: [
+      { type: 'section', text: plain([message, ...(orphan ? orphanLines(orphan) : [])].join('\n')) },
+      {
+        type: 'context',
+        elements: [{ type: 'mrkdwn', text: links.join(' · '), verbatim: true }, plain(project ? `${code} in ${project}` : code)],
+      },
+    ],
+  })
+}
+
+/** Reports about one subject become one Sentry issue. */
+export const sentryEvent = ({ id, at, code, level, message, project, targets, url, orphan }: Notification) => ({
+  event_id: id.slice(-32),
+  timestamp: Date.parse(at) / 1000,
+  platform: 'other',
+  logger: 'leasehold',
+  level,
+  message: orphan ? [message, ...orphanLines(orphan)].join('\n') : message,
+  fingerprint: targets[0]?.type === 'finding' ? [targets[0].id] : [code, targets[0]?.id ?? ''],
+  tags: { code, ...(project === null ? {} : { project }) },
+  extra: { url, targets, ...orphan },
+})

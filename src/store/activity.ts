@@ -1,0 +1,41 @@
+/** Counts by hour. Each map is keyed by the start of the hour. */
+import { sql } from 'kysely'
+import type { Session } from './store.ts'
+
+export const hourMs = 3_600_000
+
+const hourOf = (column: string) => sql<number>`${sql.ref(column)} / ${sql.lit(hourMs)}`.as('hour')
+
+export const leasesByHour = async ({ db }: Session, project: string | null, since: number): Promise<Map<number, number>> => {
+  const rows = await db
+    .selectFrom('leases')
+    .select([hourOf('created_at'), db.fn.countAll().as('count')])
+    .where('created_at', '>=', since)
+    .$if(project !== null, (query) => query.where('project', '=', project as string))
+    .groupBy('hour')
+    .execute()
+  return new Map(rows.map(({ hour, count }) => [Number(hour) * hourMs, Number(count)]))
+}
+
+export interface Deletions {
+  count: number
+  meanMs: number
+  longestMs: number
+}
+
+export const deletionsByHour = async ({ db }: Session, project: string | null, since: number): Promise<Map<number, Deletions>> => {
+  const took = sql<number>`gone_at - opened_at`
+  const rows = await db
+    .selectFrom('removals')
+    .select([hourOf('gone_at'), db.fn.countAll().as('count'), db.fn.avg(took).as('mean'), db.fn.max(took).as('longest')])
+    .where('gone_at', '>=', since)
+    .$if(project !== null, (query) => query.where('project', '=', project as string))
+    .groupBy('hour')
+    .execute()
+  return new Map(
+    rows.map((row) => [
+      Number(row.hour) * hourMs,
+      { count: Number(row.count), meanMs: Math.round(Number(row.mean)), longestMs: Number(row.longest) },
+    ]),
+  )
+}

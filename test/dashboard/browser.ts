@@ -1,0 +1,61 @@
+/** Headless Chromium, which can reach nothing but loopback. */
+import { existsSync, mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import axe from 'axe-core'
+import { chromium } from 'playwright-core'
+import { afterAll, beforeAll, expect, onTestFinished } from 'vitest'
+import { serviceOr } from '../support/services/skip.ts'
+import { patience } from '../support/until.ts'
+
+const executablePath = '/usr/bin/chromium'
+
+export const browserSuite = serviceOr('Chromium', existsSync(executablePath), 'apt-get install chromium')
+
+/** Each page has storage of its own. A test fails if its page raised an error, opened an alert, broke the content policy or left its origin. */
+export const useBrowser = () => {
+  let browser
+  beforeAll(async () => {
+    browser = await chromium.launch({ executablePath, args: ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'] })
+  })
+  afterAll(() => browser?.close())
+  return async (url) => {
+    const context = await browser.newContext({ viewport: { width: 1280, height: 800 } })
+    context.setDefaultTimeout(30_000 * patience)
+    const page = await context.newPage()
+    const [problems, responses] = [[], []]
+    page.on('pageerror', (error) => problems.push(error.message))
+    page.on('dialog', (dialog) => (problems.push(`alert ${dialog.message()}`), dialog.dismiss()))
+    page.on('console', (line) => /Content Security Policy/.test(line.text()) && problems.push(line.text()))
+    page.on('request', (request) => new URL(request.url()).origin !== new URL(url).origin && problems.push(request.url()))
+    page.on('response', (response) => responses.push(response))
+    onTestFinished(async () => {
+      await context.close()
+      expect(problems).toEqual([])
+    })
+    await page.goto(url)
+    return { page, responses }
+  }
+}
+
+const looks = { light: [1280, 'light'], dark: [1280, 'dark'], phone: [375, 'light'] }
+
+/** Checks both themes and the phone width with axe, and for sideways scrolling. `LEASEHOLD_TEST_SCREENSHOTS=FOLDER` saves each. */
+export const checkLooks = async (page, name) => {
+  await page.locator('h1').waitFor()
+  await page.waitForFunction(() => !document.querySelector('.loading'))
+  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe.source)
+  const found = []
+  for (const [look, [width, theme]] of Object.entries(looks).toReversed()) {
+    await page.setViewportSize({ width, height: 800 })
+    await page.evaluate((chosen) => void (document.documentElement.dataset.theme = chosen), theme)
+    const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ['violations'] }))
+    for (const { id, impact, nodes } of violations) if (/serious|critical/.test(impact)) found.push(`${look}: ${id} at ${nodes[0].html}`)
+    const overflows = () => [...document.querySelectorAll('html, .card')].some((one) => one.scrollWidth > one.clientWidth)
+    if (await page.evaluate(overflows)) found.push(`${look}: content is wider than its box`)
+    const folder = process.env['LEASEHOLD_TEST_SCREENSHOTS']
+    if (!folder) continue
+    mkdirSync(folder, { recursive: true })
+    await page.screenshot({ path: join(folder, `${name}-${look}.png`), fullPage: true })
+  }
+  return found.map((problem) => `${name}, ${problem}`)
+}

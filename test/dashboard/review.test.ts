@@ -1,0 +1,171 @@
+/** The dashboard in Chromium, on the real coordinator that `npm run demo -- --dashboard` fills. The tests build on each other. */
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { dashboardSettings, populate } from '../../scripts/demo/dashboard.ts'
+import { mute } from '../../scripts/demo/screen.ts'
+import { makeStage } from '../../scripts/demo/stage.ts'
+import { patience } from '../support/until.ts'
+import { browserSuite, checkLooks, useBrowser } from './browser.ts'
+
+const markup = '<img src=x onerror=alert(1)>'
+
+browserSuite('the dashboard', () => {
+  let stage
+  const open = useBrowser()
+  beforeAll(async () => {
+    mute()
+    stage = await makeStage(dashboardSettings)
+    await stage.serve()
+    await populate(stage, { note: markup })
+  }, 180_000 * patience)
+  afterAll(() => stage?.clear())
+
+  const newLink = async (...flags) => JSON.parse((await stage.run('dashboard', '--json', ...flags)).out).url
+  const signIn = async (...flags) => {
+    const opened = await open(await newLink(...flags))
+    await opened.page.getByRole('heading', { name: 'Overview' }).waitFor()
+    return opened
+  }
+  const go = (page, address) => page.evaluate((hash) => void (location.hash = hash), `#/${address}`)
+  const first = async (path) => Object.values(await stage.ask(`/v1/${path}`))[0][0]
+  const confirm = async (page, name, reason) => {
+    await page.getByRole('button', { name }).first().click()
+    await page.getByRole('textbox', { name: 'Reason' }).fill(reason)
+    await page.keyboard.press('Enter')
+    await page.getByRole('dialog').waitFor({ state: 'hidden' })
+  }
+
+  it('loads its first page in under 150 kB, and keeps no cookie and no code in the address', async () => {
+    const { page, responses } = await signIn()
+    await page.getByText('Time to verified deletion').waitFor()
+    await page.evaluate(() => document.fonts.ready)
+    const finished = responses.filter((response) => !response.url().includes('/events'))
+    const sizes = await Promise.all(finished.map(async (response) => (await response.request().sizes()).responseBodySize))
+    const bytes = sizes.reduce((sum, size) => sum + size)
+    process.stdout.write(`the first page is ${bytes} bytes in ${sizes.length} responses\n`)
+    expect([bytes > 50_000, bytes < 150_000]).toEqual([true, true])
+    expect([await page.context().cookies(), new URL(page.url()).hash]).toEqual([[], '#/'])
+  })
+
+  it('has no serious accessibility problem on any page, in either theme or on a phone', { timeout: 240_000 * patience }, async () => {
+    const { page } = await signIn()
+    const ended = await first('leases?state=released')
+    const { hold } = await stage.ask('/v1/holds', {
+      targetType: 'lease',
+      targetID: (await first('leases?search=gpu-bench')).id,
+      reason: markup,
+    })
+    const addresses = {
+      overview: '',
+      leases: 'leases?show=all',
+      lease: `leases/${(await first('leases?search=deploy-test')).id}`,
+      'ended-lease': `leases/${ended.id}`,
+      removal: `removals/${ended.cleanup.removalID}`,
+      review: 'review',
+      finding: `findings/${(await first('findings?code=orphan&state=open')).id}`,
+      resource: `resources/${encodeURIComponent((await first('findings?code=contradiction')).target.id)}`,
+      plan: `plans/${(await first('plans?state=waiting')).id}`,
+      hold: `holds/${hold.id}`,
+      backends: 'backends',
+      backend: 'backends/default/cloud',
+      sweep: `sweeps/${(await first('sweeps?backend=cloud')).id}`,
+      fleets: 'fleets',
+      fleet: 'fleets/default/runners',
+      'no-applications': 'applications',
+      events: 'events',
+      event: 'events/9',
+      'not-found': 'nothing',
+    }
+    const problems = []
+    for (const [name, address] of Object.entries(addresses)) {
+      await go(page, address)
+      problems.push(...(await checkLooks(page, name)), ...(await page.getByRole('alert').allTextContents()))
+    }
+    await go(page, `${addresses.finding}?hold`)
+    await page.getByRole('dialog').waitFor()
+    problems.push(...(await checkLooks(page, 'dialog')))
+    await page.keyboard.press('Escape')
+    await page.getByRole('button', { name: 'Sign out' }).click()
+    await page.getByLabel('Or paste a token').waitFor()
+    expect([...problems, ...(await checkLooks(page, 'sign-in'))]).toEqual([])
+    expect((await stage.ask('/v1/holds')).holds.map(({ id }) => id)).toEqual([hold.id])
+  })
+
+  it('shows markup in a label and in a reason as text', async () => {
+    const { page } = await signIn()
+    await page.getByRole('link', { name: 'Leases', exact: true }).click()
+    await page.getByRole('searchbox').waitFor()
+    await page.keyboard.press('/')
+    await page.keyboard.type('DEPLOY-')
+    await expect.poll(() => page.getByRole('row').count()).toBe(2)
+    await page.getByRole('link', { name: 'deploy-test' }).click()
+    await page.getByText(`note=${markup}`).first().waitFor()
+    await go(page, 'review')
+    await page.getByRole('link', { name: markup }).waitFor()
+    expect(await page.locator('img').count()).toBe(0)
+  })
+
+  it('offers a reader no action, and signs the browser out when its pasted token is revoked', async () => {
+    const { secret, token } = await stage.ask('/v1/tokens', { name: 'viewer', role: 'reader' })
+    const { page } = await open(`http://127.0.0.1:${stage.port}/#/plans/${(await first('plans?state=waiting')).id}`)
+    await page.getByLabel('Or paste a token').fill(secret)
+    await page.keyboard.press('Enter')
+    expect(await page.getByRole('button', { name: /^Approve/ }).isDisabled()).toBe(true)
+    await go(page, 'review')
+    await page.getByRole('button', { name: /^Lift hold/ }).waitFor()
+    expect(await page.locator('main .actions button:enabled, main td button:enabled').count()).toBe(0)
+    expect(await page.evaluate(() => JSON.stringify(localStorage))).not.toContain(secret)
+    await stage.run('admin', 'token', 'revoke', token.id)
+    await page.getByLabel('Or paste a token').waitFor()
+  })
+
+  it('explains an orphan, holds it, lifts the hold, approves the plan and shows the receipt', async () => {
+    const { page } = await signIn()
+    await page.getByRole('link', { name: 'deploy-test' }).click()
+    await page.getByText('Evidence', { exact: true }).click()
+    await page.getByText(/Ownership of machine .* is verified/).waitFor()
+    const orphan = new URL(page.url()).hash.slice(2)
+    const reasons = async () => (await stage.ask('/v1/holds')).holds.map(({ reason }) => reason)
+    await confirm(page, 'Hold, keep the machine', 'checking its disk')
+    expect(await reasons()).toContain('checking its disk')
+    await confirm(page, 'Lift hold, allow deletion', 'nothing on it')
+    expect(await reasons()).not.toContain('checking its disk')
+    expect(JSON.stringify(await stage.ask('/v1/admin/audit?limit=500'))).toContain('nothing on it')
+
+    await go(page, 'review')
+    await page.getByRole('link', { name: /^pl_/ }).click()
+    await confirm(page, 'Approve, delete 2 machines', 'both are leaks')
+    await go(page, orphan)
+    const receipt = page.locator('section', { has: page.getByRole('heading', { name: 'Receipt' }) })
+    await receipt.getByText('deleted', { exact: true }).waitFor()
+    expect(await receipt.textContent()).toContain('both are leaks')
+    expect(await checkLooks(page, 'receipt')).toEqual([])
+  })
+
+  it('freezes deletions and resolves a finding', async () => {
+    const { page } = await signIn()
+    const { id } = await first('findings?code=contradiction&state=open')
+    await go(page, 'review')
+    await confirm(page, 'Freeze all deletions', 'incident')
+    await page.getByText('froze deletions everywhere: incident').waitFor()
+    await confirm(page, 'Lift freeze, resume deletions', 'over')
+    await go(page, `findings/${id}`)
+    await confirm(page, 'Resolve, delete nothing', 'a known copy')
+    expect([(await stage.ask('/v1/freezes')).freezes, (await stage.ask(`/v1/findings/${id}`)).finding.review.reason]).toEqual([
+      [],
+      'a known copy',
+    ])
+  })
+
+  it('shows new events without a reload, and a banner while the connection is lost', async () => {
+    const { page } = await signIn('--read-only')
+    await go(page, 'events')
+    await stage.ask('/v1/tokens', { name: 'newcomer', role: 'user' })
+    await page.getByText('token newcomer').waitFor()
+    process.kill(stage.pid(), 'SIGKILL')
+    const banner = page.getByText('The connection to the coordinator is lost')
+    await banner.waitFor()
+    expect(await page.getByText('token newcomer').count()).toBe(1)
+    await stage.serve()
+    await banner.waitFor({ state: 'hidden' })
+  })
+})

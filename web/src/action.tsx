@@ -1,0 +1,151 @@
+/** The buttons that change something. Each says whether a machine will be deleted, and asks for a reason. */
+import type { JSX } from 'preact'
+import { useEffect, useId, useRef, useState } from 'preact/hooks'
+import type { FindingView, FreezeView, HoldView, PlanView } from '../../src/model/wire/index.ts'
+import { at, call, refresh, viewer, type ApiError } from './api.ts'
+import { count, sentence } from './format.ts'
+import { changedQuery, replace, route } from './route.ts'
+import { createStore } from './store.ts'
+import { Notice } from './ui.tsx'
+
+/** A warning from the last action. It stays until it is dismissed, because the button may be gone by then. */
+export const lastWarning = createStore<string | null>(null)
+
+interface ActionProps {
+  label: string
+  /** Admins have both roles. */
+  role: 'operator' | 'approver'
+  /** What happens to machines. */
+  effect: string
+  deletes?: boolean
+  /** The dialog opens when the address has this query key. The user still has to confirm. */
+  opensWith?: string
+  /** @returns a warning, if the answer has one */
+  send: (reason: string) => Promise<string | undefined | void>
+}
+
+const Action = ({ label, role, effect, deletes, opensWith, send }: ActionProps): JSX.Element => {
+  const dialog = useRef<HTMLDialogElement>(null)
+  const [state, setState] = useState<{ open?: boolean; busy?: boolean; error?: string }>({})
+  const id = useId()
+  const allowed = [role, 'admin'].includes(viewer.use()?.role ?? '')
+  const isLinked = opensWith !== undefined && opensWith in route.use().query
+  useEffect(() => {
+    if (!isLinked) return
+    replace(changedQuery({ [opensWith]: null }))
+    setState({ open: allowed })
+  }, [isLinked])
+  useEffect(() => void (state.open && dialog.current?.showModal()), [state.open])
+  const submit = (event: JSX.TargetedSubmitEvent<HTMLFormElement>): void => {
+    event.preventDefault()
+    setState({ open: true, busy: true })
+    send(new FormData(event.currentTarget).get('reason') as string).then(
+      (warning) => {
+        lastWarning.set(warning ?? null)
+        dialog.current?.close()
+        refresh()
+      },
+      (error: unknown) => setState({ open: true, error: (error as ApiError).message }),
+    )
+  }
+  const why = allowed ? undefined : `Needs the role ${role} or admin`
+  return (
+    <>
+      <button type="button" class={deletes ? 'danger' : ''} disabled={!allowed} title={why} onClick={() => setState({ open: true })}>
+        {label}
+      </button>
+      {state.open && (
+        <dialog ref={dialog} aria-labelledby={id} onClose={() => setState({})}>
+          <form onSubmit={submit}>
+            <h2 id={id}>{label}</h2>
+            <Notice tone={deletes ? 'warn' : 'busy'}>{effect}</Notice>
+            <label>
+              Reason, for the audit log
+              <input name="reason" required pattern=".*\S.*" maxLength={500} autocomplete="off" />
+            </label>
+            {state.error && <Notice tone="bad">{sentence(state.error)}</Notice>}
+            <div class="actions">
+              <button type="button" onClick={() => dialog.current?.close()}>
+                Cancel
+              </button>
+              <button type="submit" class={deletes ? 'danger solid' : 'solid'} disabled={state.busy === true}>
+                {label}
+              </button>
+            </div>
+          </form>
+        </dialog>
+      )}
+    </>
+  )
+}
+
+export const LiftHold = ({ hold }: { hold: HoldView }): JSX.Element => (
+  <Action
+    label="Lift hold, allow deletion"
+    role="operator"
+    deletes
+    effect={`${hold.targetID} is no longer protected by this hold. If it is an orphan or its lease has ended, its machine can be deleted at once.`}
+    send={async (reason) => void (await call('DELETE', at`/holds/${hold.id}`, { reason }))}
+  />
+)
+
+export const AddHold = ({ type, id }: { type: HoldView['targetType']; id: string }): JSX.Element => (
+  <Action
+    label="Hold, keep the machine"
+    role="operator"
+    opensWith="hold"
+    effect={`Leasehold will not delete ${id} until the hold is lifted. It keeps costing money.`}
+    send={async (reason) => (await call<{ hold: HoldView }>('POST', '/holds', { targetType: type, targetID: id, reason })).hold.warning}
+  />
+)
+
+export const Resolve = ({ finding }: { finding: FindingView }): JSX.Element => (
+  <Action
+    label="Resolve, delete nothing"
+    role="approver"
+    effect="No machine is deleted or protected by this. The finding opens again if its condition is seen again."
+    send={async (reason) => void (await call('POST', at`/findings/${finding.id}/resolve`, { reason }))}
+  />
+)
+
+export const PlanActions = ({ plan }: { plan: PlanView }): JSX.Element => {
+  const send = (verb: string) => async (reason: string) =>
+    (await call<{ plan: PlanView }>('POST', at`/plans/${plan.id}/${verb}`, { reason })).plan.warning
+  const what = count(plan.pending.length, plan.provider === 'swarm' ? 'release' : 'machine')
+  return (
+    <>
+      <Action
+        label="Cancel plan, delete nothing"
+        role="approver"
+        effect="Nothing is deleted. A later sweep can make a new plan."
+        send={send('drop')}
+      />
+      <Action
+        label={`Approve, delete ${what}`}
+        role="approver"
+        deletes
+        effect={`${what} will be deleted for good, with all resources in the plan. Each is checked again first, and held ones are kept.`}
+        send={send('approve')}
+      />
+    </>
+  )
+}
+
+export const Freeze = ({ scope }: { scope?: string }): JSX.Element => (
+  <Action
+    label={scope ? 'Freeze deletions here' : 'Freeze all deletions'}
+    role="operator"
+    effect={`Leasehold deletes no machine${scope ? ` in ${scope}` : ''} until the freeze is lifted, even if its lease ends. A cloud's own backstop still applies.`}
+    send={async (reason) => void (await call('POST', '/freezes', { scope, reason }))}
+  />
+)
+
+export const LiftFreeze = ({ freeze }: { freeze: FreezeView }): JSX.Element => (
+  <Action
+    label="Lift freeze, resume deletions"
+    role="operator"
+    deletes
+    effect="Every machine whose deletion waits for this freeze will be deleted at once."
+    send={async (reason) => void (await call('DELETE', at`/freezes/${freeze.scope}`, { reason }))}
+  />
+)

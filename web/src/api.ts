@@ -1,0 +1,106 @@
+/** Calls the public API. The session lives in local storage, which, unlike a cookie, no other port of this host can read. */
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { SessionView } from '../../src/model/wire/index.ts'
+import { createStore } from './store.ts'
+
+const storageKey = 'leasehold.session'
+
+export const secret = createStore(localStorage.getItem(storageKey))
+export const viewer = createStore<SessionView | null>(null)
+export const online = createStore(true)
+/** Grows whenever the data on the page may be stale. */
+export const revision = createStore(0)
+
+export const refresh = (): void => revision.set(revision.get() + 1)
+
+export const setSecret = (value: string | null): void => {
+  if (value === null) localStorage.removeItem(storageKey)
+  else localStorage.setItem(storageKey, value)
+  viewer.set(null)
+  secret.set(value)
+}
+
+export class ApiError extends Error {
+  readonly code: string
+
+  constructor(code: string, message: string) {
+    super(message)
+    this.code = code
+  }
+}
+
+export type Query = Record<string, string | number | null | undefined>
+
+export const withQuery = (path: string, query: Query): string => {
+  const given = Object.entries(query).flatMap(([key, value]) => (value ? [[key, String(value)]] : []))
+  return given.length === 0 ? path : `${path}?${new URLSearchParams(given).toString()}`
+}
+
+/** A template tag that encodes each value as one path segment. */
+export const at = (parts: TemplateStringsArray, ...values: string[]): string =>
+  String.raw({ raw: parts }, ...values.map((value) => encodeURIComponent(value)))
+
+export const call = async <T>(method: string, path: string, body?: object, signal?: AbortSignal): Promise<T> => {
+  const bearer = secret.get()
+  const headers = { ...(bearer ? { authorization: `Bearer ${bearer}` } : {}), ...(body ? { 'content-type': 'application/json' } : {}) }
+  let response: Response, answer: unknown
+  try {
+    response = await fetch(`v1${path}`, { method, headers, body: body ? JSON.stringify(body) : null, signal: signal ?? null })
+    answer = await response.json()
+  } catch {
+    if (!signal?.aborted) online.set(false)
+    throw new ApiError('unreachable', 'The coordinator cannot be reached.')
+  }
+  online.set(true)
+  if (response.ok) return answer as T
+  const { error, message } = answer as { error: string; message: string }
+  const isSignIn = method === 'POST' && path === '/session'
+  if (error === 'unauthorized' && !isSignIn && secret.get() === bearer) setSecret(null)
+  throw new ApiError(error, message)
+}
+
+/** Neither field is set while it loads. After a failed refresh it has both, so that a failure never looks like an empty list. */
+export interface Loaded<T> {
+  data?: T | undefined
+  error?: ApiError
+}
+
+/** Reads `path`, and again at each revision. */
+export const useData = <T>(path: string | null): Loaded<T> => {
+  const [state, setState] = useState<Loaded<T> & { path?: string }>({})
+  const current = revision.use()
+  const shown = useRef(0)
+  const asked = useRef(0)
+  useEffect(() => {
+    if (path === null) return
+    const number = ++asked.current
+    const show = (next: (old: typeof state) => Loaded<T>): void => {
+      if (number < shown.current) return
+      shown.current = number
+      setState((old) => ({ ...next(old), path }))
+    }
+    call<T>('GET', path).then(
+      (data) => show(() => ({ data })),
+      (error: unknown) => show((old) => ({ data: old.path === path ? old.data : undefined, error: error as ApiError })),
+    )
+  }, [path, current])
+  return state.path === path ? state : {}
+}
+
+const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
+
+/** Refreshes the page after each event, at most every 2 s, and at least every 15 s while it is visible. */
+export const followEvents = async (signal: AbortSignal): Promise<void> => {
+  let after: number | 'newest' = 'newest'
+  while (!signal.aborted) {
+    const path = `/events?after=${after}&limit=1&waitSeconds=${online.get() ? 15 : 0}`
+    try {
+      await call('GET', path, undefined, signal)
+      after = (await call<{ next: number }>('GET', '/events?after=newest&limit=1', undefined, signal)).next
+      if (!document.hidden) refresh()
+    } catch {
+      // `call` has shown the banner or signed out.
+    }
+    await pause(2000)
+  }
+}

@@ -1,0 +1,141 @@
+/** Why something will or will not be deleted, what happened to it, and the receipt of its deletion. */
+import type { JSX } from 'preact'
+import type { ReceiptRemovalView, ReceiptView } from '../../src/model/wire/audit.ts'
+import type { EventView, ExplanationNodeView, ExplanationView, HoldView } from '../../src/model/wire/index.ts'
+import { AddHold, LiftHold } from './action.tsx'
+import { at, useData, withQuery } from './api.ts'
+import { sentence, withoutCommands } from './format.ts'
+import { link } from './route.ts'
+import { Badge, Card, Command, Empty, Fields, Load, Notice, Table, Time } from './ui.tsx'
+
+const Facts = ({ nodes }: { nodes: ExplanationNodeView[] }): JSX.Element => (
+  <ul class="facts">
+    {nodes.map(({ fact, source, at: time, children }) => (
+      <li>
+        {sentence(fact)}{' '}
+        <small class="muted">
+          {source}
+          {time && ', '}
+          {time && <Time at={time} />}
+        </small>
+        {children.length > 0 && <Facts nodes={children} />}
+      </li>
+    ))}
+  </ul>
+)
+
+const Explanation = ({ explanation: { tree, heldBack } }: { explanation: ExplanationView }): JSX.Element => {
+  const {
+    result = [],
+    next = [],
+    evidence = [],
+  } = Object.groupBy(tree.children, ({ source }) => (source === 'result' || source === 'next' || source === 'event' ? source : 'evidence'))
+  return (
+    <>
+      <div class="body">
+        <p class="verdict">{sentence(tree.fact)}</p>
+        {result.map(({ fact }) => (
+          <p>{sentence(fact)}</p>
+        ))}
+        {heldBack.map(({ what, until }) => (
+          <Notice tone="busy">
+            <span>
+              Blocks deletion: {withoutCommands(what)}
+              {until && ', which ends '}
+              {until && <Time at={until} />}
+            </span>
+            {what.match(/\bpl_[0-9a-f]+/)?.map((plan) => (
+              <a href={link('plans', plan)}>Open the plan</a>
+            ))}
+          </Notice>
+        ))}
+        {next.map(({ fact }) => (fact.startsWith('leasehold ') ? <Command line={fact} /> : <p>{sentence(fact)}</p>))}
+      </div>
+      <details>
+        <summary>Evidence</summary>
+        <div class="body">
+          <Facts nodes={evidence} />
+        </div>
+      </details>
+    </>
+  )
+}
+
+export const Why = ({ subject }: { subject: string }): JSX.Element => (
+  <Card title="Will it be deleted, and why?">
+    <Load from={useData<{ explanation: ExplanationView }>(at`/explain/${subject}`)}>{(data) => <Explanation {...data} />}</Load>
+  </Card>
+)
+
+/** Offers to lift the holds on exactly this target, or to add one. */
+export const HoldButtons = ({ type, id }: { type: HoldView['targetType']; id: string }): JSX.Element | null => {
+  const holds = useData<{ holds: HoldView[] }>(withQuery('/holds', { target: id })).data?.holds
+  if (!holds) return null
+  return <>{holds.length === 0 ? <AddHold type={type} id={id} /> : holds.map((hold) => <LiftHold key={hold.id} hold={hold} />)}</>
+}
+
+const shown = 50
+
+export const Timeline = ({ target }: { target: string }): JSX.Element => (
+  <Card title="Timeline" aside={<a href={withQuery(link('events'), { target })}>All events</a>}>
+    <Load from={useData<{ events: EventView[] }>(withQuery('/events', { target, before: 'newest', limit: shown }))}>
+      {({ events }) =>
+        events.length === 0 ? (
+          <Empty>No events are stored for this. Events expire after the time in the setting eventsTtlSeconds.</Empty>
+        ) : (
+          <ol class="timeline">
+            {events.map(({ id, seq, level, message, actor, at: time }) => (
+              <li key={id} class={level}>
+                <a href={link('events', String(seq))}>{message}</a>
+                <small class="muted">
+                  <Time at={time} /> by {actor}
+                </small>
+              </li>
+            ))}
+          </ol>
+        )
+      }
+    </Load>
+  </Card>
+)
+
+const Deletion = ({ removal }: { removal: ReceiptRemovalView }): JSX.Element => {
+  const approval = removal.found?.planApproval
+  const proofOf = (id: string): ReceiptRemovalView['proofs'][number] | undefined =>
+    removal.proofs.find(({ resource }) => resource.immutableID === id)
+  return (
+    <>
+      <Fields
+        of={{
+          Outcome: <Badge text={removal.verdict} />,
+          Summary: sentence(removal.summary),
+          Cause: sentence(removal.causeText),
+          'Ordered by': removal.orderedBy,
+          'Approved by': approval && `${approval.approvedBy}: ${approval.reason ?? 'no reason'}`,
+          Verified: removal.goneAt && <Time at={removal.goneAt} />,
+          Removal: <a href={link('removals', removal.removalID)}>{removal.removalID}</a>,
+        }}
+      />
+      <Table
+        rows={removal.resources}
+        columns={{
+          Resource: ({ kind, nativeID }) => `${kind} ${nativeID}`,
+          'Proof of absence': ({ immutableID }) => proofOf(immutableID)?.proof,
+          'Audit chain': ({ immutableID }) => proofOf(immutableID)?.record.chain,
+        }}
+        empty={<></>}
+      />
+    </>
+  )
+}
+
+/** Shows nothing until a deletion has been ordered. */
+export const Receipt = ({ subject }: { subject: string }): JSX.Element | null => {
+  const loaded = useData<{ receipt: ReceiptView }>(at`/receipts/${subject}`)
+  if (loaded.error ? loaded.error.code === 'not_found' : !loaded.data?.receipt.removals.length) return null
+  return (
+    <Card title="Receipt">
+      <Load from={loaded}>{({ receipt }) => receipt.removals.map((removal) => <Deletion removal={removal} />)}</Load>
+    </Card>
+  )
+}

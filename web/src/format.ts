@@ -1,0 +1,41 @@
+/** Durations, counts and names as text. */
+
+const units = [
+  ['d', 86_400],
+  ['h', 3600],
+  ['min', 60],
+  ['s', 1],
+] as const
+
+/** The largest unit and the one after it, such as `2 h 5 min`. */
+export const duration = (seconds: number): string => {
+  if (seconds > 0 && seconds < 1) return `${Math.round(seconds * 1000)} ms`
+  let rest = Math.round(seconds)
+  const amounts = units.map(([unit, size]) => {
+    const amount = Math.floor(rest / size)
+    rest %= size
+    return { unit, amount }
+  })
+  const first = amounts.findIndex(({ amount }) => amount > 0)
+  const shown = amounts.slice(first, first + (seconds >= 3600 ? 2 : 1)).filter(({ amount }) => amount > 0)
+  return shown.map(({ unit, amount }) => `${amount} ${unit}`).join(' ') || '0 s'
+}
+
+export const relative = (time: string, now: number): string => {
+  const seconds = (Date.parse(time) - now) / 1000
+  if (Math.abs(seconds) < 1) return 'now'
+  return seconds > 0 ? `in ${duration(seconds)}` : `${duration(-seconds)} ago`
+}
+
+export const count = (amount: number, noun: string): string => `${amount.toLocaleString('en')} ${noun}${amount === 1 ? '' : 's'}`
+
+export const sentence = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
+
+/** Plan ids are long hashes, and the CLI accepts this prefix. */
+export const shortPlanId = (id: string): string => id.slice(0, 15)
+
+/** Drops the CLI instructions from a message about a plan. */
+export const withoutCommands = (message: string): string => message.replace(/; review it with "leasehold .*/, '')
+
+/** One word of a shell command. */
+export const quoted = (word: string): string => (/^[\w./:@=+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`)

@@ -1,0 +1,153 @@
+/** Backends, their sweeps, and what each sweep covered. */
+import type { JSX } from 'preact'
+import type { BackendView, SweepView } from '../../../src/model/wire/index.ts'
+import { Freeze } from '../action.tsx'
+import { at, useData, withQuery } from '../api.ts'
+import { quoted, sentence, shortPlanId } from '../format.ts'
+import { link } from '../route.ts'
+import { Badge, Card, Empty, Fields, Json, Load, NotFound, Notice, Page, Table, Tags, Time, type Columns } from '../ui.tsx'
+
+const back: [string, string] = ['#/backends', 'Backends']
+
+const sweepsOf = ({ project, name }: Pick<BackendView, 'project' | 'name'>, limit: number): string =>
+  withQuery('/sweeps', { project, backend: name, limit })
+
+const covered = ({ cells }: SweepView): string => `${cells.filter(({ state }) => state === 'complete').length} of ${cells.length} complete`
+
+const LastSweep = ({ backend }: { backend: BackendView }): JSX.Element => {
+  const { data, error } = useData<{ sweeps: SweepView[] }>(sweepsOf(backend, 1))
+  const sweep = data?.sweeps[0]
+  if (!sweep) return <span class="muted">{error ? 'could not be read' : data ? 'none yet' : '…'}</span>
+  return (
+    <>
+      <Badge text={sweep.outcome ?? sweep.state} /> <Time at={sweep.endedAt} />
+      <small class="muted">
+        {sweep.mode} mode, {covered(sweep)}
+      </small>
+    </>
+  )
+}
+
+export const Backends = (): JSX.Element => (
+  <Page title="Backends" lead="A backend is an account of a provider. Sweeps list it for orphans.">
+    <section class="card">
+      <Load from={useData<{ backends: BackendView[] }>('/backends')}>
+        {({ backends }) => (
+          <Table
+            rows={backends}
+            columns={{
+              Backend: ({ project, name, isDefault }) => (
+                <>
+                  <a href={link('backends', project, name)}>{name}</a> {isDefault && <Badge text="default" />}
+                </>
+              ),
+              Project: ({ project }) => project,
+              Provider: ({ provider }) => provider,
+              Account: ({ scope }) => scope && <code>{scope}</code>,
+              'Last sweep': (backend) => <LastSweep backend={backend} />,
+            }}
+            empty={
+              <Empty command="leasehold backend add boxes --provider docker">There are no backends, so no lease can be created.</Empty>
+            }
+          />
+        )}
+      </Load>
+    </section>
+  </Page>
+)
+
+const Coverage = ({ sweep: { cells } }: { sweep: SweepView }): JSX.Element => {
+  const columns: Columns<string> = { Location: (location) => location }
+  for (const { kind } of cells)
+    columns[kind] = (location) => {
+      const cell = cells.find((one) => one.location === location && one.kind === kind)
+      return (
+        cell && (
+          <>
+            <Badge text={cell.state} />
+            <small class="muted">{cell.why ?? `${cell.resources.toLocaleString('en')} listed`}</small>
+          </>
+        )
+      )
+    }
+  return (
+    <Card title="Coverage by location and kind">
+      <Table
+        rows={[...new Set(cells.map(({ location }) => location))]}
+        columns={columns}
+        empty={<Empty>This sweep listed nothing.</Empty>}
+      />
+    </Card>
+  )
+}
+
+const sweepColumns: Columns<SweepView> = {
+  Sweep: ({ id, endedAt }) =>
+    id && (
+      <a href={link('sweeps', id)}>
+        <Time at={endedAt} />
+      </a>
+    ),
+  Outcome: ({ outcome, state }) => <Badge text={outcome ?? state} />,
+  Mode: ({ mode }) => mode,
+  Coverage: covered,
+  Resources: ({ counts }) => counts.listed.toLocaleString('en'),
+}
+
+export const Backend = ({ project, name }: { project: string; name: string }): JSX.Element => {
+  const sweeps = useData<{ sweeps: SweepView[] }>(sweepsOf({ project, name }, 10))
+  const latest = sweeps.data?.sweeps[0]
+  const command = `leasehold sweep --backend ${quoted(name)} --project ${quoted(project)}`
+  return (
+    <Load from={useData<{ backends: BackendView[] }>(withQuery('/backends', { project }))}>
+      {({ backends }) => {
+        const backend = backends.find((one) => one.name === name)
+        if (!backend) return <NotFound what="backend" />
+        return (
+          <Page title={name} back={back} actions={backend.scope && <Freeze scope={backend.scope} />}>
+            <Card title="Details">
+              <Fields of={{ Provider: backend.provider, Project: project, Account: backend.scope && <code>{backend.scope}</code> }} />
+              <Json title="Settings" value={backend.config} />
+            </Card>
+            {latest && <Coverage sweep={latest} />}
+            <Card title="Recent sweeps">
+              <Load from={sweeps}>
+                {(data) => (
+                  <Table rows={data.sweeps} columns={sweepColumns} empty={<Empty command={command}>No sweep has run yet.</Empty>} />
+                )}
+              </Load>
+            </Card>
+          </Page>
+        )
+      }}
+    </Load>
+  )
+}
+
+export const Sweep = ({ id }: { id: string }): JSX.Element => (
+  <Load from={useData<{ sweep: SweepView }>(at`/sweeps/${id}`)}>
+    {({ sweep }) => (
+      <Page
+        title={`Sweep of ${sweep.backend}`}
+        badge={sweep.outcome ?? sweep.state}
+        back={[link('backends', sweep.project, sweep.backend), sweep.backend]}
+      >
+        {[sweep.error, ...sweep.why].map((text) => text && <Notice tone="warn">{sentence(text)}</Notice>)}
+        <Coverage sweep={sweep} />
+        <Card title="Result">
+          <Fields
+            of={{
+              Ended: <Time at={sweep.endedAt} />,
+              Mode: sweep.mode,
+              'Sanity check': sweep.guard,
+              'Resources listed': sweep.counts.listed,
+              'Machines seen': `${sweep.counts.seen} of ${sweep.counts.expected} expected`,
+              Verdicts: <Tags of={sweep.verdicts} />,
+              Plan: sweep.plan?.id && <a href={link('plans', sweep.plan.id)}>{shortPlanId(sweep.plan.id)}</a>,
+            }}
+          />
+        </Card>
+      </Page>
+    )}
+  </Load>
+)

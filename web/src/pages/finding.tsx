@@ -1,0 +1,110 @@
+/** The pages of a finding, a resource and a removal. */
+import type { JSX } from 'preact'
+import { findingCodes, type FindingCode } from '../../../src/model/codes.ts'
+import type { FindingView } from '../../../src/model/wire/index.ts'
+import type { RemovalView } from '../../../src/model/wire/removals.ts'
+import { Resolve } from '../action.tsx'
+import { at, useData } from '../api.ts'
+import { Hourly } from '../cost.tsx'
+import { HoldButtons, Receipt, Timeline, Why } from '../evidence.tsx'
+import { count, quoted, sentence, withoutCommands } from '../format.ts'
+import { link, linkOfTarget } from '../route.ts'
+import { Badge, Card, Command, Fields, Json, Load, Page, Table, Time } from '../ui.tsx'
+
+const back: [string, string] = ['#/review', 'Review']
+
+const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
+  const { target, code, state, project, backend, quarantine, review } = finding
+  const { type, id } = target
+  const isMachine = type === 'resource' || type === 'instance' || type === 'lease'
+  const address = linkOfTarget(target)
+  const actions = state === 'open' && (
+    <>
+      <Resolve finding={finding} />
+      {isMachine && <HoldButtons type={type} id={id} />}
+      {type === 'plan' && (
+        <a class="button solid" href={link('plans', id)}>
+          Open the plan
+        </a>
+      )}
+    </>
+  )
+  return (
+    <Page
+      title={target.name || id}
+      badge={state === 'open' ? code : state}
+      back={back}
+      lead={findingCodes[code as FindingCode]}
+      actions={actions}
+    >
+      {isMachine && <Why subject={id} />}
+      <Card title="Finding">
+        <Fields
+          of={{
+            What: sentence(withoutCommands(finding.message)),
+            Subject: address ? <a href={address}>{id}</a> : id,
+            Backend: project && backend && <a href={link('backends', project, backend)}>{backend}</a>,
+            Cost: code === 'orphan' && <Hourly of={finding} />,
+            'First seen': <Time at={finding.firstSeenAt} />,
+            Seen: count(finding.timesSeen, 'time'),
+            'Quarantine ends': quarantine && <Time at={quarantine.eligibleAt} />,
+            Resolved: finding.resolvedAt && <Time at={finding.resolvedAt} />,
+            'Reviewed by': review && `${review.by}: ${review.reason}`,
+          }}
+        />
+        <Json title="Stored evidence" value={finding.evidence} />
+      </Card>
+      {isMachine && <Receipt subject={id} />}
+      <Timeline target={id} />
+    </Page>
+  )
+}
+
+export const Finding = ({ id }: { id: string }): JSX.Element => (
+  <Load from={useData<{ finding: FindingView }>(at`/findings/${id}`)}>{(data) => <Details {...data} />}</Load>
+)
+
+export const Resource = ({ id }: { id: string }): JSX.Element => (
+  <Page title={id} back={back} actions={<HoldButtons type={id.includes('/') ? 'resource' : 'instance'} id={id} />}>
+    <Why subject={id} />
+    <Receipt subject={id} />
+    <Timeline target={id} />
+  </Page>
+)
+
+export const Removal = ({ id }: { id: string }): JSX.Element => (
+  <Load from={useData<{ removal: RemovalView }>(at`/removals/${id}`)}>
+    {({ removal }) => (
+      <Page
+        title={`Removal of ${removal.name}`}
+        badge={removal.state}
+        back={back}
+        lead={removal.state !== 'gone' && sentence(removal.nextStep)}
+      >
+        <Card title="Details">
+          <Fields
+            of={{
+              Cause: removal.cause,
+              Lease: removal.leaseID && <a href={link('leases', removal.leaseID)}>{removal.leaseID}</a>,
+              Ordered: <Time at={removal.openedAt} />,
+              Problem: removal.reason,
+              'Held by': removal.heldBy,
+              'Next try': removal.retryAt && <Time at={removal.retryAt} />,
+              Command: <Command line={`leasehold admin removals show ${quoted(id)}`} />,
+            }}
+          />
+          <Table
+            rows={removal.members}
+            columns={{
+              Kind: ({ kind }) => kind,
+              Id: ({ nativeID }) => <code>{nativeID}</code>,
+              State: ({ state }) => <Badge text={state} />,
+            }}
+            empty={<></>}
+          />
+        </Card>
+        <Receipt subject={id} />
+      </Page>
+    )}
+  </Load>
+)

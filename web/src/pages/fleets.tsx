@@ -1,0 +1,65 @@
+import type { JSX } from 'preact'
+import type { FleetView } from '../../../src/model/wire/index.ts'
+import { useData, withQuery } from '../api.ts'
+import { duration, quoted, sentence } from '../format.ts'
+import { link } from '../route.ts'
+import { Badge, Card, Command, Empty, Fields, Load, NotFound, Notice, Page, Table, Tags } from '../ui.tsx'
+
+const Ready = ({ fleet: { ready, size } }: { fleet: FleetView }): JSX.Element => (
+  <label class="inline">
+    <progress max={Math.max(1, size)} value={ready} />
+    {ready} of {size}
+  </label>
+)
+
+export const Fleets = (): JSX.Element => (
+  <Page title="Fleets" lead="A fleet keeps boxes ready, so that a lease starts at once.">
+    <section class="card">
+      <Load from={useData<{ fleets: FleetView[] }>('/fleets')}>
+        {({ fleets }) => (
+          <Table
+            rows={fleets}
+            columns={{
+              Fleet: ({ project, name }) => <a href={link('fleets', project, name)}>{name}</a>,
+              State: ({ state }) => <Badge text={state} />,
+              Backend: ({ backend }) => backend,
+              Ready: (fleet) => <Ready fleet={fleet} />,
+              Starting: ({ coming }) => coming,
+              Leased: ({ taken }) => taken,
+            }}
+            empty={<Empty command="leasehold fleet create ci --size 2">There are no fleets.</Empty>}
+          />
+        )}
+      </Load>
+    </section>
+  </Page>
+)
+
+export const Fleet = ({ project, name }: { project: string; name: string }): JSX.Element => (
+  <Load from={useData<{ fleets: FleetView[] }>(withQuery('/fleets', { project }))}>
+    {({ fleets }) => {
+      const fleet = fleets.find((one) => one.name === name)
+      if (!fleet) return <NotFound what="fleet" />
+      return (
+        <Page title={name} badge={fleet.state} back={['#/fleets', 'Fleets']}>
+          {[fleet.heldWhy, fleet.setAsideWhy].map((text) => text && <Notice tone="warn">{sentence(text)}</Notice>)}
+          <Card title="Details">
+            <Fields
+              of={{
+                Ready: <Ready fleet={fleet} />,
+                Starting: fleet.coming,
+                Leased: fleet.taken,
+                'Being deleted': fleet.ending,
+                Backend: <a href={link('backends', project, fleet.backend)}>{fleet.backend}</a>,
+                'Longest lease': duration(fleet.ttlSeconds),
+                Machine: <Tags of={fleet.machine} />,
+                Labels: <Tags of={fleet.labels} />,
+                Command: <Command line={`leasehold run --fleet ${quoted(name)} --project ${quoted(project)} -- make test`} />,
+              }}
+            />
+          </Card>
+        </Page>
+      )
+    }}
+  </Load>
+)

@@ -1,0 +1,98 @@
+import type { JSX } from 'preact'
+import type { LeaseView } from '../../../src/model/wire/index.ts'
+import { at, useData } from '../api.ts'
+import { Hourly } from '../cost.tsx'
+import { HoldButtons, Receipt, Timeline, Why } from '../evidence.tsx'
+import { duration, sentence } from '../format.ts'
+import { link } from '../route.ts'
+import { Card, clock, Command, Fields, Load, Notice, Page, Tags } from '../ui.tsx'
+
+const Clock = ({ name, note, left, seconds }: { name: string; note: string; left: number; seconds: number }): JSX.Element => (
+  <label class="clock">
+    <span>
+      {name}
+      <strong>{left > 0 ? `${duration(left)} left` : 'run out'}</strong>
+    </span>
+    <progress max={seconds} value={Math.max(0, left)} />
+    <small class="muted">
+      {duration(seconds)} {note}
+    </small>
+  </label>
+)
+
+/** `expiresAt` is the earlier clock. The coordinator can move it after its own downtime. */
+const Clocks = ({ lease }: { lease: LeaseView }): JSX.Element => {
+  const now = lease.endedAt ? Date.parse(lease.endedAt) : clock.get()
+  clock.use()
+  const left = (from: string, seconds: number): number => (Date.parse(from) - now) / 1000 + seconds
+  const idle = Math.max(left(lease.lastTouchedAt, lease.idleTimeoutSeconds), left(lease.expiresAt, 0))
+  return (
+    <Card title={lease.endedAt ? 'Clocks when the lease ended' : 'Clocks'}>
+      <div class="body">
+        <Clock name="Idle timeout" note="from the last heartbeat" left={idle} seconds={lease.idleTimeoutSeconds} />
+        <Clock
+          name="TTL"
+          note="from creation; no heartbeat extends it"
+          left={left(lease.createdAt, lease.ttlSeconds)}
+          seconds={lease.ttlSeconds}
+        />
+      </div>
+    </Card>
+  )
+}
+
+const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
+  const { id, project, backend, fleet, endedAt, cleanup } = lease
+  const commands = endedAt
+    ? [`explain ${id}`, `receipt ${id}`]
+    : [`ssh ${id}`, `run --id ${id} -- make test`, `heartbeat ${id}`, `stop ${id}`]
+  const problems = [lease.failureError, cleanup.error, lease.accessWarning].flatMap((text) => text ?? [])
+  return (
+    <Page
+      title={lease.slug}
+      badge={lease.state}
+      back={['#/leases', 'Leases']}
+      lead={lease.progress}
+      actions={cleanup.state !== 'gone' && cleanup.state !== 'returned' && <HoldButtons type="lease" id={id} />}
+    >
+      {problems.map((text) => (
+        <Notice tone="warn">{sentence(text)}</Notice>
+      ))}
+      <div class="pair">
+        <Card title="Details">
+          <Fields
+            of={{
+              Id: <code>{id}</code>,
+              Owner: lease.owner,
+              Project: project,
+              Backend: <a href={link('backends', project, backend)}>{backend}</a>,
+              Fleet: fleet && <a href={link('fleets', project, fleet)}>{fleet}</a>,
+              Location: lease.location,
+              Resource: lease.cloudID && <code>{lease.cloudID}</code>,
+              Machine: lease.machine && <Tags of={lease.machine} />,
+              Cost: <Hourly of={lease} />,
+              Labels: <Tags of={lease.labels} />,
+            }}
+          />
+        </Card>
+        <div class="stack">
+          <Clocks lease={lease} />
+          <Card title="Commands">
+            <div class="body tight">
+              {commands.map((line) => (
+                <Command line={`leasehold ${line}`} />
+              ))}
+            </div>
+          </Card>
+        </div>
+      </div>
+      <Why subject={id} />
+      <Timeline target={id} />
+      {endedAt && <Receipt subject={id} />}
+    </Page>
+  )
+}
+
+export const Lease = ({ id }: { id: string }): JSX.Element => (
+  <Load from={useData<{ lease: LeaseView }>(at`/leases/${id}`)}>{(data) => <Details {...data} />}</Load>
+)

@@ -1,0 +1,169 @@
+/** Everything that waits for time or for a person, and what blocks deletions. */
+import type { JSX } from 'preact'
+import { findingCodes } from '../../../src/model/codes.ts'
+import type { FindingView, HoldView, PlanView, StatusView } from '../../../src/model/wire/index.ts'
+import type { RemovalView } from '../../../src/model/wire/removals.ts'
+import { Freeze, LiftFreeze, LiftHold } from '../action.tsx'
+import { useData, withQuery } from '../api.ts'
+import { Hourly } from '../cost.tsx'
+import { count, sentence, shortPlanId } from '../format.ts'
+import { changedQuery, link, linkOfTarget, route } from '../route.ts'
+import { Badge, Card, Empty, Fields, Load, NotFound, Notice, Page, Table, Time } from '../ui.tsx'
+
+const Subject = ({ finding: { id, target } }: { finding: FindingView }): JSX.Element => (
+  <>
+    <a href={link('findings', id)}>{target.name || target.id}</a>
+    {target.name !== target.id && <small class="muted mono">{target.id}</small>}
+  </>
+)
+
+const Deletion = ({ finding, status }: { finding: FindingView; status: StatusView }): JSX.Element => {
+  const mode = status.sweeps.find(({ provider }) => finding.target.id.startsWith(`${provider}/`))?.mode
+  const from = finding.quarantine?.eligibleAt
+  if (mode !== 'delete') return <>Not deleted: sweeps only report</>
+  if (from === undefined) return <>After its quarantine</>
+  return Date.parse(from) > Date.parse(status.now) ? <Time at={from} /> : <>Due, unless held or over a limit</>
+}
+
+export const Orphans = ({ findings, status }: { findings: FindingView[]; status: StatusView }): JSX.Element => (
+  <Table
+    rows={findings}
+    columns={{
+      Orphan: (finding) => <Subject finding={finding} />,
+      Why: ({ message }) => sentence(message),
+      Cost: (finding) => <Hourly of={finding} />,
+      Deletion: (finding) => <Deletion finding={finding} status={status} />,
+    }}
+    empty={
+      <Empty command="leasehold sweep">No orphans. A sweep lists an account and finds machines of Leasehold that no lease needs.</Empty>
+    }
+  />
+)
+
+const Target = ({ hold: { targetType: type, targetID: id } }: { hold: HoldView }): JSX.Element => {
+  const address = linkOfTarget({ type, id })
+  return address ? <a href={address}>{id}</a> : <>{`${type} ${id}`}</>
+}
+
+const otherCodes = Object.keys(findingCodes).filter((code) => code !== 'orphan' && code !== 'plan-waiting')
+const [few, most] = [25, 500]
+
+export const Review = (): JSX.Element => {
+  const limit = route.use().query['more'] ? most : few
+  const status = useData<{ status: StatusView }>('/status')
+  const plans = useData<{ plans: PlanView[] }>(withQuery('/plans', { state: 'waiting', limit }))
+  const orphans = useData<{ findings: FindingView[] }>(withQuery('/findings', { state: 'open', code: 'orphan', limit }))
+  const others = useData<{ findings: FindingView[] }>(withQuery('/findings', { state: 'open', code: otherCodes.join(','), limit }))
+  const removals = useData<{ removals: RemovalView[] }>(withQuery('/removals', { limit }))
+  const holds = useData<{ holds: HoldView[] }>('/holds')
+  const more = (rows: unknown[] | undefined): JSX.Element | false =>
+    rows?.length === limit && (limit === few ? <a href={changedQuery({ more: 1 })}>Show more</a> : <>The first {most}</>)
+  return (
+    <Page title="Review" lead="Leasehold deletes only what is provably its own and obsolete. The rest is here." actions={<Freeze />}>
+      {status.data?.status.freezes.map((freeze) => (
+        <Notice key={freeze.scope} tone="warn">
+          <span>
+            {freeze.createdBy} froze deletions {freeze.scope === '*' ? 'everywhere' : `in ${freeze.scope}`}: {freeze.reason}
+          </span>
+          <LiftFreeze freeze={freeze} />
+        </Notice>
+      ))}
+      <Card title="Plans that wait for approval" aside={more(plans.data?.plans)}>
+        <Load from={plans}>
+          {(data) => (
+            <Table
+              rows={data.plans}
+              columns={{
+                Plan: ({ id }) => <a href={link('plans', id)}>{shortPlanId(id)}</a>,
+                Deletes: ({ pending, backend }) => `${count(pending.length, 'orphan')} on ${backend}`,
+                Why: ({ why }) => why && sentence(why),
+                Since: ({ madeAt }) => <Time at={madeAt} />,
+              }}
+              empty={<Empty>No plan waits. A sweep asks for approval only when it would delete more than its limits allow.</Empty>}
+            />
+          )}
+        </Load>
+      </Card>
+      <Card title="Findings" aside={more(others.data?.findings)}>
+        <Load from={others}>
+          {({ findings }) => (
+            <Table
+              rows={findings}
+              columns={{
+                Subject: (finding) => <Subject finding={finding} />,
+                Finding: ({ code }) => <Badge text={code} />,
+                What: ({ message }) => sentence(message),
+                Since: ({ firstSeenAt }) => <Time at={firstSeenAt} />,
+              }}
+              empty={<Empty>No findings. One opens when evidence conflicts, such as a copy of a leased machine.</Empty>}
+            />
+          )}
+        </Load>
+      </Card>
+      <Card title="Orphans" aside={more(orphans.data?.findings)}>
+        <Load from={status}>{(now) => <Load from={orphans}>{(data) => <Orphans {...data} {...now} />}</Load>}</Load>
+      </Card>
+      <Card title="Unfinished removals" aside={more(removals.data?.removals)}>
+        <Load from={removals}>
+          {(data) => (
+            <Table
+              rows={data.removals}
+              columns={{
+                Machine: ({ id, name }) => <a href={link('removals', id)}>{name}</a>,
+                State: ({ state, stuck }) => <Badge text={stuck ? 'stuck' : state} />,
+                'Next step': ({ nextStep }) => sentence(nextStep),
+                Since: ({ openedAt }) => <Time at={openedAt} />,
+              }}
+              empty={<Empty>Every deletion has been verified.</Empty>}
+            />
+          )}
+        </Load>
+      </Card>
+      <Card title="Holds">
+        <Load from={holds}>
+          {(data) => (
+            <Table
+              rows={data.holds}
+              columns={{
+                Target: (hold) => <Target hold={hold} />,
+                Reason: ({ id, reason }) => <a href={link('holds', id)}>{reason}</a>,
+                By: ({ createdBy }) => createdBy,
+                Action: (hold) => <LiftHold hold={hold} />,
+              }}
+              empty={<Empty>No holds. A hold keeps a machine from deletion; add one on the page of a lease or an orphan.</Empty>}
+            />
+          )}
+        </Load>
+      </Card>
+    </Page>
+  )
+}
+
+export const Hold = ({ id }: { id: string }): JSX.Element => (
+  <Load from={useData<{ holds: HoldView[] }>(withQuery('/holds', { all: 'true', target: id }))}>
+    {({ holds: [hold] }) =>
+      hold ? (
+        <Page
+          title="Hold"
+          badge={hold.removedAt ? 'lifted' : 'held'}
+          back={['#/review', 'Review']}
+          actions={!hold.removedAt && <LiftHold hold={hold} />}
+        >
+          <Card title="Details">
+            <Fields
+              of={{
+                Target: <Target hold={hold} />,
+                Reason: hold.reason,
+                By: hold.createdBy,
+                Added: <Time at={hold.createdAt} />,
+                Ends: hold.removedAt || hold.until ? <Time at={hold.removedAt ?? hold.until} /> : 'when it is lifted',
+              }}
+            />
+          </Card>
+        </Page>
+      ) : (
+        <NotFound what="hold" />
+      )
+    }
+  </Load>
+)

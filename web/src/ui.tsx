@@ -1,0 +1,196 @@
+/** The building blocks of every page. */
+import type { ComponentChildren, JSX } from 'preact'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { Loaded } from './api.ts'
+import { relative, sentence } from './format.ts'
+import { createStore } from './store.ts'
+
+type Children = { children?: ComponentChildren }
+
+export const clock = createStore(Date.now())
+setInterval(() => clock.set(Date.now()), 1000)
+
+export const Time = ({ at }: { at: string | null | undefined }): JSX.Element => {
+  const now = clock.use()
+  if (!at) return <span class="muted">–</span>
+  return (
+    <time dateTime={at} title={new Date(at).toLocaleString()}>
+      {relative(at, now)}
+    </time>
+  )
+}
+
+const tones: Record<string, RegExp> = {
+  good: /^(active|running|clean|complete|healthy|synced|deleted|gone|resolved|verified|approved|begun|unchanged|create)$/,
+  busy: /^(provisioning|progressing|pending|removing|verifying|draining|open|install|upgrade|update|report)$/,
+  warn: /^(warning|waiting|held|paused|orphan|partial|unsettled|out-of-sync|detected|frozen|protected|plan-waiting|delete)$/,
+  bad: /^(error|failed|denied|degraded|missing|stuck|stopped|gave-up|refused|broken|contradiction|removal-.*|unexplained-absence)$/,
+}
+
+export const Badge = ({ text }: { text: string }): JSX.Element => (
+  <span class={`badge ${Object.keys(tones).find((tone) => tones[tone]?.test(text)) ?? ''}`}>{text}</span>
+)
+
+interface PageProps extends Children {
+  title: string
+  back?: [address: string, name: string]
+  lead?: ComponentChildren
+  badge?: string
+  actions?: ComponentChildren
+}
+
+export const Page = ({ title, back, lead, badge, actions, children }: PageProps): JSX.Element => {
+  const heading = useRef<HTMLHeadingElement>(null)
+  useEffect(() => {
+    document.title = `${title} · Leasehold`
+    if (!document.querySelector('dialog[open]')) heading.current?.focus({ preventScroll: true })
+  }, [title])
+  return (
+    <>
+      <header class="page-head">
+        <div>
+          {back && (
+            <a class="back" href={back[0]}>
+              ← {back[1]}
+            </a>
+          )}
+          <h1 ref={heading} tabIndex={-1}>
+            {title} {badge && <Badge text={badge} />}
+          </h1>
+          {lead && <p class="muted">{lead}</p>}
+        </div>
+        {actions && <div class="actions">{actions}</div>}
+      </header>
+      {children}
+    </>
+  )
+}
+
+export const Card = ({ title, aside, children }: Children & { title: string; aside?: ComponentChildren }): JSX.Element => (
+  <section class="card">
+    <header>
+      <h2>{title}</h2>
+      {aside && <div class="actions">{aside}</div>}
+    </header>
+    {children}
+  </section>
+)
+
+export const Notice = ({ tone, children }: Children & { tone: 'warn' | 'bad' | 'busy' }): JSX.Element => (
+  <div class={`notice ${tone}`} role={tone === 'bad' ? 'alert' : 'status'}>
+    {children}
+  </div>
+)
+
+/** Shows data, or why there is none. A lost connection has its own banner, so it adds no notice to data that is already shown. */
+export const Load = <T,>({ from, children }: { from: Loaded<T>; children: (data: T) => ComponentChildren }): JSX.Element => {
+  const { data, error } = from
+  return (
+    <>
+      {error && (data === undefined || error.code !== 'unreachable') && <Notice tone="bad">{sentence(error.message)}</Notice>}
+      {data === undefined ? !error && <p class="empty loading">Loading…</p> : children(data)}
+    </>
+  )
+}
+
+export const Command = ({ line }: { line: string }): JSX.Element => {
+  const [said, say] = useState('Copy')
+  const code = useRef<HTMLElement>(null)
+  // The clipboard is unavailable over plain HTTP, so the fallback selects the text.
+  const copy = async (): Promise<void> => {
+    try {
+      await navigator.clipboard.writeText(line)
+      say('Copied')
+    } catch {
+      getSelection()?.selectAllChildren(code.current as Node)
+      say('Selected')
+    }
+    setTimeout(() => say('Copy'), 1500)
+  }
+  return (
+    <div class="command">
+      <code ref={code}>{line}</code>
+      <button type="button" class="quiet" aria-label={`${said} ${line}`} onClick={() => void copy()}>
+        {said}
+      </button>
+    </div>
+  )
+}
+
+export const Empty = ({ command, children }: Children & { command?: string }): JSX.Element => (
+  <div class="empty">
+    <p>{children}</p>
+    {command && <Command line={command} />}
+  </div>
+)
+
+export type Columns<Row> = Record<string, (row: Row) => ComponentChildren>
+
+/** On a phone each row becomes a block, and each cell shows its `data-label`. */
+export const Table = <Row,>({ rows, columns, empty }: { rows: readonly Row[]; columns: Columns<Row>; empty?: JSX.Element }): JSX.Element =>
+  rows.length === 0 && empty ? (
+    empty
+  ) : (
+    <table>
+      <thead>
+        <tr>
+          {Object.keys(columns).map((name) => (
+            <th scope="col">{name}</th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map((row, index) => (
+          <tr key={(row as { id?: string | null }).id ?? index}>
+            {Object.entries(columns).map(([name, cell]) => (
+              <td data-label={name}>
+                <div>{cell(row) ?? <span class="muted">–</span>}</div>
+              </td>
+            ))}
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  )
+
+/** Leaves out the fields without a value. */
+export const Fields = ({ of }: { of: Record<string, ComponentChildren> }): JSX.Element => (
+  <dl>
+    {Object.entries(of).map(
+      ([name, value]) =>
+        value != null &&
+        value !== false && (
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </div>
+        ),
+    )}
+  </dl>
+)
+
+export const Tags = ({ of }: { of: object }): JSX.Element => (
+  <span class="tags">
+    {Object.entries(of).map(([key, value]) => (
+      <code>
+        {key}={String(value)}
+      </code>
+    ))}
+    {Object.keys(of).length === 0 && <span class="muted">none</span>}
+  </span>
+)
+
+export const Json = ({ title, value }: { title: string; value: unknown }): JSX.Element => (
+  <details>
+    <summary>{title}</summary>
+    <pre>{JSON.stringify(value, null, 2)}</pre>
+  </details>
+)
+
+export const NotFound = ({ what }: { what: string }): JSX.Element => (
+  <Page title="Not found">
+    <Empty>
+      This {what} does not exist, or your token cannot read it. Go to the <a href="#/">overview</a>.
+    </Empty>
+  </Page>
+)
