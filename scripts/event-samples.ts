@@ -106,6 +106,7 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
   'token.created': [{ role: 'user' }],
   'token.revoked': [{}],
   'project.created': [{}],
+  'project.updated': [{ monthlyCap: '500 USD' }],
   'project.deleted': [{}],
   'backend.created': [
     { provider: 'process', scope: null },

@@ -29,7 +29,11 @@ export const populate = async (stage: Stage, labels: Record<string, string> = { 
         token,
       )
     ).lease
-  await stage.ask('/v1/backends', { name: 'cloud', provider: 'simulated', config: { createDeadlineSeconds: 1 } })
+  await stage.ask('/v1/backends', {
+    name: 'cloud',
+    provider: 'simulated',
+    config: { createDeadlineSeconds: 1, prices: { default: 0.25 }, currency: 'USD' },
+  })
   const cloud = openCloud(`${stage.settings['LEASEHOLD_DATA']}/simulated.db`)
   for (const [name, slugs] of Object.entries(owners)) {
     const { secret } = await stage.ask<{ secret: string }>('/v1/tokens', { name, role: 'user' })

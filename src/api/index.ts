@@ -24,6 +24,7 @@ import { leaseRoutes } from './routes/leases.ts'
 import { backendRoutes, projectRoutes } from './routes/projects.ts'
 import { readRoutes } from './routes/reads.ts'
 import { serviceRoutes } from './routes/service.ts'
+import { costRoutes } from './routes/costs.ts'
 import { notificationRoutes } from './routes/notifications.ts'
 import { sessionRoutes } from './routes/sessions.ts'
 import { fleetRoutes } from './routes/fleets.ts'
@@ -266,6 +267,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     serviceRoutes,
     sessionRoutes,
     notificationRoutes,
+    costRoutes,
     dashboardRoutes,
   ])
     add(app, wiring)

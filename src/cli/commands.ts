@@ -15,7 +15,7 @@ const administration: readonly Entry[] = [
     load: () => import('./installation.ts'),
   },
   { name: 'hosts', summary: 'Allocate, list or release Mac dedicated hosts', load: () => import('./hosts.ts') },
-  { name: 'project', summary: 'Create, list or delete projects', load: () => import('./project.ts') },
+  { name: 'project', summary: 'Create, list, update or delete projects', load: () => import('./project.ts') },
   { name: 'token', summary: 'Create, list or revoke API tokens', load: () => import('./token.ts') },
   { name: 'simulate', summary: 'Change the simulated cloud and inject faults', load: () => import('./simulate.ts') },
 ]
@@ -35,6 +35,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'dashboard', summary: 'Open the dashboard in a browser', load: () => import('./dashboard.ts') },
     { name: 'explain', summary: 'Show whether a resource will be deleted, when and why', load: () => import('./explain.ts') },
     { name: 'receipt', summary: 'Show the audit trail of a deletion', direct: true, load: () => import('./receipt.ts') },
+    { name: 'usage', summary: 'Show machine hours and cost by project and owner', load: () => import('./usage.ts') },
     { name: 'events', summary: 'List or follow events', direct: true, load: () => import('./events.ts') },
   ],
   'Cleanup:': [

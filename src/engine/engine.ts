@@ -6,6 +6,7 @@ import { createBudgets } from './budget/budgets.ts'
 import { metered } from './budget/metered.ts'
 import { createAwake, type Awake } from './background/awake.ts'
 import type { EngineContext, Log } from './context.ts'
+import { createPricer } from './cost/pricer.ts'
 import { noMeter, type Meter } from './meter.ts'
 import { expirePipeline } from './leases/expire.ts'
 import { createLeaseChecks } from './leases/check.ts'
@@ -135,6 +136,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
   const enrolment = createEnrolment(context)
   const leaseChecks = createLeaseChecks(context, options.leaseCheckMs ?? defaultLeaseCheckSeconds * 1000)
   const retention = createRetention(context, eventsTtlMs, retain)
+  const pricer = createPricer(context)
   const sealer = createSealer(context)
   const newsroom = createNewsroom(store.news, replicaId, context.signals, log)
   const whereabouts = createWhereabouts(store, installation.installation_id, log, options.watchClocks ?? true, options.synchronousFailover)
@@ -156,6 +158,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
         await enrolment.start()
         for (const pipeline of pipelines) pipeline.start()
         leaseChecks.start()
+        pricer.start()
       }
       retention.start()
       sealer.start()
@@ -170,6 +173,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
       running = false
       enrolment.stop()
       leaseChecks.stop()
+      await pricer.stop()
       await retention.stop()
       await Promise.all(pipelines.map((pipeline) => pipeline.stop(graceMs)))
       await sealer.stop()

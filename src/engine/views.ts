@@ -1,4 +1,5 @@
 /** From rows to what the wire says. */
+import { storedPrice } from '../model/cost.ts'
 import { cleanupState, failsOn } from '../model/removal/index.ts'
 import { isLive } from '../model/lease.ts'
 import type { AttemptView, CleanupView, InstanceView, LeaseView } from '../model/wire/index.ts'
@@ -149,6 +150,7 @@ export const leaseView = (
     failureError: lease.failure_error,
     provisioningResourceMayExist: lease.may_exist === 1,
     accessWarning: lease.access_warning,
+    price: attempt?.id === instance?.attempt_id ? storedPrice(attempt) : null,
     ...(lease.state === 'provisioning' && lease.progress !== null ? { progress: lease.progress } : {}),
     fleet: lease.fleet,
     ...(instance?.machine ? { machine: machineOf(instance) } : {}),

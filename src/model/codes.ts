@@ -204,6 +204,7 @@ export const eventCodes = {
   'token.created': entry<{ role: string }>('info', (p) => `Token created with role ${p.role}`),
   'token.revoked': entry<Record<never, never>>('info', () => 'Token revoked'),
   'project.created': entry<Record<never, never>>('info', () => 'Project created'),
+  'project.updated': entry<{ monthlyCap: string }>('info', (p) => `Monthly cap set to ${p.monthlyCap}`),
   'project.deleted': entry<Record<never, never>>('info', () => 'Project deleted; its backends are draining'),
   'backend.created': entry<{ provider: string; scope: string | null }>(
     'info',

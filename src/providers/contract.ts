@@ -104,6 +104,8 @@ export interface Provider extends Timing {
   machineChoices?(config: Config): MachineChoices
   /** Where to try to create this machine, in order; each attempt uses one. Default: `machine.region`, or else the first location. */
   placements?(machine: MachineSpec, config: Config, freeHosts: readonly ResourceIdentity[]): Placement[]
+  /** The hourly list price of a machine; null unless the service names exactly one. Throws if the lookup fails. The engine caches it. */
+  price?(placement: Placement, config: Config, context: CallContext): Promise<{ perHour: number; currency: string } | null>
   readonly hosts?: DedicatedHosts
   /** Why the service would refuse these user labels; null if it accepts them. Checked before a lease is reserved. */
   labelProblem?(labels: Readonly<Record<string, string>>): string | null
@@ -154,7 +156,7 @@ export interface Provider extends Timing {
 }
 
 /** Keys of a backend's configuration that the engine reads and validates. `parseConfig` must ignore them. */
-export const engineConfigKeys: readonly string[] = ['onMissingMember']
+export const engineConfigKeys: readonly string[] = ['onMissingMember', 'prices', 'currency']
 
 export class ConfigError extends Error {
   readonly code = 'backend_config_invalid'

@@ -35,7 +35,7 @@ const openOne = (tx: Tx, finding: Pick<NewFinding, 'code' | 'project' | 'scope' 
 export type SweepColumns = Pick<
   FindingRow,
   'backend' | 'ref' | 'attempt_id' | 'standing_since' | 'complete_sightings' | 'last_complete_at' | 'sweep_id'
->
+> & { has_machine?: number }
 export const unswept: SweepColumns = {
   backend: null,
   ref: null,
@@ -95,6 +95,7 @@ export const sight = async (tx: Tx, finding: NewFinding, makeId: () => string): 
       times_seen: 1,
       reported_at: null,
       resolved_at: null,
+      has_machine: 0,
       ...unreviewed,
       ...unswept,
       ...sweep,

@@ -81,6 +81,7 @@ export const leaseView = (changes: Partial<LeaseView> = {}): LeaseView => ({
   failureError: null,
   provisioningResourceMayExist: false,
   accessWarning: null,
+  price: null,
   fleet: null,
   cleanup: cleanup(),
   ...changes,

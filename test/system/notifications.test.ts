@@ -61,7 +61,7 @@ it('announces an orphan to a webhook, Slack and Sentry, with markup as text and 
 
   const messages = at('/chat').map((request) => JSON.parse(request.body))
   const orphan = JSON.stringify(messages.find((message) => JSON.stringify(message).includes(id)))
-  for (const part of [quarantine.eligibleAt, 'Cost: ', `<${holdUrl}|Hold this machine>`]) expect(orphan).toContain(part)
+  for (const part of [quarantine.eligibleAt, 'Cost: 0.25 USD an hour', `<${holdUrl}|Hold this machine>`]) expect(orphan).toContain(part)
   const { text: fallback, blocks } = messages[2]
   expect(blocks[0].text).toMatchObject({ type: 'plain_text', text: expect.stringContaining(markup) })
   expect([fallback, blocks[1].elements[0].text].join(' ')).not.toMatch(/<img|<!channel/)

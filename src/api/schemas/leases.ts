@@ -1,6 +1,7 @@
 /** Leases on the wire: `LeaseView` of `model/wire/index.ts`, and what is asked of them. */
 import { Type } from 'typebox'
 import { leaseStates, type Access as AccessView } from '../../model/wire/index.ts'
+import { price } from './cost.ts'
 import {
   closed,
   component,
@@ -99,6 +100,7 @@ export const Lease = component(
     failureError: textOrNull(),
     provisioningResourceMayExist: flag(),
     accessWarning: textOrNull(),
+    price: price(),
     fleet: textOrNull({ description: 'The fleet that the lease was requested from.' }),
     machine: may(Machine),
     cleanup: Cleanup,

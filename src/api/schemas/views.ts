@@ -3,6 +3,7 @@ import { Machine } from './leases.ts'
 import { Type } from 'typebox'
 import { leaseStates, roles, type ErrorAnswer as ErrorView, type FindingView, type QuarantineView } from '../../model/wire/index.ts'
 import { errorCodes } from '../../model/errors.ts'
+import { money, price } from './cost.ts'
 import { Stop } from './installation.ts'
 import { anything, component, flag, may, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, unknowns, whole, texts } from './kinds.ts'
 
@@ -112,6 +113,7 @@ export const Finding = component(
     ref: textOrNull(),
     reason: textOrNull({ description: 'The reason code of the sweep verdict that raised this finding.' }),
     quarantine: Quarantine,
+    price: price(),
     target: ref(Target),
     message: text(),
     evidence: anything(),
@@ -141,7 +143,13 @@ export const Token = component(
 
 export const Project = component(
   'Project',
-  { name: text(), createdAt: time(), deletedAt: timeOrNull(), defaultBackend: textOrNull() },
+  {
+    name: text(),
+    createdAt: time(),
+    deletedAt: timeOrNull(),
+    defaultBackend: textOrNull(),
+    monthlyCap: may(Type.Object({ ...money, spent: Type.Number() })),
+  },
   'A project, which owns backends and leases.',
 )
 

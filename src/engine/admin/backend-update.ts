@@ -5,6 +5,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import type { BackendView } from '../../model/wire/index.ts'
 import type { Config, Provider } from '../../providers/contract.ts'
 import { findBackend, listBackends, updateBackend as update, type BackendRow } from '../../store/backends.ts'
+import { priceAgain } from '../../store/costs.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { Session } from '../../store/store.ts'
 import { projectFor, requireAdmin, type Actor } from '../actor.ts'
@@ -71,6 +72,7 @@ export const updateBackend = async (
   return context.store.write(async (tx) => {
     const isDefault = change.isDefault ?? before.is_default === 1
     if (!(await update(tx, before, JSON.stringify(config), isDefault))) refuse('in_use', 'another request changed it meanwhile; retry')
+    await priceAgain(tx, project, name)
     const settings = [...Object.keys(change.config ?? {}), ...(change.isDefault === undefined ? [] : ['default'])]
     await appendEvents(tx, [
       event(tx, 'backend.updated', { settings: settings.join(', ') }, { project, actor: actor.name, targets: [backendTarget(before)] }),

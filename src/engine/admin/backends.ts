@@ -1,4 +1,5 @@
 /** Backends: a project's configuration of a provider. The account behind one is read back from the provider before it is taken in. */
+import { parsePriceTable } from '../../model/cost.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -68,10 +69,11 @@ export const storedConfig = async (provider: Provider, config: Config): Promise<
   const onMissingMember = config['onMissingMember'] ?? provider.onMissingMember
   if (onMissingMember != null && !missingMemberPolicies.some((policy) => policy === onMissingMember))
     throw new LeaseholdError('bad_request', `config: onMissingMember must be continue or stop, not ${JSON.stringify(onMissingMember)}`)
+  const table = parsePriceTable(config)
   try {
     const parsed = provider.parseConfig(config)
     const completed = await provider.completeConfig?.(parsed, { signal: AbortSignal.timeout(provider.callDeadlineSeconds * 1000) })
-    return { ...(completed ?? parsed), ...(onMissingMember == null ? {} : { onMissingMember }) }
+    return { ...(completed ?? parsed), ...table, ...(onMissingMember == null ? {} : { onMissingMember }) }
   } catch (error) {
     throw new LeaseholdError('bad_request', `config: ${errorText(error)}`)
   }

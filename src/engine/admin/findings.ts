@@ -1,4 +1,5 @@
 /** Reading findings: what was seen and needs time or a person. */
+import { storedPrice } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { eligibleAt } from '../../model/sweep/quarantine.ts'
 import type { FindingView } from '../../model/wire/index.ts'
@@ -24,7 +25,7 @@ const quarantineView = (context: EngineContext, row: FindingRow): FindingView['q
   return { since: iso(firstSeenAt), timesSeen, lastSeenAt: iso(lastSeenAt), eligibleAt: iso(eligibleAt(quarantine, grace)) }
 }
 
-export const findingView = (context: EngineContext, row: FindingRow): FindingView => ({
+const viewOf = (context: EngineContext, row: FindingRow, price: FindingView['price']): FindingView => ({
   id: row.id,
   code: row.code,
   state: row.dismissed_at === null ? row.state : 'resolved',
@@ -33,6 +34,7 @@ export const findingView = (context: EngineContext, row: FindingRow): FindingVie
   ref: row.ref,
   reason: judgementOf(row)?.verdict.reason ?? null,
   quarantine: quarantineView(context, row),
+  price,
   target: { type: row.target_type, id: row.target_id, name: row.target_name },
   message: row.message,
   evidence: JSON.parse(row.evidence) as Record<string, unknown>,
@@ -46,6 +48,19 @@ export const findingView = (context: EngineContext, row: FindingRow): FindingVie
       : { action: row.dismissed_at === null ? 'resolve' : 'dismiss', by: row.reviewed_by, reason: row.review_reason ?? '' },
 })
 
+const pricedAttempt = (row: FindingRow): string | null => (row.code === 'orphan' && row.has_machine === 1 ? row.attempt_id : null)
+
+/** Reads the prices of these findings, and returns the function that shows one of them. */
+const viewer = async (context: EngineContext, session: Session, rows: readonly FindingRow[]): Promise<(row: FindingRow) => FindingView> => {
+  const ids = rows.flatMap((row) => pricedAttempt(row) ?? [])
+  const attempts = ids.length === 0 ? [] : await rowsIn(session, 'attempts', 'id', ids)
+  const prices = new Map<string | null, FindingView['price']>(attempts.map((attempt) => [attempt.id, storedPrice(attempt)]))
+  return (row) => viewOf(context, row, prices.get(pricedAttempt(row)) ?? null)
+}
+
+export const findingView = (context: EngineContext, row: FindingRow): Promise<FindingView> =>
+  context.store.read(async (session) => (await viewer(context, session, [row]))(row))
+
 /** A finding without a project, such as a stop of a whole account, is visible to the projects that it concerns. */
 export const getFinding = (context: EngineContext, actor: Actor, id: string): Promise<FindingView> =>
   context.store.read(async (session) => {
@@ -54,7 +69,7 @@ export const getFinding = (context: EngineContext, actor: Actor, id: string): Pr
     const inScope = async (scope: string | null): Promise<boolean> =>
       scope === null || (await scopesOfProject(session, project ?? '')).has(scope)
     if (row && (project === null || row.project === project || (row.project === null && (await inScope(row.scope)))))
-      return findingView(context, row)
+      return (await viewer(context, session, [row]))(row)
     throw new LeaseholdError(
       'not_found',
       `no finding "${id}" exists, or this token cannot read it; "leasehold findings" lists the open ones`,
@@ -98,9 +113,17 @@ export const listFindings = async (context: EngineContext, actor: Actor, input: 
     const scopes = project === null ? undefined : await scopesOfProject(session, project)
     const filter = { project, ...(scopes ? { scopes } : {}), state, dismissedAsResolved: true, codes: code, backend, firstSeenUntil, limit }
     const plain = input.owner === undefined && input.kind === undefined && input.label === undefined
-    if (plain) return (await list(session, filter)).map((row) => findingView(context, row))
+    if (plain) {
+      const rows = await list(session, filter)
+      return rows.map(await viewer(context, session, rows))
+    }
     const found = await fitting(session, filter, input)
     if (found.length === 0 && input.label !== undefined) await requireLabel(session, project, input.label)
-    return found.map(({ row, shown }) => marked(findingView(context, row), shown))
+    const view = await viewer(
+      context,
+      session,
+      found.map(({ row }) => row),
+    )
+    return found.map(({ row, shown }) => marked(view(row), shown))
   })
 }

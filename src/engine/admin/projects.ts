@@ -1,6 +1,7 @@
 /** Projects: who owns. A deleted one drains: its row and its backends stay until nothing of ours is left there (orphans U7). */
+import { monthlyCapOf, toMicros } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import type { ProjectView } from '../../model/wire/index.ts'
+import type { Money, ProjectView } from '../../model/wire/index.ts'
 import { listBackends } from '../../store/backends.ts'
 import { forUpdate } from '../../store/bulk.ts'
 import { listFleets } from '../../store/fleets.ts'
@@ -9,6 +10,8 @@ import { findProject, insertProject, listProjects as list, markProjectDeleted, t
 import type { Session, Tx } from '../../store/store.ts'
 import { requireFull, requireGlobalAdmin, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
+import { spending } from '../cost/caps.ts'
+import { requireLiving } from '../known.ts'
 import { event } from '../record.ts'
 import { iso, isoOrNull } from '../views.ts'
 import { defaultProject } from './bootstrap.ts'
@@ -25,17 +28,21 @@ export const checkName = (what: string, name: string): void => {
 
 const target = (name: string) => ({ type: 'project', id: name, name })
 
-const views = async (session: Session, rows: readonly ProjectRow[]): Promise<ProjectView[]> => {
+const views = async (session: Session, rows: readonly ProjectRow[], now: number): Promise<ProjectView[]> => {
   const defaults = new Map((await listBackends(session, null)).filter((row) => row.is_default === 1).map((row) => [row.project, row.name]))
-  return rows.map((row) => ({
-    name: row.name,
-    createdAt: iso(row.created_at),
-    deletedAt: isoOrNull(row.deleted_at),
-    defaultBackend: defaults.get(row.name) ?? null,
-  }))
+  return rows.map((row) => {
+    const monthlyCap = monthlyCapOf(row, now)
+    return {
+      name: row.name,
+      createdAt: iso(row.created_at),
+      deletedAt: isoOrNull(row.deleted_at),
+      defaultBackend: defaults.get(row.name) ?? null,
+      ...(monthlyCap ? { monthlyCap } : {}),
+    }
+  })
 }
 const viewOf = async (tx: Tx, name: string): Promise<ProjectView> =>
-  (await views(tx, [(await findProject(tx, name)) as ProjectRow]))[0] as ProjectView
+  (await views(tx, [(await findProject(tx, name)) as ProjectRow], tx.now))[0] as ProjectView
 
 /** @throws LeaseholdError forbidden, bad_request, already_exists (a deleted project's name is not given again: its rows still name it) */
 export const createProject = async (context: EngineContext, actor: Actor, name: string): Promise<ProjectView> => {
@@ -52,12 +59,29 @@ export const createProject = async (context: EngineContext, actor: Actor, name: 
   })
 }
 
+/** @param cap null removes it @throws LeaseholdError forbidden, bad_request */
+export const setMonthlyCap = async (context: EngineContext, actor: Actor, name: string, cap: Money | null): Promise<ProjectView> => {
+  requireGlobalAdmin(actor)
+  const now = await context.store.now()
+  const spent = cap && (await context.store.read((session) => spending(session, name, cap.currency, now)))
+  return context.store.write(async (tx) => {
+    await requireLiving(tx, actor, name)
+    const columns = { cap_micros: cap && toMicros(cap.amount), cap_currency: cap?.currency ?? null, ...spent }
+    await tx.db.updateTable('projects').set(columns).where('name', '=', name).execute()
+    const payload = { monthlyCap: cap ? `${cap.amount} ${cap.currency}` : 'none' }
+    await appendEvents(tx, [event(tx, 'project.updated', payload, { project: name, actor: actor.name, targets: [target(name)] })])
+    return viewOf(tx, name)
+  })
+}
+
 export const listProjects = async (context: EngineContext, actor: Actor): Promise<ProjectView[]> => {
   requireFull(actor)
+  const now = await context.store.now()
   return context.store.read(async (session) =>
     views(
       session,
       (await list(session)).filter((row) => seesProject(actor, row.name)),
+      now,
     ),
   )
 }

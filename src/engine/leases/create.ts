@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { hex } from '../../lib/ids.ts'
 import { admit, anyCap } from '../../model/admission.ts'
 import { defaultIdleSeconds, defaultTtlSeconds, expiresAt, normaliseSeconds } from '../../model/clocks.ts'
+import { capRefusal, type CapColumns } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRequestKey, type LeaseId, type Ref } from '../../model/ids.ts'
 import { checkUserLabels } from '../../model/labels.ts'
@@ -217,10 +218,11 @@ const replayOf = async (
  * Locks the project against its deletion until this transaction ends: nothing is made in a project that drains.
  * @param alone also against every other create in it, so that two can't both be the last that fits
  */
-const lockLivingProject = async (tx: Tx, actor: Actor, project: string, alone: boolean): Promise<void> => {
-  const query = tx.db.selectFrom('projects').select('deleted_at').where('name', '=', project)
+const lockLivingProject = async (tx: Tx, actor: Actor, project: string, alone: boolean): Promise<CapColumns | undefined> => {
+  const query = tx.db.selectFrom('projects').selectAll().where('name', '=', project)
   const row = await (tx.dialect === 'sqlite' ? query : alone ? query.forUpdate() : query.forShare()).executeTakeFirst()
   if (!row || row.deleted_at !== null) await requireLiving(tx, actor, project)
+  return row
 }
 
 /** A create that was answered before is answered again, however full it is by now. */
@@ -286,9 +288,11 @@ const create = async (context: EngineContext, actor: Actor, input: CreateInput, 
   const request = usesSsh || asked.sshKey === null ? asked : normalise(asked.project, keyless)
   const { lease, replayed, view, warning } = await context.store.write(async (tx) => {
     const capped = anyCap(context.caps)
-    await lockLivingProject(tx, actor, request.project, capped)
+    const project = await lockLivingProject(tx, actor, request.project, capped)
     const leaseId = wantedId ?? (`lh_${hex(6)}` as LeaseId)
     const before = await replayOrClaim(tx, request, wantedId, leaseId, requestKey, fixed)
+    const overCap = project && before === null ? capRefusal(request.project, project, tx.now) : null
+    if (overCap) throw overCap
     if (capped && before === null) await requireRoom(tx, context, actor, request.project)
     const made = before === null ? await reserve(tx, { actor, request, place, leaseId, requestKey, fixed }) : { row: before, warning: null }
     const [shown] = await leaseViews(tx, [made.row])

@@ -146,6 +146,7 @@ const noteOne = async (
       attempt_id: ((verdict.kind === 'orphan'
         ? verdict.proofs[0]?.attemptId
         : evidence?.attempts.find((one) => one.token === group.token)?.id) ?? null) as AttemptId | null,
+      has_machine: members.some(({ kind }) => kind === work.provider.ownerKind) ? 1 : 0,
       standing_since: quarantine?.firstSeenAt ?? null,
       complete_sightings: quarantine?.timesSeen ?? 0,
       last_complete_at: quarantine?.lastSeenAt ?? null,

@@ -4,8 +4,10 @@
  */
 import type { MachineSpec } from '../machine.ts'
 import type { RemovalState } from '../removal/state.ts'
+import type { Money, Price } from './cost.ts'
 import type { Role } from './dashboard.ts'
 
+export type * from './cost.ts'
 export type * from './dashboard.ts'
 export type * from './fleets.ts'
 export type * from './installation.ts'
@@ -76,6 +78,8 @@ export interface LeaseView {
   failureError: string | null
   provisioningResourceMayExist: boolean
   accessWarning: string | null
+  /** Null: unknown. */
+  price: Price | null
   /** What a provisioning lease is waiting for, such as an image pull. */
   progress?: string
   /** The fleet that it was asked of. */
@@ -189,6 +193,8 @@ export interface ProjectView {
   createdAt: string
   deletedAt: string | null
   defaultBackend: string | null
+  /** Present if one is set. `spent` is this month's total in its currency. */
+  monthlyCap?: Money & { spent: number }
 }
 export interface BackendView {
   name: string
@@ -236,6 +242,8 @@ export interface FindingView {
   /** The reason code of the verdict that a sweep found it by. */
   reason: string | null
   quarantine: QuarantineView | null
+  /** Of an orphaned machine; otherwise, or if unknown, null. */
+  price: Price | null
   target: EventTarget
   message: string
   evidence: Record<string, unknown>

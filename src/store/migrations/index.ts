@@ -29,6 +29,7 @@ import { clouds } from './0024-clouds.ts'
 import { progress } from './0025-progress.ts'
 import { sessions } from './0026-sessions.ts'
 import { outbox } from './0027-outbox.ts'
+import { prices } from './0028-prices.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -59,4 +60,5 @@ export const migrations: readonly Migration[] = [
   progress,
   sessions,
   outbox,
+  prices,
 ]

@@ -46,6 +46,12 @@ export interface AttemptsTable {
   access: Generated<string | null>
   /** The native id of the dedicated host that it was placed on. */
   host: Generated<string | null>
+  /** The machine's hourly price in millionths of the currency; null: unknown. */
+  price_micros: Generated<number | null>
+  price_currency: Generated<string | null>
+  price_source: Generated<'cloud' | 'table' | null>
+  /** When to look for a price; null once that is settled. */
+  price_due_at: Generated<number | null>
 }
 export interface RemovalsTable extends Due {
   /** The provider's handle for the delete that it accepted last. */

@@ -69,6 +69,11 @@ export interface ClockTable {
   frozen_ms: number | null
 }
 export interface ProjectsTable {
+  /** See `CapColumns`. */
+  cap_micros: Generated<number | null>
+  cap_currency: Generated<string | null>
+  spent_micros: Generated<number | null>
+  spent_at: Generated<number | null>
   name: string
   created_at: number
   deleted_at: number | null

@@ -136,6 +136,8 @@ export interface FindingsTable {
   backend: string | null
   ref: Ref | null
   attempt_id: AttemptId | null
+  /** 1 if its resources include the machine, so that the attempt's price applies. */
+  has_machine: Generated<number>
   /** Since when the fingerprint stands unchanged: the quarantine counts from here. */
   standing_since: number | null
   /** Complete inventories in which it stood unchanged, and the last of them. */

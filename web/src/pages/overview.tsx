@@ -1,9 +1,9 @@
 /** What runs and what it costs, what will be deleted and why, and what needs a person. */
 import type { JSX } from 'preact'
-import type { ActivityView, FindingView, StatusView } from '../../../src/model/wire/index.ts'
+import type { Costs, ActivityView, FindingView, StatusView } from '../../../src/model/wire/index.ts'
 import { useData } from '../api.ts'
 import { Chart } from '../chart.tsx'
-import { totalText, unknownText, type CostTotal } from '../cost.tsx'
+import { totalText, unknownText } from '../cost.tsx'
 import { count, duration, sentence, withoutCommands } from '../format.ts'
 import { link } from '../route.ts'
 import { Badge, Card, Empty, Load, Notice, Page, Table, Time } from '../ui.tsx'
@@ -18,7 +18,7 @@ const Tile = (props: { name: string; value: string | number; note: string; href:
 )
 
 const Tiles = ({ status }: { status: StatusView }): JSX.Element => {
-  const { data, error } = useData<{ costs: Record<'leases' | 'orphans', CostTotal> }>('/costs')
+  const { data, error } = useData<{ costs: Costs }>('/costs')
   const { leases, orphans } = data?.costs ?? {}
   const { active = 0, provisioning = 0 } = status.counts.leases
   const { findings, oldestAgeSeconds } = status.review

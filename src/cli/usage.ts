@@ -1,0 +1,54 @@
+/** `leasehold usage`. */
+import { Option, type Command } from 'commander'
+import type { UsageRow, UsageView } from '../model/wire/index.ts'
+import { act, type Cli } from './support/cli.ts'
+import { csv } from './support/csv.ts'
+import { examples, withConnection } from './support/options.ts'
+import type { Column } from './support/table.ts'
+
+const columns: Column<UsageRow>[] = [
+  { title: 'PROJECT', cell: (row) => row.project },
+  { title: 'OWNER', cell: (row) => row.owner },
+  { title: 'HOURS', cell: (row) => row.hours.toFixed(2), align: 'right' },
+  { title: 'UNPRICED HOURS', cell: (row) => row.unpricedHours.toFixed(2), align: 'right' },
+  {
+    title: 'COST',
+    cell: (row) => row.cost.map(({ amount, currency }) => `${amount.toFixed(2)} ${currency}`).join(' + ') || 'unknown',
+    align: 'right',
+  },
+]
+
+/** One line for each currency. Only an owner's first line has the hours, so that the columns can be summed. */
+const csvOf = (rows: readonly UsageRow[]): string =>
+  csv([
+    ['project', 'owner', 'hours', 'unpriced_hours', 'cost', 'currency'],
+    ...rows.flatMap(({ project, owner, hours, unpricedHours, cost }) =>
+      (cost.length > 0 ? cost : [{ amount: null, currency: null }]).map(({ amount, currency }, index) => [
+        project,
+        owner,
+        ...(index === 0 ? [hours, unpricedHours] : [null, null]),
+        amount,
+        currency,
+      ]),
+    ),
+  ])
+
+export const define = (command: Command, cli: Cli): void => {
+  command
+    .description('Show machine hours and their cost by project and owner. Dates are UTC, as YYYY-MM-DD or YYYY-MM.')
+    .option('--from <date>', 'start of the period (default: the start of this month)')
+    .option('--to <date>', 'end of the period, not included (default: now)')
+    .option('--project <name>', 'only this project')
+    .option('--owner <name>', 'only this owner')
+    .option('--json', 'print JSON; same as -o json')
+    .addOption(new Option('-o, --output <format>', 'output format').choices(['text', 'json', 'csv']))
+    .on('option:output', (format: string) => command.setOptionValue('json', format === 'json'))
+  examples(withConnection(command), 'usage', 'usage --project web --json', 'usage --from 2026-11 --to 2026-12 -o csv')
+  act(command, async (flags) => {
+    const given = ['from', 'to', 'project', 'owner'].flatMap((key) => (typeof flags[key] === 'string' ? [[key, flags[key]]] : []))
+    const { client } = await cli.session(flags)
+    const { usage } = await client.get<{ usage: UsageView }>('/v1/usage', Object.fromEntries(given) as Record<string, string>)
+    if (flags.json !== true) cli.say(`${usage.rows.length > 0 ? 'Usage' : 'No usage'} from ${usage.from} to ${usage.to}`)
+    cli.show(flags, usage, ({ rows }) => (flags['output'] === 'csv' ? csvOf(rows) : rows.length > 0 ? cli.table(columns, rows) : ''))
+  })
+}

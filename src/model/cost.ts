@@ -1,0 +1,110 @@
+/** Price tables, monthly caps and the arithmetic of usage. Stored money is in millionths of its currency. */
+import { LeaseholdError } from './errors.ts'
+import type { Placement } from './machine.ts'
+import type { Money, Price, UsageRow } from './wire/cost.ts'
+
+export const toMicros = (amount: number): number => Math.round(amount * 1e6)
+const fromMicros = (micros: number): number => Math.round(micros) / 1e6
+
+export const currencyPattern = /^[A-Z]{3}$/
+const highestPrice = 1_000_000
+export const isPrice = (value: unknown): value is number => typeof value === 'number' && value >= 0 && value <= highestPrice
+
+/** The backend settings `prices` and `currency`. */
+export interface PriceTable {
+  prices?: Record<string, number>
+  currency?: string
+}
+
+/** @throws LeaseholdError bad_request */
+export const parsePriceTable = ({ prices, currency }: Readonly<Record<string, unknown>>): PriceTable => {
+  if (currency != null && (typeof currency !== 'string' || !currencyPattern.test(currency)))
+    throw new LeaseholdError('bad_request', 'config: currency must be three capital letters, such as USD')
+  if (prices == null) return currency == null ? {} : { currency }
+  if (typeof prices !== 'object' || Array.isArray(prices) || !Object.values(prices).every(isPrice))
+    throw new LeaseholdError(
+      'bad_request',
+      `config: prices must map machine types to hourly prices from 0 to ${highestPrice}, such as {"t3.medium":0.0416,"default":0.1}`,
+    )
+  if (currency == null) throw new LeaseholdError('bad_request', 'config: prices needs a currency; also set one, such as currency=USD')
+  return { prices: prices as Record<string, number>, currency }
+}
+
+/** The first of the entries `TYPE/spot` (for a spot machine), `TYPE` and `default`. */
+export const tablePrice = ({ prices = {}, currency }: PriceTable, { type, market }: Placement['choice']): Price | null => {
+  const keys = [...(type === undefined ? [] : [`${type}/${market}`, type]), 'default']
+  const perHour = keys.map((key) => prices[key]).find(isPrice)
+  return perHour === undefined || currency === undefined ? null : { perHour, currency, source: 'table' }
+}
+
+export interface PriceColumns {
+  price_micros: number | null
+  price_currency: string | null
+  price_source: Price['source'] | null
+}
+
+export const storedPrice = (row: PriceColumns | undefined): Price | null =>
+  row?.price_micros == null || row.price_currency === null || row.price_source === null
+    ? null
+    : { perHour: fromMicros(row.price_micros), currency: row.price_currency, source: row.price_source }
+
+/** One sum for each currency. Parts without a currency are left out. */
+export const sumByCurrency = (parts: readonly { currency: string | null; micros: number }[]): Money[] =>
+  [...Map.groupBy(parts, ({ currency }) => currency)]
+    .flatMap(([currency, some]) =>
+      currency === null ? [] : [{ currency, amount: fromMicros(some.reduce((sum, { micros }) => sum + micros, 0)) }],
+    )
+    .toSorted((a, b) => a.currency.localeCompare(b.currency))
+
+/** Machine time of one owner at one hourly price. */
+export interface PricedTime {
+  project: string
+  owner: string | null
+  currency: string | null
+  micros: number | null
+  ms: number
+}
+
+const hourMs = 3_600_000
+const hoursOf = (times: readonly PricedTime[]): number => Math.round((times.reduce((sum, { ms }) => sum + ms, 0) / hourMs) * 1e4) / 1e4
+
+export const costOf = (times: readonly PricedTime[]): Money[] =>
+  sumByCurrency(times.map(({ currency, micros, ms }) => ({ currency, micros: ((micros ?? 0) * ms) / hourMs })))
+
+export const usageRows = (times: readonly PricedTime[]): UsageRow[] =>
+  [...Map.groupBy(times, ({ project, owner }) => JSON.stringify([project, owner])).values()].map((some) => {
+    const { project, owner } = some[0] as PricedTime
+    const unpriced = some.filter(({ currency }) => currency === null)
+    return { project, owner, hours: hoursOf(some), unpricedHours: hoursOf(unpriced), cost: costOf(some) }
+  })
+
+/** The start of a UTC month, `offset` months after the one that contains `ms`. */
+export const monthStart = (ms: number, offset = 0): number => Date.UTC(new Date(ms).getUTCFullYear(), new Date(ms).getUTCMonth() + offset)
+
+export interface CapColumns {
+  cap_micros: number | null
+  cap_currency: string | null
+  /** The month's total in the cap's currency, as of `spent_at`. */
+  spent_micros: number | null
+  spent_at: number | null
+}
+
+/** A total from an earlier month counts as zero. */
+export const monthlyCapOf = (row: CapColumns, now: number): (Money & { spent: number }) | null => {
+  if (row.cap_micros === null || row.cap_currency === null) return null
+  const spent = (row.spent_at ?? 0) < monthStart(now) ? 0 : fromMicros(row.spent_micros ?? 0)
+  return { amount: fromMicros(row.cap_micros), currency: row.cap_currency, spent }
+}
+
+/** Null while the project may create leases. */
+export const capRefusal = (project: string, row: CapColumns, now: number): LeaseholdError | null => {
+  const cap = monthlyCapOf(row, now)
+  if (cap === null || cap.spent < cap.amount) return null
+  const { amount, currency, spent } = cap
+  const resetsAt = new Date(monthStart(now, 1)).toISOString()
+  return new LeaseholdError(
+    'cap_reached',
+    `project "${project}" has spent ${spent.toFixed(2)} ${currency} this month, and its monthly cap is ${amount} ${currency}. Existing leases keep running. Wait until ${resetsAt}, or ask an admin to run "leasehold admin project update ${project} --monthly-cap AMOUNT --currency ${currency}"`,
+    { cap: 'monthlyCap', limit: amount, spent, currency, resetsAt, retryAfterSeconds: 60 },
+  )
+}

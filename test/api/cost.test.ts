@@ -1,0 +1,159 @@
+/** Prices, totals, usage and monthly caps, with the clock and the background work under the test's control. */
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { compactOld } from '../../src/engine/background/retain.ts'
+import { createPricer } from '../../src/engine/cost/pricer.ts'
+import { reportFinding } from '../../src/engine/record.ts'
+import { unswept } from '../../src/store/findings.ts'
+import { advance, eachStore, setClock } from '../support/stores.ts'
+import { until } from '../support/until.ts'
+import { makeBench } from './support.ts'
+
+const hour = 3_600_000
+const day = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
+
+eachStore('cost', (openStore) => {
+  let bench, pricer
+  beforeEach(async () => {
+    const store = await openStore()
+    await setClock(store, Date.UTC(2031, 0, 31, 18))
+    bench = await makeBench(store, { start: false })
+    await bench.engine.start('manual')
+    pricer = createPricer(bench.engine.context)
+  })
+  afterEach(() => bench.close())
+
+  const get = async (path, token?) => Object.values<object>((await bench.call('GET', `/v1/${path}`, undefined, { token })).body)[0] as never
+  const read: (path: string, token?: string) => Promise<Record<string, never>> = get
+  const settle = async () => {
+    while (await bench.engine.runDue());
+  }
+  const ask = async (body = {}, token?) => {
+    const asking = { done: false }
+    const reply = bench.call('POST', '/v1/leases', { ...day, ...body }, { token }).finally(() => (asking.done = true))
+    await until(async () => (await settle(), asking.done), 'the create is answered')
+    return reply
+  }
+  const lease = async (body = {}, token?) => (await ask(body, token)).body.lease.id
+  const release = async (id) => (await bench.call('POST', `/v1/leases/${id}/release`, {}), settle())
+  const configure = (config) => bench.call('PATCH', '/v1/backends/local', { config })
+  const priceOf = async (id) => (await read(`leases/${id}`)).price
+  const table = { prices: { default: 2 }, currency: 'USD' }
+  const usd = (amount) => [{ currency: 'USD', amount }]
+
+  it('has no price without a source, takes a later table, and then keeps that price', async () => {
+    const id = await lease()
+    await pricer.run()
+    expect(await priceOf(id)).toBeNull()
+    await configure(table)
+    await pricer.run()
+    await configure({ prices: { default: 9 } })
+    await pricer.run()
+    expect(await priceOf(id)).toEqual({ perHour: 2, currency: 'USD', source: 'table' })
+  })
+
+  it.each([{ prices: { a: 1 } }, { ...table, prices: { a: -1 } }, { ...table, prices: { a: '1' } }, { ...table, currency: '$' }])(
+    'refuses the table %j',
+    async (config) => expect((await configure(config)).status).toBe(400),
+  )
+
+  it("prefers the cloud's price, asks once and not during a create, and keeps currencies and projects apart", async () => {
+    await configure(table)
+    await lease()
+    await pricer.run()
+    await advance(bench.store, hour)
+    bench.provider.price = vi.fn(async () => ({ perHour: 0.1, currency: 'EUR' }))
+    const ids = [await lease(), await lease(), await lease()]
+    expect(bench.provider.price).not.toHaveBeenCalled()
+    await pricer.run()
+    await lease({ project: 'other' })
+    expect(bench.provider.price).toHaveBeenCalledOnce()
+    expect(await priceOf(ids[2])).toEqual({ perHour: 0.1, currency: 'EUR', source: 'cloud' })
+    expect((await read('costs')).leases).toEqual({ count: 5, unknown: 1, perHour: [{ currency: 'EUR', amount: 0.3 }, ...usd(2)] })
+    const reader = await bench.token('reader', 'other')
+    expect((await read('costs', reader)).leases).toEqual({ count: 1, unknown: 1, perHour: [] })
+    expect((await read('usage', reader)).rows).toEqual([])
+  })
+
+  it('retries a failed lookup after an hour', async () => {
+    bench.provider.price = vi.fn().mockRejectedValueOnce(new Error('down')).mockResolvedValue({ perHour: 1, currency: 'EUR' })
+    const id = await lease()
+    await pricer.run()
+    await pricer.run()
+    expect(await priceOf(id)).toBeNull()
+    await advance(bench.store, hour)
+    await pricer.run()
+    expect(await priceOf(id)).toMatchObject({ perHour: 1 })
+  })
+
+  it('prices an orphaned machine, but not a leftover disk', async () => {
+    await configure(table)
+    await lease()
+    await pricer.run()
+    await bench.store.write(async (tx) => {
+      const { id: attempt_id, scope } = await tx.db.selectFrom('attempts').selectAll().executeTakeFirstOrThrow()
+      for (const [has_machine, id] of ['disk', 'machine'].entries()) {
+        const about = { target: { type: 'resource', id, name: id }, sweep: { ...unswept, attempt_id, has_machine } }
+        await reportFinding(tx, { code: 'orphan', project: 'default', scope, message: 'm', evidence: {}, ...about })
+      }
+    })
+    const { findings } = (await bench.call('GET', '/v1/findings')).body
+    expect(Object.fromEntries(findings.map(({ target, price }) => [target.id, price?.perHour]))).toEqual({ disk: undefined, machine: 2 })
+    expect((await read('costs')).orphans).toEqual({ count: 2, unknown: 1, perHour: usd(2) })
+  })
+
+  it('counts machines until their deletion, by month and owner, also after compaction', async () => {
+    await configure(table)
+    const id = await lease({}, await bench.token('user', 'default', 'ann'))
+    await lease({ project: 'other' })
+    await pricer.run()
+    await advance(bench.store, 9 * hour)
+    await release(id)
+    await advance(bench.store, hour)
+    const ann = (hours) => ({ project: 'default', owner: 'ann', hours, unpricedHours: 0, cost: usd(2 * hours) })
+    expect((await read('usage')).rows).toEqual([ann(3), { project: 'other', owner: 'admin', hours: 4, unpricedHours: 4, cost: [] }])
+    const january = 'usage?from=2031-01&to=2031-02&owner=ann'
+    expect((await read(january)).rows).toEqual([ann(6)])
+    expect((await compactOld(bench.engine.context, { leasesMs: 1, findingsMs: 1, sweepsMs: 1 })).instances).toBe(1)
+    expect((await read(january)).rows).toEqual([ann(6)])
+    for (const query of ['from=2031-02-30', 'to=soon', 'from=2031-01&to=2031-01'])
+      expect((await bench.call('GET', `/v1/usage?${query}`)).status).toBe(400)
+  })
+
+  it("splits a fleet's machine between the fleet and its holder", async () => {
+    await configure(table)
+    await bench.call('POST', '/v1/fleets', { name: 'ci', size: 1, ttlSeconds: 86_400 })
+    await settle()
+    await pricer.run()
+    await advance(bench.store, 2 * hour)
+    await lease({ fleet: 'ci', ttlSeconds: 7200 })
+    await settle()
+    await pricer.run()
+    await advance(bench.store, hour)
+    expect((await read('usage')).rows).toMatchObject([
+      { owner: 'admin', hours: 1, cost: usd(2) },
+      // Two idle hours, and one of the machine that refilled the fleet.
+      { owner: 'fleet:ci', hours: 3, cost: usd(6) },
+    ])
+  })
+
+  it('refuses new leases at the cap, but not a replay, another project or the next month, and ends none', async () => {
+    await configure(table)
+    await bench.call('PATCH', '/v1/projects/default', { monthlyCap: { amount: 5, currency: 'USD' } })
+    const request = { createAttemptID: `cat_${'1'.repeat(32)}` }
+    const id = await lease(request)
+    await advance(bench.store, 2 * hour)
+    await pricer.run()
+    expect((await ask()).status).toBe(201)
+    await advance(bench.store, hour)
+    await pricer.run()
+    expect(await ask()).toMatchObject({ status: 429, body: { error: 'cap_reached', cap: 'monthlyCap', limit: 5, spent: 8 } })
+    expect((await ask(request)).body.lease).toMatchObject({ id, state: 'active' })
+    expect((await ask({ project: 'other' })).status).toBe(201)
+    await advance(bench.store, 3 * hour)
+    expect((await ask()).status).toBe(201)
+    await bench.call('PATCH', '/v1/projects/default', { monthlyCap: { amount: 0, currency: 'USD' } })
+    expect((await ask()).status).toBe(429)
+    await bench.call('PATCH', '/v1/projects/default', { monthlyCap: null })
+    expect((await ask()).status).toBe(201)
+  })
+})
