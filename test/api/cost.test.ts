@@ -61,7 +61,7 @@ eachStore('cost', (openStore) => {
     await lease()
     await pricer.run()
     await advance(bench.store, hour)
-    bench.provider.price = vi.fn(async () => ({ perHour: 0.1, currency: 'EUR' }))
+    bench.provider.price = vi.fn<() => Promise<object>>(async () => ({ perHour: 0.1, currency: 'EUR' }))
     const ids = [await lease(), await lease(), await lease()]
     expect(bench.provider.price).not.toHaveBeenCalled()
     await pricer.run()
@@ -75,7 +75,10 @@ eachStore('cost', (openStore) => {
   })
 
   it('retries a failed lookup after an hour', async () => {
-    bench.provider.price = vi.fn().mockRejectedValueOnce(new Error('down')).mockResolvedValue({ perHour: 1, currency: 'EUR' })
+    bench.provider.price = vi
+      .fn<() => Promise<object>>()
+      .mockRejectedValueOnce(new Error('down'))
+      .mockResolvedValue({ perHour: 1, currency: 'EUR' })
     const id = await lease()
     await pricer.run()
     await pricer.run()
