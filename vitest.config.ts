@@ -6,7 +6,7 @@ import { patience } from './test/support/until.ts'
 
 /** Need no service, but are too slow for the quick run. */
 const fullRunOnly = [
-  'test/system/{azure-delete-kill,azure-kill,demo,direct-crowd,direct-kill,install,kill,notifications,soak,unattended}.test.ts',
+  'test/system/{azure-delete-kill,azure-kill,daytona-kill,demo,direct-crowd,direct-kill,install,kill,notifications,soak,unattended}.test.ts',
 ]
 
 const lag = Boolean(process.env.LEASEHOLD_TEST_LAG)

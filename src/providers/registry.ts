@@ -71,6 +71,14 @@ const descriptors: ProviderDescriptor[] = [
     sweepIntervalSeconds: 3600,
     load: async () => (await import('./hetzner/index.ts')).createHetznerProvider(),
   },
+  {
+    name: 'daytona',
+    cloud: true,
+    smallest: { type: 'daytona-small' },
+    callsPerSecond: 20,
+    load: async () => (await import('./daytona/index.ts')).createDaytonaProvider(),
+    door: async () => (await import('./daytona/enter.ts')).door,
+  },
 ]
 
 const names = descriptors.map(({ name }) => name)

@@ -10,6 +10,9 @@ export const variablesName = 'LC_LEASEHOLD'
 /** No text contains this byte, so the end of a chunk rarely has to be held back as the possible start of a mark. */
 const lead = 0xf8
 
+/** A shell command that prints a mark. The shell expands `tag` and `value`. */
+export const markCommand = (tag: string, value: string): string => `printf '\\${lead.toString(8)}%s%08d' "${tag}" "${value}"`
+
 /**
  * Arguments: a random tag, the working folder, the command. It marks its pid on stdout, and the exit status on both outputs. It must be
  * a process group leader, and outlives the signals that are sent to that group. Its own stderr is closed to notices such as "Killed".
@@ -17,7 +20,7 @@ const lead = 0xf8
 export const wrapperScript = `
 _lh_tag=$1 _lh_folder=$2
 shift 2
-_lh_mark() { printf '\\${lead.toString(8)}%s%08d' "$_lh_tag" "$1"; }
+_lh_mark() { ${markCommand('$_lh_tag', '$1')}; }
 trap : INT QUIT TERM HUP USR1 USR2 PIPE
 exec 3>&2 2> /dev/null
 (

@@ -21,6 +21,9 @@ export interface DoorOptions {
 /** The signals that are passed on to a command. */
 export const passedSignals = ['SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const
 
+/** ssh leaves ignored signals ignored, so one that is sent to this process group does not drop the connection. */
+export const shieldedSsh: string = `trap '' ${passedSignals.map((signal) => signal.slice(3)).join(' ')}; exec ssh "$@"`
+
 /** `variables`, with the lease's id and token. */
 export const holderVariables = ({ lease, variables, env = process.env }: DoorOptions): Record<string, string> => {
   const token = env['LEASEHOLD_LEASE_TOKEN']

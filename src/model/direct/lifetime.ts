@@ -1,5 +1,5 @@
 /** The lifetime that a cloud may enforce on a direct box, in case its guard fails. */
-import { decideDirect, directTable } from './table.ts'
+import { decideDirect, directTable, ruleOf } from './table.ts'
 
 /** Leaves the guard several runs to act first. */
 const marginSeconds = 600
@@ -10,4 +10,11 @@ const longestGraceSeconds = Math.max(...directTable.rows.map(({ rule }) => (rule
 export const directLifetimeSeconds = (labels: Readonly<Record<string, string>>): number | null => {
   const ttlSeconds = Number(labels['ttl_secs'])
   return ttlSeconds > 0 && decideDirect(labels, 0).reason !== 'keep' ? ttlSeconds + longestGraceSeconds + marginSeconds : null
+}
+
+/** When the table starts to say `delete` for these labels; null if it never does. */
+export const directDeadlineMs = (labels: Readonly<Record<string, string>>): number | null => {
+  if (decideDirect(labels, Infinity).action === 'skip') return null
+  const rule = ruleOf(labels['state'] ?? '')
+  return rule.kind === 'always' ? 0 : (Number(labels['expires_at']) + rule.graceSeconds) * 1000
 }

@@ -60,12 +60,15 @@ const lower = (text: string): string => text.replace(/[A-Z]/g, (letter) => lette
 const trimmed = (text: string): string => text.replace(/^[ \t-\r]+|[ \t-\r]+$/g, '')
 const expiryPattern = new RegExp(`^[1-9][0-9]{0,${directTable.expiryDigits - 1}}$`)
 
+export const ruleOf = (state: string): DirectRule =>
+  directTable.rows.find((row) => row.states.includes(lower(state)))?.rule ?? directTable.otherwise
+
 const reasonOf = (labels: Readonly<Record<string, string>> | null, nowSeconds: number): DirectReason => {
   if (labels === null) return 'labels_unreadable'
   if (Object.keys(labels).length === 0) return 'labels_missing'
   const { keep = '', state = '', expires_at: expiry = '' } = labels
   if (!directTable.notKept.includes(lower(trimmed(keep)))) return 'keep'
-  const rule = directTable.rows.find((row) => row.states.includes(lower(state)))?.rule ?? directTable.otherwise
+  const rule = ruleOf(state)
   if (rule.kind === 'always') return rule.reason
   if (!expiryPattern.test(expiry)) return 'expiry_missing'
   return nowSeconds > Number(expiry) + rule.graceSeconds ? rule.past : rule.before

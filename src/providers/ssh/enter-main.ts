@@ -5,16 +5,13 @@ import type { Readable } from 'node:stream'
 import { runMarked, type Channel } from '../../lib/door/marked.ts'
 import { variablesName } from '../../lib/door/marks.ts'
 import { runDoor, type Relay } from '../../lib/door/relay.ts'
-import { passedSignals } from '../../lib/door/spawn.ts'
+import { shieldedSsh } from '../../lib/door/spawn.ts'
 import { exportLines, quote } from '../../lib/shell-variables.ts'
 import { sshCall, type SshTarget } from './client.ts'
 
-/** ssh leaves ignored signals ignored, so one that is sent to this process group does not drop the connection. */
-const shielded = `trap '' ${passedSignals.map((signal) => signal.slice(3)).join(' ')}; exec ssh "$@"`
-
 const ssh = (target: SshTarget, words: string[], stdio: StdioOptions, tty = false, env = process.env): ChildProcess => {
   const { args, cwd } = sshCall(target, `exec ${words.map(quote).join(' ')}`, tty)
-  return spawn('/bin/sh', ['-c', shielded, 'ssh', ...args], { cwd, env, stdio })
+  return spawn('/bin/sh', ['-c', shieldedSsh, 'ssh', ...args], { cwd, env, stdio })
 }
 
 const channelOf = (child: ChildProcess): Channel => ({

@@ -1,0 +1,60 @@
+/** Daytona sandboxes. Importing this module loads no SDK and contacts nothing; the first call for a backend does. */
+import { oneMember } from '../../model/removal/topology.ts'
+import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
+import type { CallContext, Config, Provider } from '../contract.ts'
+import { createRefresh } from './access.ts'
+import { connect, type Daytona } from './client.ts'
+import { defaultTiming, fallbackRegion, parseDaytonaConfig } from './config.ts'
+import { choicesOf, createSandbox, placementsOf } from './create.ts'
+import { checkBackend } from './doctor.ts'
+import { findSandboxes, listRegions, readSandbox } from './read.ts'
+import { pollRemoval, removeSandbox } from './remove.ts'
+import { kind } from './resources.ts'
+import { rearm, relabel } from './update.ts'
+
+export const createDaytonaProvider = (): Provider => {
+  const { timing, configOf, clientOf } = cloudBackends(defaultTiming, parseDaytonaConfig, connect)
+  const open = (given: Config, context: CallContext): Promise<Daytona> => clientOf(given)(context)
+  const refresh = createRefresh()
+
+  return cloudProvider(timing, {
+    name: 'daytona',
+    ownerKind: kind,
+    kinds: [kind],
+    locations: [fallbackRegion],
+    backstop: 'destroys',
+    exec: true,
+    createIsRepeatable: true,
+    writesMac: true,
+    writesLabels: true,
+    countsRequests: true,
+
+    parseConfig: (given) => ({ ...configOf(given) }),
+    locationsOf: (given) => configOf(given).regions,
+    async scope(given, context) {
+      const { scope } = await open(given, context)
+      return { kind: 'known', scope, description: scope.replace('daytona:', 'Daytona organization ') }
+    },
+    doctor: (given, context) => checkBackend(() => open(given, context)),
+
+    machineChoices: (given) => choicesOf(configOf(given)),
+    placements: (machine, given) => placementsOf(machine, configOf(given)),
+    create: (request, context) => createSandbox(() => open(request.config, context), request, context),
+    find: async (ref, given, context, attempt) => ({
+      kind: 'complete',
+      found: await findSandboxes(await open(given, context), ref, attempt?.attemptToken),
+      contradictions: [],
+    }),
+    read: async (resource, given, context) => readSandbox(await open(given, context), resource),
+    poll: async (resource, _operation, given, context) => pollRemoval(await open(given, context), resource),
+
+    topology: () => oneMember(kind),
+    remove: async (resource, given, context) => removeSandbox(await open(given, context), resource),
+    manualRemoval: ({ immutableId }) => `daytona sandbox delete ${immutableId}`,
+    list: (regions, given, context) => listRegions(() => open(given, context), regions),
+
+    refreshAccess: async (resource, given, context, current) => refresh(await open(given, context), resource, current),
+    rearm: async (resource, seconds, given, context) => rearm(await open(given, context), resource, seconds, context),
+    relabel: async (resource, request, given, context) => relabel(await open(given, context), resource, request),
+  })
+}

@@ -1,0 +1,160 @@
+/** A stateful fake of Daytona's API on a loopback port. Its listing is a separate index that can lag behind reads. */
+import { randomBytes, randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer, STATUS_CODES } from 'node:http'
+import { text } from 'node:stream/consumers'
+
+export const organizationId = '0a0a0a0a-0000-4000-8000-000000000001'
+export const apiKey = `dtn_${'dummy'.repeat(8)}`
+
+export const refusal = (status, message, headers = {}) => ({
+  status,
+  headers,
+  body: { statusCode: status, message, error: STATUS_CODES[status] },
+})
+const ok = (body) => ({ status: 200, body })
+const inMinutes = (minutes) => new Date(Date.now() + minutes * 60_000).toISOString()
+const deletionFailed = ({ state, desiredState }) => state === 'error' && desiredState === 'destroyed'
+const snapshots = ['daytona-small', 'daytona-medium', 'daytona-large']
+
+export const startDaytona = async () => {
+  const sandboxes = new Map()
+  const index = new Map()
+  const faults = new Set()
+  let unpublished = null
+
+  const publish = (id) => {
+    const copy = structuredClone(sandboxes.get(id))
+    const write = () => (copy ? index.set(id, copy) : index.delete(id))
+    if (unpublished) unpublished.push(write)
+    else if (fake.lagMs > 0) setTimeout(write, fake.lagMs)
+    else write()
+  }
+  const change = (sandbox, changes) => (Object.assign(sandbox, changes), publish(sandbox.id), sandbox)
+  const drop = ({ id }) => (sandboxes.delete(id), publish(id))
+  const launch = ({ name, labels = {}, target = 'us', ttlMinutes = 0, cpu = 1, memory = 1, disk = 3, snapshot }) => {
+    const sandbox = {
+      id: randomUUID(),
+      organizationId,
+      name,
+      labels,
+      target,
+      snapshot,
+      cpu,
+      memory,
+      disk,
+      gpu: 0,
+      user: 'daytona',
+      env: {},
+    }
+    sandboxes.set(sandbox.id, sandbox)
+    const access = { public: false, networkBlockAll: false, toolboxProxyUrl: 'http://127.0.0.1/toolbox' }
+    const times = { createdAt: inMinutes(0), autoDestroyAt: ttlMinutes ? inMinutes(ttlMinutes) : undefined }
+    return change(sandbox, { ...access, ...times, state: 'started', desiredState: 'started' })
+  }
+
+  const create = async (body) => {
+    if (!['us', 'eu'].includes(body.target)) return refusal(404, 'Region not found')
+    if (body.snapshot && (body.cpu || body.memory || body.disk))
+      return refusal(400, 'Cannot specify Sandbox resources when using a snapshot')
+    if (body.snapshot && !snapshots.includes(body.snapshot)) return refusal(400, `Snapshot ${body.snapshot} not found.`)
+    if (sandboxes.size >= fake.quota) return refusal(400, `Total CPU limit exceeded. Maximum allowed: ${fake.quota}.`)
+    if ([...sandboxes.values()].some(({ name }) => name === body.name)) return refusal(409, `Sandbox with name ${body.name} already exists`)
+    const sandbox = launch(body)
+    fake.created++
+    await fake.onCreate?.(sandbox)
+    return ok({ ...sandbox, state: 'creating' })
+  }
+  const list = ({ id = '', labels = '{}', includeErroredDeleted, cursor = '', limit = '100' }) => {
+    const matching = [...index.values()]
+      .filter((one) => one.id > cursor && one.id.startsWith(id) && (includeErroredDeleted === 'true' || !deletionFailed(one)))
+      .filter((one) => Object.entries(JSON.parse(labels)).every(([key, value]) => one.labels[key] === value))
+      .toSorted((a, b) => (a.id < b.id ? -1 : 1))
+    const items = matching.slice(0, Number(limit))
+    return ok({ items, nextCursor: matching.length > items.length ? items.at(-1).id : null })
+  }
+  const remove = (sandbox) => {
+    if (sandbox.state === 'destroying' || sandbox.state === 'creating') return refusal(409, 'Sandbox state change in progress')
+    change(sandbox, { name: `DESTROYED_${sandbox.name}_${Date.now()}`, state: 'destroying', desiredState: 'destroyed' })
+    const finish = () =>
+      fake.deletionsFail ? change(sandbox, { state: 'error', errorReason: 'the runner is unreachable' }) : drop(sandbox)
+    setTimeout(finish, 5)
+    return ok(sandbox)
+  }
+  /** Revokes the sandbox's earlier token. */
+  const issueToken = ({ id }, minutes = '60') => {
+    const token = `t${randomBytes(15).toString('hex')}`
+    fake.tokens.set(id, token)
+    const times = { createdAt: inMinutes(0), updatedAt: inMinutes(0), expiresAt: inMinutes(Number(minutes)) }
+    return ok({ id: randomUUID(), sandboxId: id, token, ...times, sshCommand: `ssh -p ${fake.gateway.port} ${token}@127.0.0.1` })
+  }
+  const setTtl = (sandbox, asked) => {
+    const minutes = Math.min(asked || Infinity, fake.longestMinutes)
+    return ok(change(sandbox, { autoDestroyAt: minutes === Infinity ? undefined : inMinutes(minutes) }))
+  }
+
+  const route = ({ method, path, query, body }) => {
+    const [, collection, key, action, value] = path.split('/').map(decodeURIComponent)
+    if (path === '/config') return ok({ sshGatewayHostKeys: fake.gateway.hostKeys })
+    if (path === '/api-keys/current') return ok({ name: 'test', value: apiKey, organizationId, permissions: fake.permissions })
+    if (path === '/sandbox/ssh-access/validate') return ok({ valid: [...fake.tokens.values()].includes(query.token) })
+    if (collection === 'snapshots')
+      return snapshots.includes(key) ? ok({ state: 'active', cpu: 1, mem: 1, disk: 3 }) : refusal(404, `Snapshot ${key} not found`)
+    if (collection !== 'sandbox') return refusal(404, `Cannot ${method} ${path}`)
+    const needed = { POST: 'write:sandboxes', PUT: 'write:sandboxes', DELETE: 'delete:sandboxes' }[method]
+    if (needed && !fake.permissions.includes(needed)) return refusal(403, 'Access denied')
+    if (key === undefined) return method === 'POST' ? create(body) : list(query)
+    const sandbox = sandboxes.get(key) ?? [...sandboxes.values()].find(({ name }) => name === key)
+    if (!sandbox || deletionFailed(sandbox)) return refusal(404, `Sandbox with ID or name ${key} not found`)
+    if (action === 'labels') return ok({ labels: change(sandbox, { labels: body.labels }).labels })
+    if (action === 'ttl') return setTtl(sandbox, Number(value))
+    if (action === 'ssh-access') return issueToken(sandbox, query.expiresInMinutes)
+    return method === 'DELETE' ? remove(sandbox) : ok(sandbox)
+  }
+
+  const serve = async (incoming, response) => {
+    const { pathname, searchParams } = new URL(incoming.url, 'http://127.0.0.1')
+    const body = JSON.parse((await text(incoming)) || 'null')
+    const request = { method: incoming.method, path: pathname.replace(/^\/api/, ''), query: Object.fromEntries(searchParams), body }
+    const fault = [...faults].map((one) => one(request)).find(Boolean)
+    const isKnown = incoming.headers.authorization === `Bearer ${apiKey}` || request.path === '/config'
+    const answer = typeof fault === 'object' ? fault : isKnown ? await route(request) : refusal(401, 'Invalid credentials')
+    fake.requests.push({ ...request, answer: structuredClone(answer) })
+    if (fault === 'lose-answer') return response.destroy()
+    response.writeHead(answer.status, { 'content-type': 'application/json', ...answer.headers })
+    return response.end(typeof answer.body === 'string' ? answer.body : JSON.stringify(answer.body))
+  }
+  const server = createServer((incoming, response) => void serve(incoming, response).catch(() => response.destroy()))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const endpoint = `http://127.0.0.1:${server.address().port}/api`
+
+  const fake = {
+    sandboxes,
+    requests: [],
+    tokens: new Map(),
+    permissions: ['write:sandboxes', 'delete:sandboxes'],
+    gateway: { port: 22, hostKeys: ['ssh-ed25519 AAAAdummy'] },
+    created: 0,
+    lagMs: 0,
+    quota: Infinity,
+    longestMinutes: Infinity,
+    deletionsFail: false,
+    endpoint,
+    env: { DAYTONA_API_KEY: apiKey, DAYTONA_API_URL: endpoint, no_proxy: '127.0.0.1' },
+    launch,
+    change,
+    drop,
+    /** A fault returns an answer, 'lose-answer' or nothing. @returns a function that removes it */
+    inject: (fault) => (faults.add(fault), () => void faults.delete(fault)),
+    /** Stops updating the listing. @returns a function that lets it catch up */
+    freezeListing() {
+      const writes = (unpublished = [])
+      return () => {
+        unpublished = null
+        for (const write of writes) write()
+      }
+    },
+    stop: () => new Promise((resolve) => server.close(resolve).closeAllConnections()),
+  }
+  return fake
+}
