@@ -3,8 +3,16 @@
  * database when somebody asks, and is the same on each of them. Passed in where it is needed; the core never imports it.
  */
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client'
-import type { StatusView } from '../model/wire/index.ts'
+import type { CleanupHealth, CostTotal, NotificationTargetView, StatusView } from '../model/wire/index.ts'
 import { applicationMetrics, type ApplicationFacts } from './application-metrics.ts'
+
+/** What is read from the database for each scrape. */
+export interface SharedState {
+  status: StatusView
+  cleanup: CleanupHealth
+  costs: Record<'leases' | 'orphans', CostTotal>
+  notifications: readonly NotificationTargetView[]
+}
 
 export interface Metrics {
   /** One call to a provider has ended. @param outcome its answer's kind, or `error` */
@@ -12,7 +20,7 @@ export interface Metrics {
   /** What was given up is proved gone (case E3). @param seconds since it was given up */
   reclaimed(provider: string, cause: string, seconds: number): void
   /** @param whole with what this process counts, which is of all projects */
-  render(status: StatusView, whole: boolean, applications?: ApplicationFacts): Promise<string>
+  render(shared: SharedState, whole: boolean, applications?: ApplicationFacts): Promise<string>
   contentType: string
 }
 
@@ -21,8 +29,8 @@ const reclaimBuckets = [0.1, 0.5, 1, 5, 15, 60, 300, 900, 3600, 21_600, 86_400]
 
 const seconds = (ms: number): number => ms / 1000
 
-/** The shared state, in a registry of its own: what is not there any more leaves no line behind. */
-const stateOf = (status: StatusView): Registry => {
+/** Uses a new registry each time, so that a series disappears with its subject. */
+const stateOf = ({ status, cleanup, costs, notifications }: SharedState): Registry => {
   const registry = new Registry()
   const gauge = <L extends string>(
     name: string,
@@ -45,6 +53,19 @@ const stateOf = (status: StatusView): Registry => {
   gauge('findings', 'Open findings by code.', ['code'], by('code', status.findingsByCode))
   single('review_resources', 'Resources that wait for an operator.', status.review.resources)
   single('review_oldest_age_seconds', 'Age of the oldest finding that waits for an operator.', status.review.oldestAgeSeconds)
+  single('orphan_oldest_age_seconds', 'Age of the oldest open orphan.', cleanup.oldestOrphanSeconds)
+  single('removal_oldest_age_seconds', 'Age of the oldest deletion that is neither verified nor held.', cleanup.oldestRemovalSeconds)
+  const totals = Object.entries(costs)
+  const hourly = totals.flatMap(([of, { perHour }]) => perHour.map(({ currency, amount }) => [{ of, currency }, amount] as const))
+  gauge('cost_per_hour', 'Hourly price of the live leases or the orphans that have one.', ['of', 'currency'], hourly)
+  gauge('unpriced', 'Live leases or orphans without a price.', ['of'], by('of', { leases: costs.leases.unknown, orphans: costs.orphans.unknown }))
+  const ofCell = ['project', 'backend', 'location', 'kind'] as const
+  const complete = cleanup.coverage.map(({ labels, isComplete }) => [labels, Number(isComplete)] as const)
+  const listed = cleanup.coverage.map(({ labels, listedAt }) => [labels, seconds(listedAt)] as const)
+  gauge('sweep_coverage_complete', 'Whether the latest sweep listed this kind completely.', ofCell, complete)
+  gauge('sweep_listed_timestamp_seconds', 'When the latest sweep began to list this kind.', ofCell, listed)
+  const failures = notifications.map(({ name, failures: count }) => [{ target: name }, count] as const)
+  gauge('notification_failures', 'Consecutive failed deliveries to a notification target.', ['target'], failures)
   gauge('waiting', 'Work waiting for its account’s rate limit.', ['kind'], by('kind', status.waiting))
   single('expiry_paused', 'Whether expiry is paused because the clock is unreliable.', status.expiryPaused === null ? 0 : 1)
   single('freezes', 'Active freezes.', status.freezes.length)
@@ -104,7 +125,7 @@ export const createMetrics = ({ ofProcess }: { ofProcess: boolean }): Metrics =>
   })
   const reclaims = new Histogram({
     name: 'leasehold_reclaim_seconds',
-    help: 'Time from release to verified deletion, for removals by this replica.',
+    help: 'Time from the end of a lease, or the order to delete an orphan, to verified deletion by this replica.',
     labelNames: ['provider', 'cause'],
     buckets: reclaimBuckets,
     registers: [own],
@@ -112,8 +133,8 @@ export const createMetrics = ({ ofProcess }: { ofProcess: boolean }): Metrics =>
   return {
     called: (provider, operation, outcome, took) => calls.observe({ provider, operation, outcome }, took),
     reclaimed: (provider, cause, took) => reclaims.observe({ provider, cause }, took),
-    async render(status, whole, applications) {
-      const state = stateOf(status)
+    async render(shared, whole, applications) {
+      const state = stateOf(shared)
       return (whole ? Registry.merge([own, state, ...(applications ? [applicationMetrics(applications)] : [])]) : state).metrics()
     },
     contentType: own.contentType,

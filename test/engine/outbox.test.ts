@@ -33,7 +33,7 @@ eachStore('the notification outbox', (openStore) => {
     receiver.before = () => Promise.reject(Object.assign(new Error('HTTP 429'), { retryAfterMs: 60_000 }))
     await happen('one')
     await deliver()
-    expect(await outbox.list(root)).toMatchObject([{ failures: 1, error: 'HTTP 429', deliveredAt: null }])
+    expect(await outbox.targets()).toMatchObject([{ failures: 1, error: 'HTTP 429', deliveredAt: null }])
     receiver.before = async () => {}
     await happen('two')
     await advance(bench.store, 59_000)
@@ -41,7 +41,7 @@ eachStore('the notification outbox', (openStore) => {
     expect(got).toEqual([])
     await advance(bench.store, 2000)
     await deliver()
-    expect([got, await outbox.list(root)]).toMatchObject([['one', 'two'], [{ failures: 0, error: null, retryAt: null }]])
+    expect([got, await outbox.targets()]).toMatchObject([['one', 'two'], [{ failures: 0, error: null, retryAt: null }]])
   })
 
   it('lets another replica take over only after the lock has expired', async () => {

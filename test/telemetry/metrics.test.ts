@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import type { StatusView } from '../../src/model/wire/index.ts'
+import { quietCleanup } from '../support/metrics.ts'
 import { createMetrics } from '../../src/telemetry/metrics.ts'
 
 const now = '2026-06-01T12:00:00.000Z'
@@ -47,7 +48,7 @@ const status: StatusView = {
   counts: { leases: { active: 5 }, instances: {}, removals: {}, findings: 2 },
 }
 const linesOf = async (whole: boolean, made = createMetrics({ ofProcess: false })) =>
-  (await made.render(status, whole)).split('\n').filter((line) => !line.startsWith('#') && line !== '')
+  (await made.render({ status, ...quietCleanup }, whole)).split('\n').filter((line) => !line.startsWith('#') && line !== '')
 
 it("shows each account's budget, what waits for it, and the skew of each replica's clock (case H8)", async () => {
   const of = '{provider="simulated",scope="simulated:a",operation="delete"}'

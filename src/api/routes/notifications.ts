@@ -1,5 +1,6 @@
 /** The state of notification targets, and a test of them. Targets come from the configuration; no route adds one or shows its address. */
 import { Type } from 'typebox'
+import { requireGlobalAdmin } from '../../engine/actor.ts'
 import { targetTypes } from '../../model/notify/targets.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { answer, closed, may, nothing, oneOf, orNull, text, textOrNull, timeOrNull, whole } from '../schemas/kinds.ts'
@@ -25,7 +26,10 @@ export const notificationRoutes = (app: Api, { outbox }: Wiring): void => {
         response: answers({ 200: answer('In the order of the configuration.', { targets: Type.Array(closed({ ...result, ...state })) }) }),
       },
     },
-    async ({ actor }) => ({ targets: await outbox.list(actor) }),
+    async ({ actor }) => {
+      requireGlobalAdmin(actor)
+      return { targets: await outbox.targets() }
+    },
   )
   app.post(
     '/v1/notifications/test',

@@ -1,8 +1,10 @@
 /** The coordinator about itself: alive, ready, its state, what the doctor says, and this API's own description. */
 import { Type } from 'typebox'
 import { databaseTrouble, readStatus, runDoctor } from '../../engine/admin/index.ts'
+import { readCosts } from '../../engine/cost/index.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
+import { readCleanupHealth } from '../../store/cleanup-health.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { apiDocument } from '../openapi.ts'
 import { answer, anything, nothing, oneOf, ref } from '../schemas/kinds.ts'
@@ -11,7 +13,7 @@ import { Check, ErrorAnswer, Status } from '../schemas/views.ts'
 const tags = ['service']
 const readyDeadlineMs = 3_000
 
-export const serviceRoutes = (app: Api, { context, engine, version, metrics, dataFolder, closing, prune }: Wiring): void => {
+export const serviceRoutes = (app: Api, { context, engine, version, metrics, dataFolder, closing, prune, outbox }: Wiring): void => {
   app.get(
     '/v1/health',
     {
@@ -101,7 +103,13 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
       const status = await readStatus(context, actor, { version, expiryPaused: engine.awake.paused() })
       reply.type(metrics.contentType).serializer((body: unknown) => body as string)
       const service = actor.project === null ? prune?.service : undefined
-      return metrics.render(status, actor.project === null, service && { status: await service.status(), pruned: await service.pruned() })
+      const cleanup = await context.store.read((session) => readCleanupHealth(session, actor.project, Date.parse(status.now)))
+      const notifications = actor.project === null ? await outbox.targets() : []
+      return metrics.render(
+        { status, cleanup, costs: await readCosts(context, actor), notifications },
+        actor.project === null,
+        service && { status: await service.status(), pruned: await service.pruned() },
+      )
     },
   )
 

@@ -29,7 +29,7 @@ export interface Outbox {
   stop: () => Promise<void>
   /** Sends one page of what is due to one receiver. @returns whether more is waiting */
   deliver: (receiver: Receiver) => Promise<boolean>
-  list: (actor: Actor) => Promise<NotificationTargetView[]>
+  targets: () => Promise<NotificationTargetView[]>
   /** Sends a sample at once, past the queue. @throws LeaseholdError forbidden, not_found */
   test: (actor: Actor, name: string | undefined) => Promise<NotificationTestView[]>
 }
@@ -99,8 +99,7 @@ export const openOutbox = async (context: EngineContext, receivers: readonly Rec
       stopping.abort(new Error('the coordinator is stopping'))
       await Promise.all(running)
     },
-    async list(actor) {
-      requireGlobalAdmin(actor)
+    async targets() {
       const rows = await readOutbox(store)
       return receivers.map(({ name, type, events, projects }) => {
         const {

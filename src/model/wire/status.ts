@@ -128,3 +128,12 @@ export interface FreezeView {
   createdBy: string
   createdAt: string
 }
+
+/** What metrics show of cleanup. An age is 0 if there is nothing. */
+export interface CleanupHealth {
+  oldestOrphanSeconds: number
+  /** Of the removals that are neither finished nor held. */
+  oldestRemovalSeconds: number
+  /** Of each backend's latest sweep. */
+  coverage: { labels: Record<'project' | 'backend' | 'location' | 'kind', string>; isComplete: boolean; listedAt: number }[]
+}

@@ -3,6 +3,7 @@ import { afterEach, expect, it } from 'vitest'
 import { listFindings, readStatus, reviewFinding } from '../../../src/engine/admin/index.ts'
 import { reportFinding } from '../../../src/engine/record.ts'
 import { findingCodes, type FindingCode } from '../../../src/model/codes.ts'
+import { quietCleanup } from '../../support/metrics.ts'
 import { createMetrics } from '../../../src/telemetry/metrics.ts'
 import { graceSeconds, openCases, type Case } from '../../simulation/cases/support.ts'
 import { approver, groupOn, release, removalOf, vanish } from '../../simulation/removals/support.ts'
@@ -42,7 +43,7 @@ eachStore('the review queue', (open) => {
       expect.stringContaining(`leasehold admin removals acknowledge ${removal.id} --fingerprint `),
       expect.stringMatching(/^leasehold plans approve pl_\w+ --reason/),
     ])
-    const metrics = await createMetrics({ ofProcess: false }).render(await status(one), false)
+    const metrics = await createMetrics({ ofProcess: false }).render({ status: await status(one), ...quietCleanup }, false)
     expect(metrics).toContain('\nleasehold_review_resources 12\n')
     expect(metrics).toContain(`\nleasehold_review_oldest_age_seconds ${60 + graceSeconds}\n`)
     expect((await status(one, { ...root, project: 'other' })).review.findings).toBe(0)

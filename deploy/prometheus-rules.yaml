@@ -1,0 +1,55 @@
+# Alert rules for Leasehold. Add this file to `rule_files`, and scrape the coordinator with job_name: leasehold.
+groups:
+  - name: leasehold
+    rules:
+      - alert: LeaseholdDown
+        expr: absent(up{job="leasehold"} == 1)
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: No coordinator answers, so expired machines are not deleted.
+      - alert: LeaseholdDeletionsStopped
+        expr: max(leasehold_stops) > 0 or max(leasehold_expiry_paused) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Deletions or expiry are stopped. "leasehold status" says why.
+      - alert: LeaseholdDeletionOverdue
+        expr: max(leasehold_removal_oldest_age_seconds) > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A deletion was ordered over an hour ago and is not verified. See "leasehold admin removals".
+      - alert: LeaseholdDeletionsSlow
+        expr: histogram_quantile(0.95, sum by (provider, le) (rate(leasehold_reclaim_seconds_bucket[1h]))) > 900
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: More than 5% of deletions on {{ $labels.provider }} take over 15 minutes.
+      - alert: LeaseholdOrphanOld
+        expr: max(leasehold_orphan_oldest_age_seconds) > 86400
+        labels: { severity: warning }
+        annotations:
+          summary: An orphan has existed for over a day. See "leasehold findings".
+      - alert: LeaseholdReviewOverdue
+        expr: max(leasehold_review_oldest_age_seconds) > 86400
+        labels: { severity: warning }
+        annotations:
+          summary: A finding has needed review for over a day. See "leasehold status".
+      - alert: LeaseholdSweepIncomplete
+        expr: min by (project, backend, location, kind) (leasehold_sweep_coverage_complete) == 0
+        for: 3h
+        labels: { severity: warning }
+        annotations:
+          summary: Sweeps of {{ $labels.backend }} cannot list {{ $labels.kind }} in {{ $labels.location }}, so leaks there go unseen.
+      - alert: LeaseholdSweepStale
+        expr: time() - max by (project, backend) (leasehold_sweep_listed_timestamp_seconds) > 2 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: Backend {{ $labels.backend }} has not been listed for two days.
+      - alert: LeaseholdNotificationsFailing
+        expr: max by (target) (leasehold_notification_failures) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: Notifications to {{ $labels.target }} are failing. See "leasehold notify list".
