@@ -3,14 +3,14 @@
  * database when somebody asks, and is the same on each of them. Passed in where it is needed; the core never imports it.
  */
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client'
-import type { CleanupHealth, CostTotal, NotificationTargetView, StatusView } from '../model/wire/index.ts'
+import type { CleanupHealth, Costs, NotificationTargetView, StatusView } from '../model/wire/index.ts'
 import { applicationMetrics, type ApplicationFacts } from './application-metrics.ts'
 
 /** What is read from the database for each scrape. */
 export interface SharedState {
   status: StatusView
   cleanup: CleanupHealth
-  costs: Record<'leases' | 'orphans', CostTotal>
+  costs: Costs
   notifications: readonly NotificationTargetView[]
 }
 
@@ -58,7 +58,12 @@ const stateOf = ({ status, cleanup, costs, notifications }: SharedState): Regist
   const totals = Object.entries(costs)
   const hourly = totals.flatMap(([of, { perHour }]) => perHour.map(({ currency, amount }) => [{ of, currency }, amount] as const))
   gauge('cost_per_hour', 'Hourly price of the live leases or the orphans that have one.', ['of', 'currency'], hourly)
-  gauge('unpriced', 'Live leases or orphans without a price.', ['of'], by('of', { leases: costs.leases.unknown, orphans: costs.orphans.unknown }))
+  gauge(
+    'unpriced',
+    'Live leases or orphans without a price.',
+    ['of'],
+    by('of', { leases: costs.leases.unknown, orphans: costs.orphans.unknown }),
+  )
   const ofCell = ['project', 'backend', 'location', 'kind'] as const
   const complete = cleanup.coverage.map(({ labels, isComplete }) => [labels, Number(isComplete)] as const)
   const listed = cleanup.coverage.map(({ labels, listedAt }) => [labels, seconds(listedAt)] as const)

@@ -43,8 +43,8 @@ serviceOr(
       const { secret } = await stage.ask('/v1/tokens', { name: 'prometheus', role: 'reader' })
       const text = await (await fetch(`http://127.0.0.1:${stage.port}/metrics`, { headers: { authorization: `Bearer ${secret}` } })).text()
       // The client library's own gauges break a naming rule, and are kept because they were released.
-const checked = text.replaceAll(/^.*nodejs_active_\w+_total.*\n/gm, '')
-expect(promtool(['check', 'metrics'], checked)).toBe('ok')
+      const checked = text.replaceAll(/^.*nodejs_active_\w+_total.*\n/gm, '')
+      expect(promtool(['check', 'metrics'], checked)).toBe('ok')
       expect(promtool(['check', 'metrics'], `${checked}leasehold_leases{`)).not.toBe('ok')
 
       const value = (series) =>
