@@ -56,6 +56,12 @@ export interface AccessPolicy {
   document: Record<string, unknown>
 }
 
+export interface ListPrice {
+  perHour: number
+  /** An ISO 4217 code. */
+  currency: string
+}
+
 export interface Provider extends Timing {
   readonly name: string
   /** The kind of the resource that is the box, such as `instance`. The other resources of an attempt are its companions. */
@@ -105,7 +111,7 @@ export interface Provider extends Timing {
   /** Where to try to create this machine, in order; each attempt uses one. Default: `machine.region`, or else the first location. */
   placements?(machine: MachineSpec, config: Config, freeHosts: readonly ResourceIdentity[]): Placement[]
   /** The hourly list price of a machine; null unless the service names exactly one. Throws if the lookup fails. The engine caches it. */
-  price?(placement: Placement, config: Config, context: CallContext): Promise<{ perHour: number; currency: string } | null>
+  price?(placement: Placement, config: Config, context: CallContext): Promise<ListPrice | null>
   readonly hosts?: DedicatedHosts
   /** Why the service would refuse these user labels; null if it accepts them. Checked before a lease is reserved. */
   labelProblem?(labels: Readonly<Record<string, string>>): string | null

@@ -38,6 +38,10 @@ export interface Account {
   scope: ScopeId
   /** Returns the same object for as long as the credentials stay the same. */
   in(region: string): Ec2
+  /** Whether a setting, a variable or the profile sends EC2 requests somewhere other than AWS. */
+  isRedirected(): Promise<boolean>
+  /** Adds a signature to the headers of a request to a service whose SDK is not installed. */
+  signPost(service: string, region: string, url: URL, headers: Record<string, string>, body: string): Promise<Record<string, string>>
 }
 
 interface Credentials {
@@ -133,6 +137,15 @@ const identify = async (config: AwsConfig, home: string, credentials: Credential
     arn,
     scope,
     in: (region) => regions.get(region) ?? (regions.set(region, connect(region)).get(region) as Ec2),
+    async isRedirected() {
+      if (config.endpoint !== null || transport) return true
+      return Boolean(await new ec2.EC2Client(options(home)).config.serviceConfiguredEndpoint?.())
+    },
+    async signPost(signingService, region, { protocol, hostname, host, pathname: path }, headers, body) {
+      const signer = await new sts.STSClient(options(region)).config.signer()
+      const request = { method: 'POST', protocol, hostname, path, headers: { ...headers, host }, body }
+      return (await signer.sign(request, { signingService, signingRegion: region })).headers
+    },
   }
   return account
 }

@@ -23,6 +23,7 @@ export interface AwsConfig extends Required<Timing>, MachineSettings, SizeSettin
   credentialsFile: string | null
   envPrefix: string | null
   endpoint: string | null
+  priceEndpoint: string | null
   zones: string[]
   /** Each is `ID` in the first region, or `REGION/ID`. The same goes for `securityGroups`. */
   subnets: string[]
@@ -82,6 +83,7 @@ export const parseAwsConfig = (given: unknown): AwsConfig => {
     credentialsFile: read.text('credentialsFile', [/^\/[^\0\n]+$/, 'an absolute path']),
     envPrefix: read.text('envPrefix', [/^(?!AKIA|ASIA)[A-Z][A-Z0-9_]{0,63}$/, 'the prefix of variable names, such as CI_AWS']),
     endpoint: read.text('endpoint', urlFormat),
+    priceEndpoint: read.text('priceEndpoint', urlFormat),
     ...readMachineSettings(
       read,
       { type, image: imageFormat },

@@ -10,6 +10,7 @@ import { createInstance, placementsOf } from './create.ts'
 import { checkBackend } from './doctor.ts'
 import { dedicatedHosts, needsHost, onHosts } from './hosts.ts'
 import { policiesOf } from './policy.ts'
+import { priceOf } from './price.ts'
 import { findInstances, inspectGroup, listRegions, readResource } from './read.ts'
 import { manualRemoval, removeResource } from './remove.ts'
 import { kinds, topology } from './resources.ts'
@@ -88,6 +89,7 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
       return needsHost(machine, configOf(given)) ? onHosts(placements, freeHosts) : placements
     },
     hosts: dedicatedHosts(configOf),
+    price: async (placement, given, context) => priceOf(await open(given, context), placement, context),
     labelProblem,
     create: (request, context) => createInstance(() => open(request.config, context), request, context),
     async find(ref, given, context, attempt) {

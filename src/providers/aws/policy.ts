@@ -11,7 +11,8 @@ import { kinds, sources, type Kind } from './resources.ts'
 export const createdKinds = (config: AwsConfig): Kind[] =>
   kinds.filter((kind) => kind !== 'dedicated-host' && (kind !== 'elastic-ip' || config.elasticIp))
 
-const partitionOf = (region = ''): string => (region.startsWith('us-gov-') ? 'aws-us-gov' : region.startsWith('cn-') ? 'aws-cn' : 'aws')
+export const partitionOf = (region = ''): string =>
+  region.startsWith('us-gov-') ? 'aws-us-gov' : region.startsWith('cn-') ? 'aws-cn' : 'aws'
 
 const conditionOf = (Condition: object): object => (Object.keys(Condition).length === 0 ? {} : { Condition })
 
@@ -76,6 +77,7 @@ export const policiesOf = (config: AwsConfig): AccessPolicy[] => {
       allow('AllocateTaggedHosts', ['AllocateHosts'], ['dedicated-host'], has('RequestTag', ownerTag.ref)),
       allow('UseTaggedHosts', ['RunInstances', 'ReleaseHosts'], ['dedicated-host'], has('ResourceTag', ownerTag.ref)),
     ),
+    { Sid: 'ReadPrices', Effect: 'Allow', Action: ['pricing:GetProducts', 'ec2:DescribeSpotPriceHistory'], Resource: '*' },
     {
       Sid: 'FirstSpotLaunch',
       Effect: 'Allow',

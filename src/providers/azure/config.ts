@@ -12,6 +12,7 @@ export const defaultTiming: Required<Timing> = {
   marginSeconds: 600,
 }
 
+export const publicEndpoint = 'https://management.azure.com'
 export const defaultRegion = 'eastus'
 
 export interface AzureConfig extends Required<Timing>, MachineSettings, SizeSettings {
@@ -21,6 +22,7 @@ export interface AzureConfig extends Required<Timing>, MachineSettings, SizeSett
   regions: string[]
   credential: string
   endpoint: string
+  priceEndpoint: string | null
   zones: string[]
   /** Each is a resource id in the first region, or `REGION/subscriptions/...`. The same goes for `securityGroups`. */
   subnets: string[]
@@ -61,7 +63,8 @@ export const parseAzureConfig = (given: unknown): AzureConfig => {
     regions: regions.length > 0 ? regions : [defaultRegion],
     credential:
       read.text('credential', [/^(?:auto|environment|managed-identity|cli)$/, 'auto, environment, managed-identity or cli']) ?? 'auto',
-    endpoint: new URL(read.text('endpoint', endpoint) ?? 'https://management.azure.com').origin,
+    endpoint: new URL(read.text('endpoint', endpoint) ?? publicEndpoint).origin,
+    priceEndpoint: read.text('priceEndpoint', urlFormat),
     ...readMachineSettings(
       read,
       { type: [/^Standard_[\w-]+$/, 'a VM size such as Standard_D2s_v5'], image: imageFormat },

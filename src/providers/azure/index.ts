@@ -10,6 +10,7 @@ import { createVm, placementsOf } from './create.ts'
 import { sdkToken, type TokenSource } from './credentials.ts'
 import { checkBackend } from './doctor.ts'
 import { policiesOf } from './policy.ts'
+import { priceOf } from './price.ts'
 import { findVms, inspectGroup, listGroup, pollOperation, readResource } from './read.ts'
 import { removeResource } from './remove.ts'
 import { kinds, topology } from './resources.ts'
@@ -104,6 +105,7 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
 
     machineChoices: (given) => choicesOf(configOf(given)),
     placements: (machine, given) => placementsOf(machine, configOf(given)),
+    price: (placement, given, context) => priceOf(placement, configOf(given), context),
     labelProblem,
     create: (request, context) => createVm(open(request.config, context, request), request, context),
     find: async (ref, given, context, attempt) => ({

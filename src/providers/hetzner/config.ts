@@ -19,6 +19,7 @@ export interface HetznerConfig extends Required<Timing>, MachineSettings {
   tokenFile: string | null
   regions: string[]
   endpoint: string | null
+  priceEndpoint: string | null
   batchMilliseconds: number
 }
 
@@ -38,6 +39,7 @@ export const parseHetznerConfig = (given: unknown): HetznerConfig => {
     regions: regions.length > 0 ? regions : defaultRegions,
     ...readMachineSettings(read, { type, image }, { types: ['cx23', 'cpx22'], image: 'ubuntu-24.04', user: 'ubuntu' }),
     endpoint: read.text('endpoint', urlFormat),
+    priceEndpoint: read.text('priceEndpoint', urlFormat),
     batchMilliseconds: read.integer('batchMilliseconds', 0, 10_000) ?? 3000,
     ...read.timing(defaultTiming),
   }

@@ -7,6 +7,7 @@ import { defaultRegions, defaultTiming, parseHetznerConfig } from './config.ts'
 import { createServer, labelProblem, placementsOf } from './create.ts'
 import { checkBackend, checkRegions } from './doctor.ts'
 import { accountBurst } from './lookup.ts'
+import { priceOf } from './price.ts'
 import { markerName, projectOpener, type Project } from './project.ts'
 import { findServers, inspectGroup, listProject, pollActions, readResource } from './read.ts'
 import { kinds, topology } from './resources.ts'
@@ -45,6 +46,7 @@ export const createHetznerProvider = (transport: Transport = fetch): Provider =>
       return { types: [...types, ...allowedTypes], images: [image, ...allowedImages] }
     },
     placements: (machine, given) => placementsOf(machine, configOf(given)),
+    price: (placement, given, context) => priceOf(placement, configOf(given), transport, context),
     labelProblem,
     create: (request, context) => createServer(clientOf(request.config), request, context),
     find: async (ref, given, context, attempt) => ({

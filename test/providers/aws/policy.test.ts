@@ -35,7 +35,7 @@ withAws('the IAM policies and doctor', () => {
     expect(await world.leftovers()).toEqual([])
   })
 
-  it('doctor tries every action of the full policy and changes nothing', async () => {
+  it('doctor tries every action that leases need and changes nothing', async () => {
     await world.make({ installation: 'testinst' })
     const before = await world.leftovers()
     const fresh = { ...world.config, pageSize: 499 }
@@ -46,7 +46,7 @@ withAws('the IAM policies and doctor', () => {
     expect(calls.filter(({ action, params }) => !/^(Describe|Get)/.test(action) && params.get('DryRun') !== 'true')).toEqual([])
     const tried = calls.map(({ action }) => `ec2:${action}`)
     const untried = policy('full').Statement.flatMap((one) => one.Action.filter((action) => !tried.includes(action)))
-    expect(untried).toEqual(['iam:CreateServiceLinkedRole'])
+    expect(untried).toEqual(['pricing:GetProducts', 'ec2:DescribeSpotPriceHistory', 'iam:CreateServiceLinkedRole'])
     expect(await world.leftovers()).toEqual(before)
   })
 
