@@ -47,7 +47,7 @@ export const define = (command: Command, cli: Cli): void => {
   act(command, async (flags) => {
     const given = ['from', 'to', 'project', 'owner'].flatMap((key) => (typeof flags[key] === 'string' ? [[key, flags[key]]] : []))
     const { client } = await cli.session(flags)
-    const { usage } = await client.get<{ usage: UsageView }>('/v1/usage', Object.fromEntries(given) as Record<string, string>)
+    const { usage } = await client.get<{ usage: UsageView }>('/v1/usage', { query: Object.fromEntries(given) as Record<string, string> })
     if (flags.json !== true) cli.say(`${usage.rows.length > 0 ? 'Usage' : 'No usage'} from ${usage.from} to ${usage.to}`)
     cli.show(flags, usage, ({ rows }) => (flags['output'] === 'csv' ? csvOf(rows) : rows.length > 0 ? cli.table(columns, rows) : ''))
   })

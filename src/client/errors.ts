@@ -23,7 +23,9 @@ export class ApiError extends ClientError {
   readonly answer: ErrorAnswer
 
   constructor(status: number, answer: ErrorAnswer) {
-    super(`${answer.message} (${answer.error})`, null, status >= 500 || status === 408 || status === 429)
+    // Waiting a minute does not lift a monthly cap.
+    const isBusy = status === 429 && answer['cap'] !== 'monthlyCap'
+    super(`${answer.message} (${answer.error})`, null, status >= 500 || status === 408 || isBusy)
     this.status = status
     this.code = answer.error
     this.answer = answer

@@ -1,0 +1,43 @@
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { startCoordinator } from './coordinator.ts'
+import { sandbox } from './run-cli.ts'
+
+let coordinator, box
+beforeEach(async () => {
+  coordinator = await startCoordinator()
+  box = sandbox(coordinator.url)
+})
+afterEach(async () => {
+  box.remove()
+  await coordinator.close()
+})
+
+it('sends the filters of usage, and prints a table, JSON or CSV', async () => {
+  const cost = ['EUR', 'USD'].map((currency) => ({ currency, amount: 1.5 }))
+  const rows = [
+    { project: 'web', owner: '=cmd', hours: 3, unpricedHours: 1, cost },
+    { project: 'web', owner: null, hours: 2, unpricedHours: 2, cost: [] },
+  ]
+  const usage = { from: 'a', to: 'b', rows }
+  coordinator.override = () => ({ status: 200, body: { usage } })
+  const { out } = await box.run('usage --from 2030-01 --to 2030-02 --project web --owner ci'.split(' '))
+  expect(coordinator.seen[0].query).toEqual({ from: '2030-01', to: '2030-02', project: 'web', owner: 'ci' })
+  expect(out).toMatch(/1\.50 EUR \+ 1\.50 USD\n.* unknown\n$/)
+  expect(JSON.parse((await box.run(['usage', '-o', 'json'])).out)).toEqual(usage)
+  expect((await box.run(['usage', '-o', 'csv'])).out.split('\r\n')).toEqual([
+    '"project","owner","hours","unpriced_hours","cost","currency"',
+    `"web","'=cmd",3,1,1.5,"EUR"`,
+    `"web","'=cmd",,,1.5,"USD"`,
+    '"web",,2,2,,',
+    '',
+  ])
+})
+
+it.each([
+  ['monthlyCap', 1, 1],
+  ['maxLeasesPerProject', 0, 2],
+])('a create that is refused once by %s exits %i after %i requests', async (cap, status, requests) => {
+  const refusals = [{ status: 429, body: { error: 'cap_reached', message: 'full', cap } }]
+  coordinator.override = ({ method }) => (method === 'POST' && refusals.pop()) || null
+  expect([(await box.run(['warmup'])).status, coordinator.calls('POST', /^\/v1\/leases$/).length]).toEqual([status, requests])
+})
