@@ -57,11 +57,12 @@ const hourlySums = async ({ db }: Session, from: RawBuilder<unknown>): Promise<H
   return (await query.execute(db)).rows
 }
 
+/** Each live lease has its own instance. The subquery makes SQLite read instances in the order of their ids, which is much faster. */
 export const leaseSums = (session: Session, project: string | null): Promise<HourlySum[]> =>
   hourlySums(
     session,
-    sql`leases s left join instances i on i.id = s.instance_id left join attempts a on a.id = i.attempt_id
-      where s.state in ('provisioning', 'active') and ${inProject('s', project)}`,
+    sql`instances i left join attempts a on a.id = i.attempt_id
+      where i.id in (select s.instance_id from leases s where s.state in ('provisioning', 'active') and ${inProject('s', project)})`,
   )
 
 export const orphanSums = (session: Session, project: string | null): Promise<HourlySum[]> =>
