@@ -129,7 +129,8 @@ eachStore('cost', (openStore) => {
     await pricer.run()
     await advance(bench.store, 2 * hour)
     await lease({ fleet: 'ci', ttlSeconds: 7200 })
-    await settle()
+    const machines = async () => (await bench.call('GET', '/v1/instances')).body.instances.filter(({ cloudID }) => cloudID !== null)
+    await until(async () => (await settle(), (await machines()).length === 2), 'the fleet is refilled')
     await pricer.run()
     await advance(bench.store, hour)
     expect((await read('usage')).rows).toMatchObject([
