@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { compactOld } from '../../src/engine/background/retain.ts'
 import { createPricer } from '../../src/engine/cost/pricer.ts'
+import { recountFleet } from '../../src/engine/fleet/wake.ts'
 import { reportFinding } from '../../src/engine/record.ts'
 import { unswept } from '../../src/store/findings.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
@@ -129,8 +130,8 @@ eachStore('cost', (openStore) => {
     await pricer.run()
     await advance(bench.store, 2 * hour)
     await lease({ fleet: 'ci', ttlSeconds: 7200 })
-    const machines = async () => (await bench.call('GET', '/v1/instances')).body.instances.filter(({ cloudID }) => cloudID !== null)
-    await until(async () => (await settle(), (await machines()).length === 2), 'the fleet is refilled')
+    await recountFleet(bench.engine.context, 'default', 'ci')
+    await settle()
     await pricer.run()
     await advance(bench.store, hour)
     expect((await read('usage')).rows).toMatchObject([
