@@ -17,12 +17,12 @@ export interface Request {
   /** The permission that the request needs. */
   permission: string
   method?: 'POST' | 'PATCH' | 'DELETE'
-  /** Starts with `projects/`. */
+  /** The part after `v1/`. */
   path: string
   query?: Record<string, string | undefined>
   body?: object
   /** Default: Compute Engine. */
-  service?: 'cloudresourcemanager' | 'iam'
+  service?: 'cloudresourcemanager' | 'iam' | 'cloudbilling'
 }
 
 export interface Operation {
@@ -103,7 +103,8 @@ export const connect = (config: GcpConfig): Gcp => {
       const { headers } = await withDeadline('signing in to Google', config.callDeadlineSeconds * 1000, signal, signIn)
       const zone = /\/zones\/([^/]+)/.exec(path)?.[1]
       await charge?.(classOf(request), zone === undefined ? (regionsOf(config)[0] ?? '') : regionOf(zone))
-      const origin = config.endpoint?.replace(/\/$/, '') ?? originOf(service ?? 'compute')
+      const origin =
+        (service === 'cloudbilling' ? config.priceEndpoint : config.endpoint)?.replace(/\/$/, '') ?? originOf(service ?? 'compute')
       const url = new URL(`${origin}/${service === undefined ? 'compute/' : ''}v1/${path}`)
       for (const [key, value] of Object.entries(query)) if (value !== undefined) url.searchParams.set(key, value)
       if (body) headers.set('content-type', 'application/json')

@@ -29,6 +29,7 @@ export interface GcpConfig extends Required<Timing>, MachineSettings, SizeSettin
   networkProject: string | null
   networkTags: string[]
   endpoint: string | null
+  priceEndpoint: string | null
   guestEndpoint: string
   metadataUrl: string
   pageSize: number
@@ -78,6 +79,7 @@ export const parseGcpConfig = (given: unknown): GcpConfig => {
     networkProject: read.text('networkProject', project),
     networkTags: read.list('networkTags', name) ?? [],
     endpoint: read.text('endpoint', urlFormat),
+    priceEndpoint: read.text('priceEndpoint', urlFormat),
     guestEndpoint: read.text('guestEndpoint', urlFormat) ?? 'https://compute.googleapis.com',
     metadataUrl: read.text('metadataUrl', urlFormat) ?? 'http://metadata.google.internal',
     pageSize: read.integer('pageSize', 1, 500) ?? 500,

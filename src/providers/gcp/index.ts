@@ -9,6 +9,7 @@ import { createInstance, labelProblem, placementsOf } from './create.ts'
 import { checkBackend } from './doctor.ts'
 import { listRegions, listZones } from './list.ts'
 import { policiesOf } from './policy.ts'
+import { priceOf } from './price.ts'
 import { findInstances, inspectGroup, readResource } from './read.ts'
 import { manualRemoval, pollRemoval, removeResource } from './remove.ts'
 import { kinds, topology } from './resources.ts'
@@ -71,6 +72,7 @@ export const createGcpProvider = (): Provider => {
       return { kind: 'known', scope: `gcp:${id}` as ScopeId, description: `Google Cloud project ${id}` }
     },
     doctor: (given, context) => checkBackend(async () => clientOf(await completeConfig(given, context)), context),
+    price: (placement, given, context) => priceOf(clientOf(given), placement, context),
     policy: (given) => policiesOf(configOf(given)),
 
     machineChoices: (given) => choicesOf(configOf(given)),

@@ -11,7 +11,7 @@ const reportPermissions = compute('zones.list', 'instances.list', 'instances.get
 export const fullPermissions = (config: GcpConfig): string[] => [
   ...reportPermissions,
   ...compute('instances.create', 'instances.delete', 'instances.setLabels', 'instances.setMetadata', 'instances.setTags'),
-  ...compute('disks.create', 'disks.delete', 'disks.setLabels', 'zoneOperations.get'),
+  ...compute('disks.create', 'disks.delete', 'disks.setLabels', 'zoneOperations.get', 'machineTypes.get'),
   ...([config.image, ...config.allowedImages].some((image) => image.includes('/')) ? compute('images.get', 'images.useReadOnly') : []),
   ...(config.networkProject === null ? compute('subnetworks.use', ...(config.privateAddress ? [] : ['subnetworks.useExternalIp'])) : []),
   ...(managesRule(config) ? compute('firewalls.get', 'firewalls.create', 'networks.updatePolicy', 'globalOperations.get') : []),
