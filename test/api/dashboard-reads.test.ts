@@ -1,6 +1,8 @@
 /** The reads that the dashboard pages through. */
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { reportFinding } from '../../src/engine/record.ts'
+import { testScope } from '../support/scripted-provider.ts'
+import { seedLeases } from '../support/seed.ts'
 import { eachStore } from '../support/stores.ts'
 import { until } from '../support/until.ts'
 import { makeBench } from './support.ts'
@@ -30,6 +32,24 @@ eachStore('reads for the dashboard', (openStore) => {
     const read = async (own) =>
       (await bench.call('GET', `/v1/findings/${id}`, undefined, { token: await bench.token('reader', own) })).status
     expect([await read('default'), await read('other')]).toEqual(statuses)
+  })
+
+  it.each([
+    [10, 11],
+    [5000, 5000],
+  ])('with %i live leases and one more, reports the cost of %i until 30 s have passed', async (count, reused) => {
+    const seeding = { owner: 'ci', provider: 'process', backend: 'local', scope: testScope, createdAgoMs: 0, endsInMs: 3_600_000 }
+    const counted = async () => (await bench.call('GET', '/v1/costs')).body.costs.leases.count
+    await bench.engine.stop(0)
+    await seedLeases(bench.store, { ...seeding, count })
+    let now = performance.now()
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => now)
+    onTestFinished(() => clock.mockRestore())
+    await counted()
+    await seedLeases(bench.store, { ...seeding, count: 1 })
+    expect(await counted()).toBe(reused)
+    now += 31_000
+    expect(await counted()).toBe(count + 1)
   })
 
   it("counts leases and deletions by hour, in the token's project only", async () => {

@@ -3,6 +3,7 @@ import { monthStart, sumByCurrency, usageRows } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { Costs, CostTotal, UsageView } from '../../model/wire/index.ts'
 import { leaseSums, machineTimes, orphanSums, type HourlySum } from '../../store/costs.ts'
+import type { Store } from '../../store/store.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { requireKnown } from '../known.ts'
@@ -14,12 +15,21 @@ const totalOf = (sums: readonly HourlySum[]): CostTotal => ({
   perHour: sumByCurrency(sums),
 })
 
+/** Dashboards and scrapes ask often, and the sums take over half a second with 100,000 live leases. Large totals are therefore reused. */
+const reuse = { fromLeases: 5000, forMs: 30_000 }
+const recent = new WeakMap<Store, Map<string | null, { costs: Costs; until: number }>>()
+
 export const readCosts = async ({ store }: EngineContext, actor: Actor): Promise<Costs> => {
   requireFull(actor)
-  return store.read(async (session) => ({
+  const known = recent.get(store)?.get(actor.project)
+  if (known && known.until > performance.now()) return known.costs
+  const costs = await store.read(async (session) => ({
     leases: totalOf(await leaseSums(session, actor.project)),
     orphans: totalOf(await orphanSums(session, actor.project)),
   }))
+  if (costs.leases.count >= reuse.fromLeases)
+    recent.set(store, new Map(recent.get(store)).set(actor.project, { costs, until: performance.now() + reuse.forMs }))
+  return costs
 }
 
 export interface UsageInput {
