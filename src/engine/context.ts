@@ -53,9 +53,12 @@ export interface EngineContext {
   awake(): Promise<void> | undefined
 }
 
+export const missingProvider = (name: string): string =>
+  `provider "${name}" is not loaded: name its package in providerPackages, and pass that file with --config; or upgrade Leasehold`
+
 /** The provider behind a name; a database may know one that this binary does not have. */
 export const providerOf = (context: EngineContext, name: string): Provider => {
   const provider = context.providers.get(name)
-  if (!provider) throw new Error(`this coordinator has no provider "${name}"`)
+  if (!provider) throw new Error(missingProvider(name))
   return provider
 }

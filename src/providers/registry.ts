@@ -105,5 +105,5 @@ export const registerProvider = (exported: unknown): void => {
 
 export const isCloud = (provider: string): boolean => providerRegistry.some(({ name, cloud }) => name === provider && cloud)
 
-export const loadProviders = (options: ProviderOptions): Promise<Provider[]> =>
-  Promise.all(providerRegistry.map((descriptor) => descriptor.load(options)))
+export const loadProviders = (options: ProviderOptions, wanted = (_one: ProviderDescriptor): boolean => true): Promise<Provider[]> =>
+  Promise.all(providerRegistry.filter(wanted).map((descriptor) => descriptor.load(options)))

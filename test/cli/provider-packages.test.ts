@@ -29,6 +29,17 @@ it('takes a box of a configured package through its life', async () => {
   expect(readdirSync(folder)).toEqual(['account'])
 })
 
+it('cleans up other providers, and reports the backend, when its package is not loaded', async () => {
+  const { run, config, elsewhere, expired, machines } = configured([example])
+  writeFileSync(join(elsewhere, 'account'), 'one')
+  await run(`backend add files --provider file --set folder=${elsewhere} --config ${config}`)
+  await expired()
+  for (const list of [providerRegistry, providerNames]) list.pop()
+  const { status, out, err } = await run('cleanup')
+  expect([status, machines(), out + err]).toEqual([1, [], expect.stringMatching(/backend files .*"file" is not loaded.*providerPackages/)])
+  expect((await run(`cleanup --config ${config}`)).status).toBe(0)
+})
+
 it('runs no code that a leasehold.yml in the working directory names, unless --config names that file', async () => {
   const { run, elsewhere } = configured(['./mark.js'])
   writeFileSync(join(elsewhere, 'mark.js'), 'throw new Error("it ran")')

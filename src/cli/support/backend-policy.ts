@@ -3,7 +3,7 @@ import { Option, type Command } from 'commander'
 import { errorText } from '../../lib/redact.ts'
 import type { InstallationId } from '../../model/ids.ts'
 import type { AccessPolicy, Config } from '../../providers/contract.ts'
-import { providerRegistry } from '../../providers/registry.ts'
+import { loadProviders } from '../../providers/registry.ts'
 import { act, type Cli, type Flags } from './cli.ts'
 import { usageError } from './errors.ts'
 import { segment } from './http.ts'
@@ -11,10 +11,13 @@ import { examples, keyValue, withConnection, withJson } from './options.ts'
 
 /** Needs neither a coordinator nor credentials, so that the policy can be created first. */
 const ofProvider = async (name: unknown, config: Config): Promise<AccessPolicy[]> => {
-  const clouds = providerRegistry.filter(({ cloud }) => cloud)
-  const descriptor = clouds.find((one) => one.name === name)
-  const provider = await descriptor?.load({ dataFolder: '', boxesFolder: '', installation: '' as InstallationId })
-  if (!provider?.policy) throw usageError(`provider ${String(name)} has no access policy; use ${clouds.map((one) => one.name).join(', ')}`)
+  const providers = await loadProviders(
+    { dataFolder: '', boxesFolder: '', installation: '' as InstallationId },
+    ({ cloud }) => cloud === true,
+  )
+  const provider = providers.find((one) => one.name === name)
+  const others = providers.flatMap((one) => (one.policy ? one.name : []))
+  if (!provider?.policy) throw usageError(`provider ${String(name)} has no access policy; these have one: ${others.join(', ')}`)
   try {
     return provider.policy(config)
   } catch (error) {

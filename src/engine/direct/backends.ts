@@ -6,6 +6,7 @@ import { resourceKey } from '../../model/removal/index.ts'
 import type { ListedResource, Provider } from '../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
 import { addBackend, providerNamed, storedConfig } from '../admin/backends.ts'
+import { missingProvider } from '../context.ts'
 import { listAll } from '../list-all.ts'
 import type { Door } from './door.ts'
 
@@ -31,10 +32,16 @@ export type DirectPlace = Pick<BackendRow, 'name' | 'provider' | 'config'> & {
   problem?: string
 }
 
-/** Every backend, or one provider's. A provider without one is looked at with its default configuration. */
+/** Why the backends that `placesOf` leaves out cannot be listed. */
+export const unloadedBackends = async (door: Door, only: string | undefined): Promise<string[]> =>
+  (await backendsOf(door, only)).flatMap(({ name, provider }) =>
+    door.context.providers.has(provider) ? [] : gapText(name, missingProvider(provider)),
+  )
+
+/** Every backend whose provider is loaded, or one provider's. A provider without one is looked at with its default configuration. */
 export const placesOf = async (door: Door, only: string | undefined): Promise<DirectPlace[]> => {
   const rows = await backendsOf(door, only)
-  if (rows.length > 0 || only === undefined) return rows
+  if (rows.length > 0 || only === undefined) return rows.filter(({ provider }) => door.context.providers.has(provider))
   const provider = providerNamed(door.context, only)
   const place = { name: only, provider: only }
   try {

@@ -104,8 +104,8 @@ export const moveLabels = async (
   )
 }
 
-/** What its holder must be told of a box that will not end by itself (leases D6). */
+/** The warning for a box whose guard cannot end it. */
 export const guardWarning = (leaseID: string, sight: Sight): string | null =>
   sight.kind === 'present' && sight.guard?.kind === 'unarmed'
-    ? `the guard of ${leaseID} is not armed: ${sight.guard.why}. Only "leasehold stop" or "leasehold cleanup" will end it`
+    ? `the guard of ${leaseID} is not armed: ${sight.guard.why}. It will not end itself when it expires: use "leasehold stop" or "leasehold cleanup"`
     : null

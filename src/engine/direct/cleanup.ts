@@ -21,7 +21,7 @@ import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import { retryGivenUp } from '../../store/removals.ts'
 import { progressOf } from '../remove/row.ts'
-import { listDirect, type ListedBox, type Listing } from './backends.ts'
+import { listDirect, unloadedBackends, type ListedBox, type Listing } from './backends.ts'
 import { lookAtBox } from './box.ts'
 import { timeOf, type Door } from './door.ts'
 import { resume } from './drive.ts'
@@ -189,6 +189,7 @@ export const cleanupDirect = async (door: Door, input: CleanupInput): Promise<Cl
     problems: [
       ...clockProblems(await timeOf(door)),
       ...listings.flatMap(({ gap }) => gap ?? []),
+      ...(await unloadedBackends(door, input.provider)),
       ...files.problems.map(({ file, problem }) => `${file} ${problem}`),
       ...(files.problemsOmitted > 0 ? [`${files.problemsOmitted} more claim files can't be used`] : []),
     ],

@@ -26,7 +26,7 @@ const checkBackend = async ({ context }: Door, place: DirectPlace): Promise<Doct
           name,
           level: 'error',
           message: `${backend}: ${redact(account.error)}`,
-          remedy: 'check its address and credentials: "leasehold backend list"',
+          remedy: 'correct the credentials or the settings of the backend, then run doctor again',
         }
   const checks = await checkProvider(context, [{ ...place, project: defaultProject }])
   return [credentials, ...checks.filter((check) => !repeats(check, credentials))]

@@ -15,7 +15,7 @@ import { companionsOf, identityColumns, identityOf, updateAttempt } from '../../
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { admit } from '../budget/admit.ts'
 import { passWaits } from '../budget/waits.ts'
-import type { EngineContext } from '../context.ts'
+import { missingProvider, type EngineContext } from '../context.ts'
 import { batch, type Held, type PipelineSpec } from '../pipeline.ts'
 import { outOfReachMs, type Unreached } from '../reach.ts'
 import { rearm } from '../rearm.ts'
@@ -176,7 +176,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
       return tools.giveUp(held, work, `backend ${work.removal.backend} no longer exists`)
     const holder = heldBy(work.target, work.holds, work.frozenScopes) ?? stoppedByMode(context, work)
     const provider = context.providers.get(work.removal.provider)
-    if (!provider) return putOff(held, work, `this coordinator has no provider "${work.removal.provider}"`)
+    if (!provider) return putOff(held, work, missingProvider(work.removal.provider))
     const unreached = await reach(held, work, provider)
     // Another's row waits for those who reach it; where nobody can say which account this is, the try has failed (leases R40).
     // What is held is tried by nobody, so nothing of it fails, and no budget runs.

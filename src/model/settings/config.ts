@@ -2,16 +2,30 @@
  * Settings and where each came from. Pure: flags, environment and the parsed file come in, values with their origin go out.
  * Precedence is flag, environment, file, default. An empty environment variable counts as unset, but for a token's.
  */
-import { parseDuration } from '../../lib/duration.ts'
 import { parsePostgresUrl } from '../../lib/postgres-url.ts'
 import { oddSpaceNote } from '../../lib/text.ts'
 import { defaultLeaseCheckSeconds } from '../lease-check.ts'
-import { parseTargets } from '../notify/targets.ts'
 import { defaultLimits } from '../sweep/limits.ts'
-import { controllerIdProblem, controllerNameProblem, defaultControllerId } from '../prune/owner.ts'
-import { parseSwarms } from '../prune/swarm-settings.ts'
-import { defaultGraceMs, switchOf } from './sweep.ts'
-import { logLevels, type LogLevel, type Setting, type SettingName, type Settings } from './index.ts'
+import { defaultControllerId } from '../prune/owner.ts'
+import { defaultGraceMs } from './sweep.ts'
+import type { Setting, SettingName, Settings } from './index.ts'
+import {
+  bad,
+  readControllerId,
+  readDatabaseUrl,
+  readEngines,
+  readInterval,
+  readLogLevel,
+  readPort,
+  readSeconds,
+  readSwitch,
+  readTargets,
+  readToken,
+  readUrl,
+  readWhole,
+  text,
+  type Read,
+} from './readers.ts'
 
 export * from './index.ts'
 
@@ -33,7 +47,6 @@ export interface ConfigSources {
 
 export type ConfigResult = { ok: true; settings: Settings } | { ok: false; problem: string }
 
-type Read<T> = { ok: true; value: T } | { ok: false; problem: string }
 interface Definition<T> {
   environment: string
   /** null: not on the command line; a secret there would show in the process table, and a rule of the house belongs in its file. */
@@ -50,83 +63,11 @@ interface Definition<T> {
   fallback: (sources: ConfigSources) => T
 }
 
-const good = <T>(value: T): Read<T> => ({ ok: true, value })
-const bad = (problem: string): Read<never> => ({ ok: false, problem })
-const text =
-  (pattern: RegExp, expected: string) =>
-  (value: string): Read<string> =>
-    pattern.test(value) ? good(value) : bad(expected)
-
-const readToken = text(/^[\x21-\x7e]+$/, 'must be printable ASCII without spaces')
-const readPort = (value: string): Read<number> => {
-  const port = /^\d{1,5}$/.test(value) ? Number(value) : Number.NaN
-  return port <= 65_535 ? good(port) : bad('must be a port number from 0 (any free port) to 65535')
-}
-
 /** Kubernetes sets `NAME_PORT=tcp://10.0.0.1:7400` in every container for each service of its namespace. */
 export const isServiceLink = (name: string, value: string): boolean => name.endsWith('_PORT') && /^(?:tcp|udp|sctp):\/\//.test(value)
 
-const readUrl = (value: string): Read<string> => {
-  if (value.toLowerCase() === 'none') return good('none')
-  const url = URL.canParse(value) ? new URL(value) : null
-  if (url === null || !['http:', 'https:'].includes(url.protocol)) return bad('must be an http:// or https:// address, or none')
-  if (url.username !== '' || url.password !== '') return bad('must not contain a user or password: put the token in LEASEHOLD_TOKEN')
-  if (url.search !== '' || url.hash !== '') return bad('must not contain a query or fragment')
-  return good(`${url.origin}${url.pathname}`.replace(/\/+$/, ''))
-}
-
-const readDatabaseUrl = (value: string): Read<string> =>
-  parsePostgresUrl(value) !== null ? good(value) : bad('must be a postgres:// or postgresql:// address')
-
-const readLogLevel = (value: string): Read<LogLevel> => {
-  const level = logLevels.find((one) => one === value.toLowerCase())
-  return level ? good(level) : bad(`must be one of ${logLevels.join(', ')}`)
-}
-
 /** decisions: 30 days. The events of a deletion and audit records are kept for ever, at any setting. */
 export const defaultEventsTtlSeconds = 30 * 86_400
-
-const readSeconds = (value: string): Read<number> => {
-  const read = parseDuration(value, { bare: 'seconds' })
-  return read.ok ? good(read.milliseconds / 1000) : bad(read.problem)
-}
-
-const readWhole =
-  (least: number, most: number) =>
-  (value: string): Read<number> =>
-    /^\d{1,9}$/.test(value) && Number(value) >= least && Number(value) <= most
-      ? good(Number(value))
-      : bad(`must be an integer from ${least} to ${most}`)
-
-const readSwitch = (value: string): Read<boolean> => {
-  const on = switchOf(value)
-  return on === null ? bad('must be on or off') : good(on)
-}
-
-const readInterval = (value: string): Read<number> => {
-  const read = readSeconds(value)
-  if (!read.ok) return read
-  return read.value >= 1 && read.value <= 86_400 ? read : bad('must be from 1 s to 1 day')
-}
-
-const readControllerId = (value: string): Read<string> => {
-  const problem = controllerIdProblem(value) ?? controllerNameProblem(value)
-  return problem === null ? good(value) : bad(`is invalid: ${problem}`)
-}
-
-const readEngines = (what: 'Swarm' | 'node', value: string): Read<string> => {
-  const read = parseSwarms(value, what)
-  return read.ok ? good(value) : bad(read.problem)
-}
-
-const readTargets = (value: string): Read<string> => {
-  try {
-    parseTargets(value)
-    return good(value)
-  } catch (error) {
-    return bad((error as Error).message)
-  }
-}
 
 const path = (environment: string, flag: string, what: string): Definition<string | null> => ({
   environment,

@@ -1,0 +1,82 @@
+/** Reads the text of one setting as a value, or says what is wrong with it. */
+import { parseDuration } from '../../lib/duration.ts'
+import { parsePostgresUrl } from '../../lib/postgres-url.ts'
+import { parseTargets } from '../notify/targets.ts'
+import { controllerIdProblem, controllerNameProblem } from '../prune/owner.ts'
+import { parseSwarms } from '../prune/swarm-settings.ts'
+import { logLevels, type LogLevel } from './index.ts'
+import { switchOf } from './sweep.ts'
+
+export type Read<T> = { ok: true; value: T } | { ok: false; problem: string }
+
+export const good = <T>(value: T): Read<T> => ({ ok: true, value })
+export const bad = (problem: string): Read<never> => ({ ok: false, problem })
+export const text =
+  (pattern: RegExp, expected: string) =>
+  (value: string): Read<string> =>
+    pattern.test(value) ? good(value) : bad(expected)
+
+export const readToken = text(/^[\x21-\x7e]+$/, 'must be printable ASCII without spaces')
+export const readPort = (value: string): Read<number> => {
+  const port = /^\d{1,5}$/.test(value) ? Number(value) : Number.NaN
+  return port <= 65_535 ? good(port) : bad('must be a port number from 0 (any free port) to 65535')
+}
+
+export const readUrl = (value: string): Read<string> => {
+  if (value.toLowerCase() === 'none') return good('none')
+  const url = URL.canParse(value) ? new URL(value) : null
+  if (url === null || !['http:', 'https:'].includes(url.protocol)) return bad('must be an http:// or https:// address, or none')
+  if (url.username !== '' || url.password !== '') return bad('must not contain a user or password: put the token in LEASEHOLD_TOKEN')
+  if (url.search !== '' || url.hash !== '') return bad('must not contain a query or fragment')
+  return good(`${url.origin}${url.pathname}`.replace(/\/+$/, ''))
+}
+
+export const readDatabaseUrl = (value: string): Read<string> =>
+  parsePostgresUrl(value) !== null ? good(value) : bad('must be a postgres:// or postgresql:// address')
+
+export const readLogLevel = (value: string): Read<LogLevel> => {
+  const level = logLevels.find((one) => one === value.toLowerCase())
+  return level ? good(level) : bad(`must be one of ${logLevels.join(', ')}`)
+}
+
+export const readSeconds = (value: string): Read<number> => {
+  const read = parseDuration(value, { bare: 'seconds' })
+  return read.ok ? good(read.milliseconds / 1000) : bad(read.problem)
+}
+
+export const readWhole =
+  (least: number, most: number) =>
+  (value: string): Read<number> =>
+    /^\d{1,9}$/.test(value) && Number(value) >= least && Number(value) <= most
+      ? good(Number(value))
+      : bad(`must be an integer from ${least} to ${most}`)
+
+export const readSwitch = (value: string): Read<boolean> => {
+  const on = switchOf(value)
+  return on === null ? bad('must be on or off') : good(on)
+}
+
+export const readInterval = (value: string): Read<number> => {
+  const read = readSeconds(value)
+  if (!read.ok) return read
+  return read.value >= 1 && read.value <= 86_400 ? read : bad('must be from 1 s to 1 day')
+}
+
+export const readControllerId = (value: string): Read<string> => {
+  const problem = controllerIdProblem(value) ?? controllerNameProblem(value)
+  return problem === null ? good(value) : bad(`is invalid: ${problem}`)
+}
+
+export const readEngines = (what: 'Swarm' | 'node', value: string): Read<string> => {
+  const read = parseSwarms(value, what)
+  return read.ok ? good(value) : bad(read.problem)
+}
+
+export const readTargets = (value: string): Read<string> => {
+  try {
+    parseTargets(value)
+    return good(value)
+  } catch (error) {
+    return bad((error as Error).message)
+  }
+}
