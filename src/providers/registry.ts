@@ -79,6 +79,14 @@ const descriptors: ProviderDescriptor[] = [
     load: async () => (await import('./daytona/index.ts')).createDaytonaProvider(),
     door: async () => (await import('./daytona/enter.ts')).door,
   },
+  {
+    name: 'kubernetes',
+    cloud: true,
+    smallest: { type: '0.1cpu-0.125gb' },
+    callsPerSecond: 100,
+    load: async () => (await import('./kubernetes/index.ts')).createKubernetesProvider(),
+    door: async () => (await import('./kubernetes/enter.ts')).door,
+  },
 ]
 
 const names = descriptors.map(({ name }) => name)

@@ -72,7 +72,8 @@ export const pollBoot = async (context: EngineContext, held: Held, work: Provisi
       const rejection = (operation?.kind === 'failed' ? operation.tryElsewhere : null) ?? null
       await updateAttempt(tx, attempt.id, { error, ...(rejection === null ? {} : { rejection, ended_at: tx.now }) })
       await appendEvents(tx, [attemptEvent(tx, current, 'attempt.failed', { number: attempt.number, error })])
-      if (rejection === null) return replaceBox(tx, current, true, 'boot_failed', error)
+      const code = (read?.kind === 'present' ? read.found.readinessCode : undefined) ?? 'boot_failed'
+      if (rejection === null) return replaceBox(tx, current, true, code, error)
       const rejected = { ...current, attempts: current.attempts.map((one) => (one.id === attempt.id ? { ...one, rejection } : one)) }
       const next = nextPlacement(await placementsOf(tx, provider, rejected, attempt), rejectedPlacements(rejected), [])
       return replaceBox(tx, rejected, next !== undefined, rejection, error)

@@ -4,7 +4,7 @@
  */
 import { adoptedFrom, companionsOf } from '../../store/attempts.ts'
 import { sha256 } from '../../lib/sha256.ts'
-import { labelsHash } from '../../model/removal/fresh-protection.ts'
+import { labelsHash, protectedNow } from '../../model/removal/fresh-protection.ts'
 import type { Baseline } from '../../model/removal/group.ts'
 import { memberNames, wholeKey } from '../../model/removal/member-key.ts'
 import { goneBefore } from '../../model/removal/gone-before.ts'
@@ -149,6 +149,17 @@ const differsFromPlan = (planned: readonly ResourceIdentity[], members: readonly
   return lost ? `group member ${lost.kind} ${lost.nativeId} is gone` : null
 }
 
+/** The members that the topology's `maybeUnlisted` adds to a sweep's plan. */
+const unlistedOf = (work: RemovalWork, provider: Provider, members: readonly Member[]): ResourceIdentity[] => {
+  const kinds = provider.topology?.(work.config).maybeUnlisted ?? []
+  const recorded = new Set(companionsOf(work.attempt).map(wholeKey))
+  const cascades = members.find(({ kind }) => kind === provider.ownerKind)?.takesAlong ?? []
+  return members
+    .filter(({ kind, nativeId, found }) => kinds.includes(kind) && cascades.includes(nativeId) && protectedNow(found) === null)
+    .map(({ found }) => found.resource)
+    .filter((resource) => recorded.has(wholeKey(resource)))
+}
+
 /** Does its provider show nothing of its group either? Where it knows no groups, what was read is all there is. */
 export const nothingLeftOf = async (
   work: RemovalWork,
@@ -259,7 +270,7 @@ const decide = async (
     })
   const drop = (why: string): Decision => settleBy(() => store.write((tx) => applyDropped(tx, held, work, why)))
   const continues = policyOf(work) === 'continue'
-  const differs = found ? differsFromPlan(known, members, continues) : null
+  const differs = found ? differsFromPlan([...known, ...unlistedOf(work, provider, members)], members, continues) : null
   if (differs !== null) return drop(differs)
 
   const earlier = await before(tools, work, members)

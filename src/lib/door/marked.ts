@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import type { Readable, Writable } from 'node:stream'
 import { markReader, wrapperScript } from './marks.ts'
-import type { Output, Relay } from './relay.ts'
+import { breakPipe, type Output, type Relay } from './relay.ts'
 
 /** One command in a box. */
 export interface Channel {
@@ -12,6 +12,8 @@ export interface Channel {
   stderr: Readable | null
   /** Resolves after both outputs have ended, with the exit status; null if the connection did not report one. */
   closed: Promise<number | null>
+  /** Destroying `stdout` does not close the command's output, so it is sent SIGPIPE instead. */
+  keepsOutputOpen?: true
   /** Drops the connection. */
   close(): void
 }
@@ -40,6 +42,7 @@ export const runMarked = async ({ command, tty, passSignals, write, onLost }: Re
   process.on('exit', () => channel.close())
   if (stdin) process.stdin.on('error', () => stdin.end()).pipe(stdin.on('error', () => {}))
   const state: { started: boolean; status: number | null } = { started: false, status: null }
+  let wasKilled = (): boolean => false
   const open = new Set<Output>(['stdout', 'stderr'])
   const finished = (output: Output): void => {
     open.delete(output)
@@ -51,7 +54,9 @@ export const runMarked = async ({ command, tty, passSignals, write, onLost }: Re
       return finished(output)
     }
     state.started = true
-    passSignals((signal) => connection.run(['/bin/sh', '-c', `kill -${signal.slice(3)} -${value}`]))
+    const pass = (signal: NodeJS.Signals): Promise<unknown> => connection.run(['/bin/sh', '-c', `kill -${signal.slice(3)} -${value}`])
+    passSignals(pass)
+    if (channel.keepsOutputOpen) wasKilled = breakPipe({ onLost }, pass)
   }
   for (const output of open) {
     const from = channel[output]
@@ -69,6 +74,7 @@ export const runMarked = async ({ command, tty, passSignals, write, onLost }: Re
     finished(output)
   })
   const code = await channel.closed
+  if (wasKilled()) return 141
   if (state.status !== null) return state.status
   // The marks are lost once the reader of stdout has left.
   if (state.started && code !== null) return code

@@ -30,6 +30,33 @@ export const rawTerminal = (): void => {
   spawnSync('stty', ['-opost'], { stdio: ['inherit', 'ignore', 'ignore'] })
 }
 
+/** How long a command may keep writing after SIGPIPE before it is killed. */
+const brokenPipeMs = 2000
+
+/**
+ * For a service that keeps reading a command's output after its client has left, so that the command never sees a broken pipe by itself.
+ * @returns whether the command had to be killed
+ */
+export const breakPipe = (
+  { onLost }: Pick<Relay<unknown>, 'onLost'>,
+  pass: (signal: NodeJS.Signals) => Promise<unknown>,
+): (() => boolean) => {
+  let brokenAt: number | null = null
+  let killed = false
+  const send = (signal: NodeJS.Signals): Promise<unknown> => pass(signal).catch(() => {})
+  onLost((_output, readerLeft) => {
+    if (!readerLeft || killed) return
+    if (brokenAt === null) {
+      brokenAt = Infinity
+      void send('SIGPIPE').then(() => (brokenAt = performance.now()))
+    } else if (performance.now() - brokenAt > brokenPipeMs) {
+      killed = true
+      void send('SIGKILL')
+    }
+  })
+  return () => killed
+}
+
 const flushed = (output: Output): Promise<unknown> => new Promise((resolve) => process[output].write('', () => setImmediate(resolve)))
 
 /** Exits with the status that `enter` returns, or with 125 and the message of its error. Lost output is never status 0. */

@@ -19,6 +19,11 @@ export interface Topology {
    * that were recorded. A sweep needs them all, except `optional` kinds that were not recorded.
    */
   inSteps?: { optional: readonly string[] }
+  /**
+   * Kinds that the credentials may be unable to list. A sweep's removal includes such a member although the sweep did not see it, if the
+   * create recorded it, the owner takes it along, and no label protects it.
+   */
+  maybeUnlisted?: readonly string[]
   /** Labels that must be equal on all members, or a sweep only reports the group. */
   sameLabels?: readonly string[]
 }

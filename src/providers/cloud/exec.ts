@@ -71,7 +71,9 @@ export const runExecDoor = (connect: (access: ExecAccess) => Promise<Exec>): Pro
     delete process.env[accessName]
     const { provider, folder } = access
     const exec = await connect(access)
-    const prologue = await sendVariables(exec, relay.variables)
+    // The first resize may arrive after the command has started.
+    const size = relay.tty ? `stty rows ${process.stdout.rows} cols ${process.stdout.columns} 2> /dev/null\n` : ''
+    const prologue = size + (await sendVariables(exec, relay.variables))
     const open = async (words: string[]): Promise<Channel> => {
       const channel = await exec(words, relay.tty)
       if (!relay.tty) return channel

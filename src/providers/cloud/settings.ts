@@ -44,8 +44,9 @@ export const readSettings = (provider: string, config: unknown): SettingsReader 
       }),
     list: (key, [pattern, description]) =>
       take(key, `a list in which each entry is ${description}`, (value) => {
-        const entries: unknown = typeof value === 'string' ? value.split(',').map((entry) => entry.trim()) : value
-        return Array.isArray(entries) && entries.every((entry) => matching(entry, pattern)) ? [...new Set(entries)] : undefined
+        const listed: unknown = typeof value === 'string' ? value.split(',').map((entry) => entry.trim()) : value
+        const entries = [listed].flat().map((entry) => (typeof entry === 'number' ? String(entry) : entry))
+        return entries.every((entry) => matching(entry, pattern)) ? [...new Set(entries)] : undefined
       }),
     flag: (key) => take(key, 'true or false', (value) => (typeof value === 'boolean' ? value : undefined)),
     timing: (defaults) =>

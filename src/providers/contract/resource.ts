@@ -90,6 +90,8 @@ export interface FoundResource {
   readiness?: 'starting' | 'ready' | 'failed'
   /** Why the boot failed. */
   readinessReason?: string
+  /** The lease's failure code if the last attempt fails this way. Default: `boot_failed`. */
+  readinessCode?: string
   /** Of a machine of an `ssh` or `exec` provider, which is not ready without one. */
   address?: Address
   /** Of a dedicated host: why it is not free, such as an instance on it. */

@@ -1,6 +1,6 @@
 /** The shell scripts of a direct box. What `scripts.ts` says of its own holds for these too. */
 import { guardFiles } from '../../model/direct/guard-files.ts'
-import { firstProcess } from './scripts.ts'
+import { firstProcess } from '../cloud/first-process.ts'
 import { guardFolder, providerName } from './words.ts'
 
 const labels = `${guardFolder}/${guardFiles.labels}`

@@ -8,7 +8,7 @@ import { type EngineClient, createEngineClient, filters } from '../../lib/docker
 import { isStatus } from '../../lib/docker/errors.ts'
 import { execBegun, exitStatus, runExec, startExec } from '../../lib/docker/exec.ts'
 import { frameReader } from '../../lib/docker/frames.ts'
-import { rawTerminal, type Relay, runDoor, say } from '../../lib/door/relay.ts'
+import { breakPipe, rawTerminal, type Relay, runDoor, say } from '../../lib/door/relay.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { enterScript, signalScript } from './scripts.ts'
 
@@ -66,9 +66,6 @@ const explainKill = async (client: EngineClient, container: string): Promise<voi
   while ((await client.call<unknown[]>(listing)).body.length > 0) await pause(50)
 }
 
-/** How long a command may keep writing after SIGPIPE before it is killed. */
-const brokenPipeMs = 2000
-
 const enter = async (relay: DockerRelay): Promise<number> => {
   const { target, command, variables, tty } = relay
   const { container, folder, user } = target
@@ -84,19 +81,7 @@ const enter = async (relay: DockerRelay): Promise<number> => {
   const spec = { command: words, folder, user: user ?? '0:0', env: { ...variables, ...size }, tty, stdin: true }
   const { id, stream } = await startExec(client, container, spec, forever)
   relay.passSignals(pass)
-  // The Engine keeps reading a command's output after its client has left, so the command never sees a broken pipe by itself.
-  let brokenAt: number | null = null
-  let killed = false
-  relay.onLost((_output, readerLeft) => {
-    if (!readerLeft || killed) return
-    if (brokenAt === null) {
-      brokenAt = Infinity
-      void pass('SIGPIPE').then(() => (brokenAt = performance.now()))
-    } else if (performance.now() - brokenAt > brokenPipeMs) {
-      killed = true
-      void pass('SIGKILL')
-    }
-  })
+  const wasKilled = breakPipe(relay, pass)
   if (tty) {
     rawTerminal()
     keepSize(client, id)
@@ -107,7 +92,7 @@ const enter = async (relay: DockerRelay): Promise<number> => {
     if (tty) process.stdin.setRawMode(false)
   }
   const status = await exitStatus(client, id, forever)
-  if (killed) return 141
+  if (wasKilled()) return 141
   if (status === 137) await explainKill(client, container).catch(() => {})
   return status
 }

@@ -3,31 +3,8 @@
  * shellcheck. All that they need is `/bin/sh`, and `sleep` and the like in the image.
  */
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
+import { firstProcess } from '../cloud/first-process.ts'
 import { privateFolder } from './words.ts'
-
-/**
- * First process of a box, which ends the box when `wait` is over. `$2`: the seconds between TERM and its end. As pid 1 nothing inside can kill it, and when it
- * goes, the kernel kills all the rest.
- */
-export const firstProcess = (wait: string): string => `
-ending=
-trap : HUP INT QUIT USR1 USR2 ALRM
-trap 'ending=1' TERM
-exec 2> /dev/null
-look() {
-  read -r up _ < /proc/uptime
-  now=\${up%.*}
-}
-${wait}kill -TERM -1
-kill -CONT -1
-look
-end=$((now + $2))
-while [ "$now" -lt "$end" ] && kill -0 -1; do
-  sleep 0.1 || sleep 1
-  look
-done
-exit 0
-`
 
 /**
  * First process of a brokered box, and its dead-man clock. `$1`: how long it may live, in seconds. A file says when the deadline moved, in seconds since the

@@ -1,0 +1,23 @@
+/**
+ * The shell script of a container's first process. Once `wait` returns, it sends TERM to every other process, waits up to `$2` seconds
+ * and exits, which kills the rest. `wait` must return when TERM has set `$ending`. No process in the container can kill pid 1.
+ */
+export const firstProcess = (wait: string): string => `
+ending=
+trap : HUP INT QUIT USR1 USR2 ALRM
+trap 'ending=1' TERM
+exec 2> /dev/null
+look() {
+  read -r up _ < /proc/uptime
+  now=\${up%.*}
+}
+${wait}kill -TERM -1
+kill -CONT -1
+look
+end=$((now + $2))
+while [ "$now" -lt "$end" ] && kill -0 -1; do
+  sleep 0.1 || sleep 1
+  look
+done
+exit 0
+`

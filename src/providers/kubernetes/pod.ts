@@ -1,0 +1,104 @@
+/** The manifest of a box. Its labels and scripts reach the container as files through the downward API, so it needs no credentials. */
+import { CloudError } from '../cloud/errors.ts'
+import { firstProcess } from '../cloud/first-process.ts'
+import { guestScript } from '../cloud/guest-script.ts'
+import type { Tags } from '../cloud/tags.ts'
+import type { CreateRequest } from '../contract.ts'
+import { imageFormat, typeFormat, type KubernetesConfig } from './config.ts'
+import { container, nameAnnotation } from './resources.ts'
+
+const filesFolder = '/.leasehold'
+const stateFolder = '/.leasehold-state'
+
+/** Set in the container, so that a command can check that it reached the right pod. */
+export const uidVariable = '_lh_pod_uid'
+
+/** `$1`: the seconds between reads of the labels; `$2`: the grace period. The guard is restarted if a command kills it. */
+const mainScript = firstProcess(`for program in grep sed sleep sort tail timeout; do
+  command -v "$program" > /dev/null && continue
+  echo "the image has no $program" > /dev/termination-log
+  exit 1
+done
+while [ -z "$ending" ]; do
+  STATE_DIRECTORY=${stateFolder} LEASEHOLD_POLL_SECONDS=$1 /bin/sh ${filesFolder}/guard &
+  guard=$!
+  while [ -z "$ending" ] && kill -0 "$guard"; do wait "$guard"; done
+  [ -n "$ending" ] || sleep 1
+done
+`)
+
+const scriptsOf = (direct: CreateRequest['direct']): Tags => ({
+  guard: guestScript({ grantTo: null, direct: direct ? { guard: direct.guard, provider: 'kubernetes' } : null }),
+  'read-tags': String.raw`sed 's/="\(.*\)"$/=\1/' ${filesFolder}/labels`,
+  'self-delete': `echo 'its guard or backstop ended it' > /dev/termination-log || true; kill -TERM 1`,
+})
+
+const resourcesOf = (type: string, diskGB: number | null): object => {
+  const [, cpu, gigabytes] = typeFormat[0].exec(type) ?? []
+  if (cpu === undefined) throw new CloudError('refused', 'UnknownType', `"${type}" is not a type. Use ${typeFormat[1]}`)
+  const memory = `${Math.ceil(Number(gigabytes) * 1024)}Mi`
+  const limits = { memory, ...(diskGB === null ? {} : { 'ephemeral-storage': `${diskGB}Gi` }) }
+  return { requests: { cpu, ...limits }, limits }
+}
+
+/** Meets the `restricted` Pod Security Standard. */
+const unprivileged = (user: number): object => ({
+  runAsUser: user,
+  runAsGroup: user,
+  runAsNonRoot: true,
+  capabilities: { drop: ['ALL'] },
+  allowPrivilegeEscalation: false,
+})
+
+export interface PodRequest extends Pick<CreateRequest, 'machine' | 'direct' | 'name'> {
+  labels: Tags
+  pullSecret: string | null
+}
+
+export const podOf = (config: KubernetesConfig, podName: string, { machine, direct, name, labels, pullSecret }: PodRequest): object => {
+  const { folder, serviceAccount, runtimeClass, runAsUser, graceSeconds, pollSeconds } = config
+  const image = machine.image ?? config.image
+  if (!imageFormat[0].test(image)) throw new CloudError('refused', 'UnknownImage', `"${image}" is not an image. Use ${imageFormat[1]}`)
+  const scripts = Object.entries(scriptsOf(direct)).map(([path, text]) => ({ path, text, key: `leasehold_${path}` }))
+  const files = [
+    { path: 'labels', fieldRef: { fieldPath: 'metadata.labels' } },
+    ...scripts.map(({ path, key }) => ({ path, fieldRef: { fieldPath: `metadata.annotations['${key}']` } })),
+  ]
+  const annotations = {
+    [nameAnnotation]: name,
+    'cluster-autoscaler.kubernetes.io/safe-to-evict': 'false',
+    ...Object.fromEntries(scripts.map(({ key, text }) => [key, text])),
+  }
+  const box = {
+    name: container,
+    image,
+    // Kubernetes expands $(NAME) in a command, and reads $$ as $.
+    command: ['/bin/sh', '-c', mainScript.split('$').join('$$'), 'leasehold', String(pollSeconds), String(graceSeconds)],
+    workingDir: folder,
+    env: [{ name: uidVariable, valueFrom: { fieldRef: { fieldPath: 'metadata.uid' } } }],
+    resources: resourcesOf(machine.type ?? config.types[0] ?? '', machine.diskGB ?? config.diskGB),
+    securityContext: { seccompProfile: { type: 'RuntimeDefault' }, ...(runAsUser === null ? {} : unprivileged(runAsUser)) },
+    volumeMounts: [
+      { name: 'work', mountPath: folder },
+      { name: 'files', mountPath: filesFolder },
+      { name: 'state', mountPath: stateFolder },
+    ],
+  }
+  const spec = {
+    containers: [box],
+    volumes: [
+      { name: 'work', emptyDir: {} },
+      { name: 'files', downwardAPI: { items: files } },
+      { name: 'state', emptyDir: {} },
+    ],
+    restartPolicy: 'Never',
+    terminationGracePeriodSeconds: graceSeconds,
+    enableServiceLinks: false,
+    automountServiceAccountToken: serviceAccount !== null,
+    serviceAccountName: serviceAccount,
+    runtimeClassName: runtimeClass,
+    nodeSelector: Object.fromEntries(config.nodeSelector.map((entry) => entry.split('=') as [string, string])),
+    imagePullSecrets: pullSecret === null ? [] : [{ name: pullSecret }],
+  }
+  return { apiVersion: 'v1', kind: 'Pod', metadata: { name: podName, labels, annotations }, spec }
+}

@@ -1,0 +1,33 @@
+import { expect, it } from 'vitest'
+import { createKubernetesProvider } from '../../../src/providers/kubernetes/index.ts'
+
+const provider = createKubernetesProvider()
+
+it.each([
+  [{ types: 'large' }, '2cpu-4gb'],
+  [{ types: '0cpu-1gb' }, '2cpu-4gb'],
+  [{ namespace: '../kube-system' }, 'a namespace name'],
+  [{ folder: '/etc/work' }, 'not a system directory'],
+  [{ ports: 70_000 }, 'from 1 to 65535'],
+  [{ kubeconfig: 'config' }, 'an absolute path'],
+  [{ token: 'x' }, 'Credentials are never stored'],
+])('rejects %j', (config, why) => {
+  expect(() => provider.parseConfig(config)).toThrow(why)
+})
+
+it('accepts one port as a number', () => {
+  expect(provider.parseConfig({ ports: 8080, types: '0.5cpu-1gb' })).toMatchObject({ ports: ['8080'], types: ['0.5cpu-1gb'] })
+})
+
+it('accepts only valid Kubernetes labels', () => {
+  expect(provider.labelProblem({ 'example.com/team': 'web', empty: '' })).toBeNull()
+  expect(provider.labelProblem({ team: 'two words' })).toContain('the value of "team"')
+  expect(provider.labelProblem({ 'a/b/c': 'x' })).toContain('the key "a/b/c"')
+})
+
+it('grants more than list on secrets only with a registry file', () => {
+  const verbs = (config) =>
+    provider.policy(config).map(({ document }) => document.rules.find(({ resources }) => resources[0] === 'secrets').verbs)
+  expect(verbs({})).toEqual([['list'], ['list']])
+  expect(verbs({ registryAuthFile: '/auth.json' })).toEqual([['list'], ['get', 'list', 'create', 'patch', 'delete']])
+})

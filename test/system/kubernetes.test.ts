@@ -1,0 +1,22 @@
+/** Every test that needs Kubernetes, in one file so that one cluster serves them all. */
+import { afterAll, beforeAll, describe } from 'vitest'
+import { runsCommands } from '../providers/kubernetes/commands.ts'
+import { conforms } from '../providers/kubernetes/conformance.ts'
+import { hasOutcomes } from '../providers/kubernetes/outcomes.ts'
+import { kubernetesSuite, startCluster } from '../support/kubernetes/cluster.ts'
+
+kubernetesSuite('on a real cluster', () => {
+  let cluster
+  beforeAll(async () => void (cluster = await startCluster()), 240_000)
+  afterAll(() => cluster?.stop())
+
+  describe('conformance', () => {
+    conforms(() => cluster)
+  })
+  describe('outcomes', () => {
+    hasOutcomes(() => cluster)
+  })
+  describe('commands', () => {
+    runsCommands(() => cluster)
+  })
+})
