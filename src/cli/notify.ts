@@ -13,6 +13,11 @@ const target: Column<NotificationTestView>[] = [
 ]
 const none = 'no targets; add them to "notifications" in the leasehold.yml of the coordinator'
 
+const stateOf = ({ error, retryAt, deliveredAt }: NotificationTargetView, now: number): string => {
+  if (error !== null) return `retry ${relative(retryAt, now)}: ${error}`
+  return deliveredAt === null ? 'no event to send yet' : 'ok'
+}
+
 export const define = (command: Command, cli: Cli): void => {
   const list = command.command('list').summary('List targets').description('List the notification targets and their delivery state.')
   examples(withJson(withConnection(list)), 'notify list')
@@ -21,7 +26,7 @@ export const define = (command: Command, cli: Cli): void => {
     const now = cli.io.now()
     const state: Column<NotificationTargetView>[] = [
       { title: 'LAST SENT', cell: (one) => relative(one.deliveredAt, now) },
-      { title: 'STATE', cell: (one) => (one.error === null ? 'ok' : `retry ${relative(one.retryAt, now)}: ${one.error}`) },
+      { title: 'STATE', cell: (one) => stateOf(one, now) },
     ]
     cli.list(flags, targets, [...target, ...state], none)
   })

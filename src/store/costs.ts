@@ -69,7 +69,7 @@ export const orphanSums = (session: Session, project: string | null): Promise<Ho
   hourlySums(
     session,
     sql`findings f left join attempts a on a.id = f.attempt_id and f.has_machine = 1
-      where f.state = 'open' and f.code = 'orphan' and f.dismissed_at is null and ${inProject('f', project)}`,
+      where f.state = 'open' and f.code in ('orphan', 'protected') and f.dismissed_at is null and ${inProject('f', project)}`,
   )
 
 /**

@@ -128,6 +128,9 @@ browserSuite('the dashboard', () => {
     const reasons = async () => (await stage.ask('/v1/holds')).holds.map(({ reason }) => reason)
     await confirm(page, 'Hold, keep the machine', 'checking its disk')
     expect(await reasons()).toContain('checking its disk')
+    await page.getByRole('link', { name: 'Open the plan' }).click()
+    await page.getByRole('button', { name: 'Approve, delete 1 machine' }).waitFor()
+    await page.goBack()
     await confirm(page, 'Lift hold, allow deletion', 'nothing on it')
     expect(await reasons()).not.toContain('checking its disk')
     expect(JSON.stringify(await stage.ask('/v1/admin/audit?limit=500'))).toContain('nothing on it')
@@ -140,6 +143,13 @@ browserSuite('the dashboard', () => {
     await receipt.getByText('deleted', { exact: true }).waitFor()
     expect(await receipt.textContent()).toContain('both are leaks')
     expect(await checkLooks(page, 'receipt')).toEqual([])
+  })
+
+  it('continues at the address that was asked for after sign-in by link', async () => {
+    const { page } = await open(`http://127.0.0.1:${stage.port}/#/fleets`)
+    await page.getByLabel('Or paste a token').waitFor()
+    await page.goto(await newLink())
+    await expect.poll(() => page.locator('h1').textContent()).toContain('Fleets')
   })
 
   it('freezes deletions and resolves a finding', async () => {

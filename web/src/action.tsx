@@ -33,7 +33,8 @@ const Action = ({ label, role, effect, deletes, opensWith, send }: ActionProps):
   useEffect(() => {
     if (!isLinked) return
     replace(changedQuery({ [opensWith]: null }))
-    setState({ open: allowed })
+    if (allowed) setState({ open: true })
+    else lastWarning.set(`"${label}" needs the role ${role} or admin.`)
   }, [isLinked])
   useEffect(() => void (state.open && dialog.current?.showModal()), [state.open])
   const submit = (event: JSX.TargetedSubmitEvent<HTMLFormElement>): void => {
@@ -48,6 +49,11 @@ const Action = ({ label, role, effect, deletes, opensWith, send }: ActionProps):
       (error: unknown) => setState({ open: true, error: (error as ApiError).message }),
     )
   }
+  // The button may be replaced by another, which would drop the focus.
+  const close = (): void => {
+    if (state.busy) document.querySelector('h1')?.focus()
+    setState({})
+  }
   const why = allowed ? undefined : `Needs the role ${role} or admin`
   return (
     <>
@@ -55,7 +61,7 @@ const Action = ({ label, role, effect, deletes, opensWith, send }: ActionProps):
         {label}
       </button>
       {state.open && (
-        <dialog ref={dialog} aria-labelledby={id} onClose={() => setState({})}>
+        <dialog ref={dialog} aria-labelledby={id} onClose={close}>
           <form onSubmit={submit}>
             <h2 id={id}>{label}</h2>
             <Notice tone={deletes ? 'warn' : 'busy'}>{effect}</Notice>
@@ -108,10 +114,10 @@ export const Resolve = ({ finding }: { finding: FindingView }): JSX.Element => (
   />
 )
 
-export const PlanActions = ({ plan }: { plan: PlanView }): JSX.Element => {
+export const PlanActions = ({ plan, held }: { plan: PlanView; held: readonly string[] }): JSX.Element => {
   const send = (verb: string) => async (reason: string) =>
     (await call<{ plan: PlanView }>('POST', at`/plans/${plan.id}/${verb}`, { reason })).plan.warning
-  const what = count(plan.pending.length, plan.provider === 'swarm' ? 'release' : 'machine')
+  const what = count(plan.pending.filter((target) => !held.includes(target)).length, plan.provider === 'swarm' ? 'release' : 'machine')
   return (
     <>
       <Action
@@ -124,7 +130,7 @@ export const PlanActions = ({ plan }: { plan: PlanView }): JSX.Element => {
         label={`Approve, delete ${what}`}
         role="approver"
         deletes
-        effect={`${what} will be deleted for good, with all resources in the plan. Each is checked again first, and held ones are kept.`}
+        effect={`${what} will be permanently deleted, with all resources in the plan. Each is checked again first, and held ones are kept.`}
         send={send('approve')}
       />
     </>

@@ -20,6 +20,13 @@ export const setSecret = (value: string | null): void => {
   secret.set(value)
 }
 
+// Signing in or out in another tab applies to this one too.
+addEventListener('storage', ({ key, newValue }) => {
+  if (key !== storageKey) return
+  viewer.set(null)
+  secret.set(newValue)
+})
+
 export class ApiError extends Error {
   readonly code: string
 

@@ -21,7 +21,7 @@ export const Time = ({ at }: { at: string | null | undefined }): JSX.Element => 
 }
 
 const tones: Record<string, RegExp> = {
-  good: /^(active|running|clean|complete|healthy|synced|deleted|gone|resolved|verified|approved|begun|unchanged|create)$/,
+  good: /^(active|running|clean|complete|healthy|synced|deleted|gone|resolved|verified|approved|begun|started|unchanged|create)$/,
   busy: /^(provisioning|progressing|pending|removing|verifying|draining|open|install|upgrade|update|report)$/,
   warn: /^(warning|waiting|held|paused|orphan|partial|unsettled|out-of-sync|detected|frozen|protected|plan-waiting|delete)$/,
   bad: /^(error|failed|denied|degraded|missing|stuck|stopped|gave-up|refused|broken|contradiction|removal-.*|unexplained-absence)$/,

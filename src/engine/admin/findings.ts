@@ -48,7 +48,8 @@ const viewOf = (context: EngineContext, row: FindingRow, price: FindingView['pri
       : { action: row.dismissed_at === null ? 'resolve' : 'dismiss', by: row.reviewed_by, reason: row.review_reason ?? '' },
 })
 
-const pricedAttempt = (row: FindingRow): string | null => (row.code === 'orphan' && row.has_machine === 1 ? row.attempt_id : null)
+const pricedAttempt = (row: FindingRow): string | null =>
+  (row.code === 'orphan' || row.code === 'protected') && row.has_machine === 1 ? row.attempt_id : null
 
 /** Reads the prices of these findings, and returns the function that shows one of them. */
 const viewer = async (context: EngineContext, session: Session, rows: readonly FindingRow[]): Promise<(row: FindingRow) => FindingView> => {

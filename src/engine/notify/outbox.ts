@@ -44,6 +44,11 @@ const page = 100
 export const openOutbox = async (context: EngineContext, receivers: readonly Receiver[]): Promise<Outbox> => {
   const { store, log, replicaId } = context
   for (const { name } of receivers) await addOutbox(store, name, await newestEvent(store))
+  const projects = await store.read(({ db }) => db.selectFrom('projects').select('name').execute())
+  for (const { name, projects: named } of receivers)
+    for (const project of named ?? [])
+      if (!projects.some((one) => one.name === project))
+        log.warn({ target: name, project }, 'a notification target names a project that does not exist')
   const stopping = new AbortController()
   let [dashboard, running] = ['', [] as Promise<void>[]]
   const send = (receiver: Receiver, notification: Notification): Promise<void> =>

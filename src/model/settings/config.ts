@@ -304,7 +304,10 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
     }
     const isMapping = typeof entry.value === 'object' && !Array.isArray(entry.value)
     if (!isPlain(entry.value) && !(isMapping && definitions[entry.key as SettingName].mapping))
-      return { ok: false, problem: `${place}: ${entry.key} must be a single scalar value` }
+      return {
+        ok: false,
+        problem: `${place}: ${entry.key} must be ${definitions[entry.key as SettingName].mapping ? 'a mapping of names to values' : 'a single scalar value'}`,
+      }
     entries.set(entry.key, entry)
   }
   const settings: Partial<Record<SettingName, Setting<unknown>>> = {}

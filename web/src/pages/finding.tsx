@@ -41,13 +41,13 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
       <Card title="Finding">
         <Fields
           of={{
-            What: sentence(withoutCommands(finding.message)),
+            Message: sentence(withoutCommands(finding.message)),
             Subject: address ? <a href={address}>{id}</a> : id,
             Backend: project && backend && <a href={link('backends', project, backend)}>{backend}</a>,
-            Cost: code === 'orphan' && <Hourly of={finding} />,
+            Cost: (code === 'orphan' || code === 'protected') && <Hourly of={finding} />,
             'First seen': <Time at={finding.firstSeenAt} />,
             Seen: count(finding.timesSeen, 'time'),
-            'Quarantine ends': quarantine && <Time at={quarantine.eligibleAt} />,
+            'End of quarantine': quarantine && <Time at={quarantine.eligibleAt} />,
             Resolved: finding.resolvedAt && <Time at={finding.resolvedAt} />,
             'Reviewed by': review && `${review.by}: ${review.reason}`,
           }}

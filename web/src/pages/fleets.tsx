@@ -13,7 +13,7 @@ const Ready = ({ fleet: { ready, size } }: { fleet: FleetView }): JSX.Element =>
 )
 
 export const Fleets = (): JSX.Element => (
-  <Page title="Fleets" lead="A fleet keeps boxes ready, so that a lease starts at once.">
+  <Page title="Fleets" lead="A fleet is a warm pool of boxes, so that a lease starts at once.">
     <section class="card">
       <Load from={useData<{ fleets: FleetView[] }>('/fleets')}>
         {({ fleets }) => (

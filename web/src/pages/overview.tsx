@@ -1,4 +1,4 @@
-/** What runs and what it costs, what will be deleted and why, and what needs a person. */
+/** What runs and what it costs, what will be deleted and why, and what needs review. */
 import type { JSX } from 'preact'
 import type { Costs, ActivityView, FindingView, StatusView } from '../../../src/model/wire/index.ts'
 import { useData } from '../api.ts'
@@ -22,7 +22,7 @@ const Tiles = ({ status }: { status: StatusView }): JSX.Element => {
   const { leases, orphans } = data?.costs ?? {}
   const { active = 0, provisioning = 0 } = status.counts.leases
   const { findings, oldestAgeSeconds } = status.review
-  const found = status.findingsByCode['orphan'] ?? 0
+  const found = (status.findingsByCode['orphan'] ?? 0) + (status.findingsByCode['protected'] ?? 0)
   const missing = error ? 'cost could not be read' : 'loading'
   const wasted = orphans?.perHour.length ? `${totalText(orphans)} an hour` : null
   const waste = orphans && ([wasted, unknownText(orphans, 'orphan')].filter(Boolean).join(', ') || 'none found')
@@ -39,7 +39,7 @@ const Tiles = ({ status }: { status: StatusView }): JSX.Element => {
       <Tile
         name="Needs review"
         value={findings}
-        note={findings > 0 ? `oldest for ${duration(oldestAgeSeconds)}` : 'nothing waits for you'}
+        note={findings > 0 ? `oldest for ${duration(oldestAgeSeconds)}` : 'no open items'}
         href="#/review"
         alert={findings > 0}
       />
@@ -84,7 +84,7 @@ export const Overview = (): JSX.Element => {
             )}
             {now.expiryPaused && <Notice tone="warn">Expiry is paused: {now.expiryPaused}</Notice>}
             <Tiles status={now} />
-            <Card title="Needs you" aside={<a href="#/review">Review {count(now.review.findings, 'finding')}</a>}>
+            <Card title="Needs review" aside={<a href="#/review">Review {count(now.review.findings, 'finding')}</a>}>
               <Table
                 rows={now.review.items}
                 columns={{
@@ -93,13 +93,17 @@ export const Overview = (): JSX.Element => {
                       <Badge text={code} />
                     </a>
                   ),
-                  What: ({ message }) => sentence(withoutCommands(message)),
+                  Subject: ({ target }) => target,
+                  Message: ({ message }) => sentence(withoutCommands(message)),
                   Since: ({ since }) => <Time at={since} />,
                 }}
-                empty={<Empty>Nothing needs a decision. Routine cases are handled without you.</Empty>}
+                empty={<Empty>Nothing needs review.</Empty>}
               />
             </Card>
-            <Card title="To be deleted" aside={<a href="#/review">All orphans and removals</a>}>
+            <Card
+              title={now.sweeps.some(({ mode }) => mode === 'delete') ? 'To be deleted' : 'Orphans'}
+              aside={<a href="#/review">All orphans and removals</a>}
+            >
               <Load from={orphans}>{({ findings }) => <Orphans findings={findings} status={now} />}</Load>
             </Card>
           </>

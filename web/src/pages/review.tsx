@@ -22,7 +22,8 @@ const Deletion = ({ finding, status }: { finding: FindingView; status: StatusVie
   const from = finding.quarantine?.eligibleAt
   if (mode !== 'delete') return <>Not deleted: sweeps only report</>
   if (from === undefined) return <>After its quarantine</>
-  return Date.parse(from) > Date.parse(status.now) ? <Time at={from} /> : <>Due, unless held or over a limit</>
+  if (status.findingsByCode['plan-waiting'] && Date.parse(from) <= Date.parse(status.now)) return <>Due; a plan waits for approval</>
+  return Date.parse(from) > Date.parse(status.now) ? <Time at={from} /> : <>At the next sweep</>
 }
 
 export const Orphans = ({ findings, status }: { findings: FindingView[]; status: StatusView }): JSX.Element => (
@@ -34,9 +35,7 @@ export const Orphans = ({ findings, status }: { findings: FindingView[]; status:
       Cost: (finding) => <Hourly of={finding} />,
       Deletion: (finding) => <Deletion finding={finding} status={status} />,
     }}
-    empty={
-      <Empty command="leasehold sweep">No orphans. A sweep lists an account and finds machines of Leasehold that no lease needs.</Empty>
-    }
+    empty={<Empty command="leasehold sweep">No orphans. A sweep lists an account and finds managed machines that no lease needs.</Empty>}
   />
 )
 
@@ -59,7 +58,7 @@ export const Review = (): JSX.Element => {
   const more = (rows: unknown[] | undefined): JSX.Element | false =>
     rows?.length === limit && (limit === few ? <a href={changedQuery({ more: 1 })}>Show more</a> : <>The first {most}</>)
   return (
-    <Page title="Review" lead="Leasehold deletes only what is provably its own and obsolete. The rest is here." actions={<Freeze />}>
+    <Page title="Review" lead="Deletion plans, findings, orphans, unfinished removals and holds." actions={<Freeze />}>
       {status.data?.status.freezes.map((freeze) => (
         <Notice key={freeze.scope} tone="warn">
           <span>
@@ -75,11 +74,11 @@ export const Review = (): JSX.Element => {
               rows={data.plans}
               columns={{
                 Plan: ({ id }) => <a href={link('plans', id)}>{shortPlanId(id)}</a>,
-                Deletes: ({ pending, backend }) => `${count(pending.length, 'orphan')} on ${backend}`,
+                Deletes: ({ pending, backend }) => `${count(pending.length, 'machine')} on ${backend}`,
                 Why: ({ why }) => why && sentence(why),
                 Since: ({ madeAt }) => <Time at={madeAt} />,
               }}
-              empty={<Empty>No plan waits. A sweep asks for approval only when it would delete more than its limits allow.</Empty>}
+              empty={<Empty>No plans need approval. A sweep asks for approval only when it would delete more than its limits allow.</Empty>}
             />
           )}
         </Load>
@@ -92,7 +91,7 @@ export const Review = (): JSX.Element => {
               columns={{
                 Subject: (finding) => <Subject finding={finding} />,
                 Finding: ({ code }) => <Badge text={code} />,
-                What: ({ message }) => sentence(message),
+                Message: ({ message }) => sentence(message),
                 Since: ({ firstSeenAt }) => <Time at={firstSeenAt} />,
               }}
               empty={<Empty>No findings. One opens when evidence conflicts, such as a copy of a leased machine.</Empty>}

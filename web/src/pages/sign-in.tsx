@@ -5,6 +5,8 @@ import { sentence } from '../format.ts'
 import { replace, route } from '../route.ts'
 import { Command, Notice } from '../ui.tsx'
 
+const destinationKey = 'leasehold.destination'
+
 /** Any other address is kept, so that a link from a notification leads on after sign-in. */
 export const SignIn = (): JSX.Element => {
   const [error, setError] = useState<string | null>(null)
@@ -13,12 +15,14 @@ export const SignIn = (): JSX.Element => {
     void call<{ secret: string }>('POST', '/session', { secret }).then(
       (session) => {
         setSecret(session.secret)
-        if (route.get().parts[0] === 'sign-in') replace('#/')
+        if (route.get().parts[0] === 'sign-in') replace(sessionStorage.getItem(destinationKey) ?? '#/')
+        sessionStorage.removeItem(destinationKey)
       },
       (failure: unknown) => setError((failure as ApiError).message),
     )
   useEffect(() => {
     document.title = 'Sign in · Leasehold'
+    if (route.get().parts[0] !== 'sign-in') sessionStorage.setItem(destinationKey, location.hash || '#/')
     if (!code) return
     replace('#/sign-in')
     start(code)
