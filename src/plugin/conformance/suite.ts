@@ -120,6 +120,11 @@ export const providerConformance: Conformance = (name, setup, traits = {}) => {
       })
     })
 
+    it('reads a resource without its facts, as the removal of an orphan does', async () => {
+      const { resource } = await make()
+      expect(await read({ ...resource, facts: {} })).toMatchObject({ kind: 'present', found: { resource } })
+    })
+
     it('deletes a resource, and reports gone only when it is', async () => {
       const { request, resource } = await make()
       await removeForGood(resource)

@@ -34,7 +34,7 @@ export interface ResourceIdentity {
   /** Set at creation and never reused by the service. */
   immutableId: string
   /**
-   * Other immutable attributes, kept as evidence. No secrets. The engine reads only `destroyedAt`: the ISO time from which the service
+   * Other immutable attributes, kept as evidence. No secrets. Empty in an identity that a sweep planned, so `read` must work without them. The engine reads only `destroyedAt`: the ISO time from which the service
    * may delete a direct box, whatever its labels say.
    */
   facts: Record<string, string>

@@ -5,7 +5,7 @@ import { orMissing, type Gcp } from './client.ts'
 import { regionOf, regionsOf, zoneFormat } from './config.ts'
 import { guardProblem } from './guest.ts'
 import { search } from './list.ts'
-import { describe, kinds, nameOf, type Described, type Kind } from './resources.ts'
+import { describe, kinds, nameOf, zoneOf, type Described, type Kind } from './resources.ts'
 
 export interface Place {
   kind: Kind
@@ -21,7 +21,9 @@ export const placeOf = (gcp: Gcp, kind: Kind, zone: string, key: string): Place 
 })
 
 /** Addresses a resource by its numeric id. Throws for an identity of another project, in which a "not found" would prove nothing. */
-export const locate = (gcp: Gcp, { scope, location, kind, nativeId, immutableId, facts: { zone = '' } }: ResourceIdentity): Place => {
+export const locate = (gcp: Gcp, resource: ResourceIdentity): Place => {
+  const { scope, location, kind, nativeId, immutableId } = resource
+  const zone = zoneOf(resource)
   if (scope !== gcp.scope) throw new Error(`${nativeId} is in ${scope}, but the backend's project is ${gcp.scope}`)
   const known = kinds.find((one) => one === kind)
   if (!known || !/^[1-9]\d*$/.test(immutableId) || !zoneFormat[0].test(zone) || regionOf(zone) !== location)

@@ -4,10 +4,10 @@ import { hasCode } from '../cloud/errors.ts'
 import type { CallContext, OperationOutcome, RemoveOutcome, ResourceIdentity } from '../contract.ts'
 import { failureOf, orMissing, type Gcp, type Operation } from './client.ts'
 import { get, locate, renamed } from './read.ts'
-import { describe } from './resources.ts'
+import { describe, zoneOf } from './resources.ts'
 
-export const manualRemoval = ({ kind, nativeId, scope, facts }: ResourceIdentity): string =>
-  `gcloud compute ${kind}s delete ${nativeId} --zone ${facts['zone']} --project ${scope.replace(/^gcp:/, '')}`
+export const manualRemoval = (resource: ResourceIdentity): string =>
+  `gcloud compute ${resource.kind}s delete ${resource.nativeId} --zone ${zoneOf(resource)} --project ${resource.scope.replace(/^gcp:/, '')}`
 
 export const removeResource = async (gcp: Gcp, resource: ResourceIdentity, context: CallContext): Promise<RemoveOutcome> => {
   const place = locate(gcp, resource)

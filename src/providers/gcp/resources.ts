@@ -5,7 +5,7 @@ import { isDirect } from '../../model/direct/labels.ts'
 import type { Topology } from '../../model/removal/topology.ts'
 import { labelsOf, ownershipOf, type Tags } from '../cloud/tags.ts'
 import { workFolder } from '../cloud/user-data.ts'
-import type { ListedResource } from '../contract.ts'
+import type { ListedResource, ResourceIdentity } from '../contract.ts'
 import type { Gcp } from './client.ts'
 import { regionOf } from './config.ts'
 
@@ -53,6 +53,14 @@ const tokenIn = (kind: Kind, name: string, zone: string): string | null => {
   const token = name.split('-')[1] ?? ''
   return nameOf(kind, token, zone) === name ? token : null
 }
+
+/** An identity that a sweep planned has no facts. Its name then shows which zone of the region it is in. Empty if it shows none. */
+export const zoneOf = ({ kind, location, nativeId, facts }: ResourceIdentity): string =>
+  facts['zone'] ??
+  Array.from('abcdefghijklmnopqrstuvwxyz', (letter) => `${location}-${letter}`).find(
+    (zone) => tokenIn(kind as Kind, nativeId, zone) !== null,
+  ) ??
+  ''
 
 const startingStates = ['PENDING', 'PROVISIONING', 'STAGING', 'REPAIRING']
 export const isUp = ({ status }: Described): boolean => status === 'RUNNING' || startingStates.includes(status)
