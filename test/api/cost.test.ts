@@ -89,7 +89,7 @@ eachStore('cost', (openStore) => {
     expect(await priceOf(id)).toMatchObject({ perHour: 1 })
   })
 
-  it('prices an orphaned machine, but not a leftover disk', async () => {
+  it.each(['orphan', 'protected'])('prices a machine with the finding %s, but not a leftover disk', async (code) => {
     await configure(table)
     await lease()
     await pricer.run()
@@ -97,7 +97,7 @@ eachStore('cost', (openStore) => {
       const { id: attempt_id, scope } = await tx.db.selectFrom('attempts').selectAll().executeTakeFirstOrThrow()
       for (const [has_machine, id] of ['disk', 'machine'].entries()) {
         const about = { target: { type: 'resource', id, name: id }, sweep: { ...unswept, attempt_id, has_machine } }
-        await reportFinding(tx, { code: 'orphan', project: 'default', scope, message: 'm', evidence: {}, ...about })
+        await reportFinding(tx, { code, project: 'default', scope, message: 'm', evidence: {}, ...about })
       }
     })
     const { findings } = (await bench.call('GET', '/v1/findings')).body

@@ -124,7 +124,7 @@ describe('the settings of applications', () => {
     const swarms = { west: 'ssh://ops@west' }
     expect(resolve({ file: file('swarms', swarms) }).swarms.value).toBe(JSON.stringify(swarms))
     expect(problem({ file: file('swarms', { west: 5 }, 7) })).toMatch(/^\/etc\/leasehold\.yml:7: swarms .*"west"/)
-    expect(problem({ file: file('swarms', ['unix:///s'], 7) })).toContain('swarms must be a single scalar')
+    expect(problem({ file: file('swarms', ['unix:///s'], 7) })).toContain('swarms must be a mapping')
   })
 
   it('refuse an interval that is invalid, or longer than a day', () => {
