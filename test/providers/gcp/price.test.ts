@@ -18,7 +18,9 @@ const pages = {
       sku('E2 Instance Ram', 3e6),
       sku('Spot Preemptible E2 Instance Core', 10e6),
       sku('Spot Preemptible E2 Instance Ram', 1e6),
-      ...[sku('N2 Instance Core', 30e6), sku('N2 Instance Core', 31e6), sku('N2 Instance Ram', 4e6)],
+      sku('N2 Instance Core', 30e6),
+      sku('N2 Instance Core', 31e6),
+      sku('N2 Instance Ram', 4e6),
     ],
   },
 }

@@ -104,7 +104,9 @@ const wrongTimesIn = (database: World['database']): string =>
     .filter(({ field }) => field !== 'held_since' && /(?:^|_)(?:at|since|until)$/.test(field))
     .map(({ name, field }) => {
       const latest = /due|until|expires|retry|deadline/.test(field) ? '?3' : '?2'
-      return `select '${name}.${field}' as field, ${field} as at from ${name} where ${field} not between ?1 and ${latest}`
+      // A price that is due at once has the time 0.
+      const value = field === 'price_due_at' ? `nullif(${field}, 0)` : field
+      return `select '${name}.${field}' as field, ${field} as at from ${name} where ${value} not between ?1 and ${latest}`
     })
     .join(' union all ')
 let wrongTimes: string | undefined
