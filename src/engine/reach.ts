@@ -8,7 +8,7 @@ import { otherAccount } from '../model/account.ts'
 import { tellAccount, type OfBackend } from './account.ts'
 import { passWaits } from './budget/waits.ts'
 import type { EngineContext } from './context.ts'
-import type { Provider } from '../providers/contract.ts'
+import type { Provider, ScopeOutcome } from '../providers/contract.ts'
 
 const rememberMs = 60_000
 /** How soon a row that is out of reach is offered again, and how long another account is remembered. */
@@ -18,6 +18,8 @@ export interface Unreached {
   why: string
   /** The account that is reached instead, and whose rows are left to those who reach them; null: nobody could say which account this is. */
   reached: string | null
+  /** The provider's failure code, if the account does not exist. */
+  missing?: string | undefined
 }
 export interface Behind extends OfBackend {
   provider: Provider
@@ -59,13 +61,17 @@ export const createReach = (context: Pick<EngineContext, 'store' | 'log'>): Reac
       if (behind.backendMissing !== true) await tell(behind, remembered.scope, scope)
       return elsewhere(remembered.scope, scope)
     }
-    const answer = await withDeadline(`reading the account of ${provider.name}`, provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      provider.scope(config, { signal: inner }),
+    const answer: ScopeOutcome = await withDeadline(
+      `reading the account of ${provider.name}`,
+      provider.callDeadlineSeconds * 1000,
+      signal,
+      (inner) => provider.scope(config, { signal: inner }),
     ).catch((error: unknown) => {
       passWaits(error)
       return { kind: 'unknown', error: errorText(error) } as const
     })
-    if (answer.kind === 'unknown') return { why: `could not read the account: ${answer.error}`, reached: null }
+    if (answer.kind === 'unknown')
+      return { why: `could not read the account: ${answer.error}`, reached: null, ...(answer.missing ? { missing: answer.missing } : {}) }
     // Credentials that come back are noticed soon.
     known.set(key, { scope: answer.scope, until: performance.now() + (answer.scope === scope ? rememberMs : outOfReachMs) })
     if (behind.backendMissing !== true) await tell(behind, answer.scope, scope)

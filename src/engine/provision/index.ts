@@ -3,7 +3,7 @@
  * learned, and after a crash looks the attempt up by its ref before it does anything else (orphans R7, leases R8).
  */
 import { withDeadline } from '../../lib/deadline.ts'
-import { errorText } from '../../lib/redact.ts'
+import { errorText, redact } from '../../lib/redact.ts'
 import type { Placement } from '../../model/machine.ts'
 import { judgeLookUp, mayRepeat, nextStep, type NextStep } from '../../model/provision.ts'
 import type { CreateOutcome, CreateRequest, FindOutcome, Provider, ResourceIdentity } from '../../providers/contract.ts'
@@ -29,7 +29,7 @@ import { takeBackBound } from './bound.ts'
 import { postponeHeld } from './held.ts'
 import { bootRead, pollBoot } from './boot.ts'
 import { choosePlacement, needsHost, rejectedPlacements } from './place.ts'
-import { prepareBox } from './prepare.ts'
+import { prepareBox, showProgress } from './prepare.ts'
 import { requestOf } from './request.ts'
 
 const throttled: RateReport = { throttled: true, retryAfterMs: null, limit: null, remaining: null, resetMs: null }
@@ -125,7 +125,10 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
       deadlineMs,
       writesMac: provider.writesMac === true,
     }
-    const begun = await store.write((tx) => beginCall(tx, held, work, caller, placement))
+    const begun = await store.write(async (tx) => {
+      await showProgress(tx, work, null)
+      return beginCall(tx, held, work, caller, placement)
+    })
     const now = await store.now()
     // Await nothing between this check and the call: another worker could close the attempt meanwhile.
     if (begun === null || !work.attempt || !stillStands(held)) return
@@ -206,7 +209,14 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     const unreached = upkeep || operation !== undefined ? await reached(held, work, provider, as) : null
     if (unreached !== null) {
       context.log.debug({ instance: work.instance.id, why: unreached.why }, 'the account of an instance is unreachable')
-      await store.write((tx) => applyOutOfReach(tx, held, work, unreached.why))
+      const { why, missing } = unreached
+      const isNew = !upkeep && step.kind === 'call' && attempt?.called_at === null
+      await store.write(async (tx) => {
+        if (isNew && missing !== undefined)
+          return applyRejected(tx, held, work, provider, { kind: 'rejected', code: missing, message: why })
+        if (isNew && unreached.reached === null) await showProgress(tx, work, redact(`retrying: ${why}`))
+        return applyOutOfReach(tx, held, work, why)
+      })
       if (work.lease) signals.changed(work.lease.id)
       return
     }

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../../lib/redact.ts'
 import type { PrepareOutcome, Provider } from '../../providers/contract.ts'
 import { machineOf } from '../../store/instances.ts'
+import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import type { Held } from '../pipeline.ts'
 import { applyRejected } from './call.ts'
@@ -10,6 +11,11 @@ import { loadProvision, type ProvisionWork } from './load.ts'
 import { putOff } from './lookup.ts'
 
 const reportMs = 500
+
+/** Sets the text that a waiting client sees, unless the lease was loaded with it. */
+export const showProgress = async ({ db }: Tx, { lease }: ProvisionWork, progress: string | null): Promise<void> => {
+  if (lease !== null && lease.progress !== progress) await db.updateTable('leases').set({ progress }).where('id', '=', lease.id).execute()
+}
 
 /** @returns whether to call `create` now. Otherwise the row has been unlocked. */
 export const prepareBox = async ({ store }: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<boolean> => {

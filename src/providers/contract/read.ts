@@ -2,7 +2,12 @@
 import type { Ref, ScopeId } from '../../model/ids.ts'
 import type { Contradiction, FoundResource, Rated, ResourceIdentity } from './resource.ts'
 
-export type ScopeOutcome = Rated & ({ kind: 'known'; scope: ScopeId; description: string } | { kind: 'unknown'; error: string })
+export type ScopeOutcome = Rated &
+  (
+    | { kind: 'known'; scope: ScopeId; description: string }
+    /** Set `missing` to a failure code if the service says that the account does not exist. New leases then fail instead of waiting. */
+    | { kind: 'unknown'; error: string; missing?: string }
+  )
 
 export type FindOutcome = Rated &
   (

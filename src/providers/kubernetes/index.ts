@@ -1,6 +1,7 @@
 /** Pods in one Kubernetes namespace. Importing this module loads no SDK and contacts nothing; the first call for a backend does. */
+import { errorText } from '../../lib/redact.ts'
 import { quote } from '../../lib/shell-variables.ts'
-import { isFailure } from '../cloud/errors.ts'
+import { hasCode, isFailure } from '../cloud/errors.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
 import { connect, type Cluster } from './client.ts'
@@ -52,7 +53,12 @@ export const createKubernetesProvider = (): Provider => {
     },
     async scope(given, context) {
       const cluster = open(given, context)
-      return { kind: 'known', scope: await cluster.identify(), description: await describeTarget(cluster) }
+      try {
+        return { kind: 'known', scope: await cluster.identify(), description: await describeTarget(cluster) }
+      } catch (error) {
+        if (hasCode(error, /^namespace_missing$/)) return { kind: 'unknown', error: errorText(error), missing: 'namespace_missing' }
+        throw error
+      }
     },
     doctor: (given, context) => checkBackend(open(given, context), configOf(given)),
     policy: (given) => policiesOf(configOf(given)),

@@ -16,6 +16,7 @@ export const hasOutcomes = (cluster) => {
     const why = expect.stringContaining('namespace misspelt does not exist')
     await expect(w.provider.completeConfig(config, context())).rejects.toThrow('namespace misspelt does not exist')
     expect(await w.provider.create(w.request({ config }), context())).toEqual({ kind: 'rejected', code: 'namespace_missing', message: why })
+    expect(await w.provider.scope(config, context())).toEqual({ kind: 'unknown', error: why, missing: 'namespace_missing' })
     expect(states(await listAll(w.provider, config)).pod).toEqual({ kind: 'partial', why })
   })
 
