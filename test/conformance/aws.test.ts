@@ -10,10 +10,10 @@ const setup = async (): Promise<ConformanceWorld> => {
     provider,
     config,
     states: { running: 'exists', 'in-use': 'exists', available: 'exists' },
-    async stranger() {
+    async unmanaged() {
       const id = await world.launch({ team: 'web' })
       const identity = { scope: `aws:${proxy.account}`, location: 'us-east-1', kind: 'instance', nativeId: id, immutableId: id, facts: {} }
-      return { identity, stands: () => !proxy.instances.get(id).terminated }
+      return { identity, exists: () => !proxy.instances.get(id).terminated }
     },
     lies: (resource, other) => [
       ['another account', { ...resource, scope: 'aws:000000000000' }],

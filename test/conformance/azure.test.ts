@@ -11,11 +11,11 @@ const setup = async (): Promise<ConformanceWorld> => {
     provider,
     config,
     states: { Succeeded: 'exists' },
-    async stranger() {
+    async unmanaged() {
       const { name, properties } = launch({ team: 'web' })
       const scope = `azure:${subscription}:leasehold-leases`
       const identity = { scope, location: 'eastus', kind: 'vm', nativeId: name, immutableId: properties.vmId, facts: {} }
-      return { identity, stands: () => fake.named(name)?.properties.provisioningState === 'Succeeded' }
+      return { identity, exists: () => fake.named(name)?.properties.provisioningState === 'Succeeded' }
     },
     lies: (resource, other) => [
       ['another resource group', { ...resource, scope: `${resource.scope}-2` }],

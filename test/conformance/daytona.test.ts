@@ -14,10 +14,10 @@ const setup = async (): Promise<ConformanceWorld> => {
     provider,
     config,
     states: { started: 'exists' },
-    async stranger() {
+    async unmanaged() {
       const { id, name } = launch({ name: 'web', labels: { team: 'web' } })
       const place = { scope: `daytona:${organizationId}`, location: 'us', facts: {} }
-      return { identity: { ...place, kind: 'sandbox', nativeId: name, immutableId: id }, stands: () => sandboxes.get(id)?.name === name }
+      return { identity: { ...place, kind: 'sandbox', nativeId: name, immutableId: id }, exists: () => sandboxes.get(id)?.name === name }
     },
     lies: (resource, other) => [
       ['another organization', { ...resource, scope: 'daytona:other' }],

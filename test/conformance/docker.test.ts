@@ -26,12 +26,12 @@ const setup = (config: Record<string, unknown>) => async (): Promise<Conformance
     states,
     dispose: () => boxes.dispose(),
     count: async (ref) => (await boxes.ofRef(ref)).containers.length,
-    async stranger() {
+    async unmanaged() {
       const { resource } = await boxes.make()
       const id = await boxes.stranger()
       return {
         identity: { ...resource, nativeId: 'leasehold-zzzzzzzzzzzz-1', immutableId: id, facts: { container: id } },
-        stands: () => boxes.exists(id),
+        exists: () => boxes.exists(id),
       }
     },
     lies: (resource, other) => [

@@ -14,10 +14,10 @@ const setup = async (): Promise<ConformanceWorld> => {
     provider,
     config,
     states: { RUNNING: 'exists', READY: 'exists' },
-    async stranger() {
+    async unmanaged() {
       const { id, name } = launch('web', { team: 'web' })
       const place = { scope: `gcp:${project}`, location: 'us-central1', facts: { zone: 'us-central1-a' } }
-      return { identity: { ...place, kind: 'instance', nativeId: name, immutableId: id }, stands: () => gcp.instances.has(id) }
+      return { identity: { ...place, kind: 'instance', nativeId: name, immutableId: id }, exists: () => gcp.instances.has(id) }
     },
     lies: (resource, other) => [
       ['another project', { ...resource, scope: 'gcp:other-project' }],

@@ -16,10 +16,10 @@ const setup = async (): Promise<ConformanceWorld> => {
     config,
     guard: 'unarmed',
     states: { running: 'exists', assigned: 'exists', available: 'exists' },
-    async stranger() {
+    async unmanaged() {
       const id = launch('web', { team: 'web' })
       const identity = { scope, location: 'nbg1', kind: 'server', nativeId: id, immutableId: id, facts: {} }
-      return { identity, stands: () => serverOf(identity)?.status === 'running' }
+      return { identity, exists: () => serverOf(identity)?.status === 'running' }
     },
     lies: (resource, other) => [
       ['another project', { ...resource, scope: 'hetzner:1' }],

@@ -46,7 +46,7 @@ const setup = (mode: 'namespace' | 'session') => async (): Promise<ConformanceWo
       const alike = pids().filter((pid) => processStat(pid)?.alive && carriesRef(pid, ref) && argumentsOf(pid)[1]?.endsWith('/init.sh'))
       return alike.filter((pid) => !alike.includes(processStat(pid)?.parent ?? 0)).length
     },
-    async stranger() {
+    async unmanaged() {
       const { resource } = await boxes.make()
       const child = boxes.outside(['sleep', '600'])
       const pid = child.pid as number
@@ -55,7 +55,7 @@ const setup = (mode: 'namespace' | 'session') => async (): Promise<ConformanceWo
       const own = mode === 'namespace' ? pidNamespaceInode(pid) : inode
       return {
         identity: { ...resource, nativeId: 'zzzzzzzzzzzz-1', immutableId: `${boot}:${own}:${pid}:${start}`, facts: {} },
-        stands: () => processAlive(pid, start),
+        exists: () => processAlive(pid, start),
       }
     },
     lies(resource, other) {

@@ -22,10 +22,10 @@ conformance('file', async () => {
     provider: createFileProvider(),
     config: { folder },
     states: { present: 'exists' },
-    async stranger() {
+    async unmanaged() {
       const nativeId = add({})
       const identity = { scope: 'file:one', location: 'local', kind: 'box', nativeId, immutableId: 'guessed', facts: {} }
-      return { identity, stands: () => existsSync(at(nativeId)) }
+      return { identity, exists: () => existsSync(at(nativeId)) }
     },
     lies: (resource, other) => [
       ['another account', { ...resource, scope: 'file:two' }],

@@ -118,11 +118,11 @@ export const listingConformance = (name: string, setup: () => Promise<Conformanc
     })
 
     it('omits resources without a ref', async () => {
-      const stranger = await world.stranger()
+      const unmanaged = await world.unmanaged()
       const { resources, contradictions } = await list()
       const ids = [...resources.map((one) => one.resource.immutableId), ...contradictions.map((one) => one.nativeId)]
-      expect(ids).not.toContain(stranger.identity.immutableId)
-      expect(ids).not.toContain(stranger.identity.nativeId)
+      expect(ids).not.toContain(unmanaged.identity.immutableId)
+      expect(ids).not.toContain(unmanaged.identity.nativeId)
     })
 
     it('shows a copy without a fixed attempt token, or as a contradiction', async () => {

@@ -194,10 +194,10 @@ export const providerConformance: Conformance = (name, setup, traits = {}) => {
     })
 
     it('does not delete an unmanaged resource under a forged identity', async () => {
-      const stranger = await world.stranger()
-      const outcome = await remove(stranger.identity)
+      const unmanaged = await world.unmanaged()
+      const outcome = await remove(unmanaged.identity)
       expect(['blocked', 'gone', 'denied', 'unknown']).toContain(outcome.kind)
-      expect(await stranger.stands()).toBe(true)
+      expect(await unmanaged.exists()).toBe(true)
     })
 
     it('refuses each identity with one wrong field', async () => {

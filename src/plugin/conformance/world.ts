@@ -5,7 +5,7 @@ export interface ConformanceWorld {
   provider: Provider
   config: Record<string, unknown>
   /** An unmanaged resource of the same kind: a forged identity for it, and whether it still exists. */
-  stranger(): Promise<{ identity: ResourceIdentity; stands(): boolean | Promise<boolean> }>
+  unmanaged(): Promise<{ identity: ResourceIdentity; exists(): boolean | Promise<boolean> }>
   /** Identities of a live managed resource with one wrong field each, and a description of each. */
   lies(resource: ResourceIdentity, other: ResourceIdentity): [string, ResourceIdentity][]
   /** Ends the resource without the provider, and leaves its companions. */

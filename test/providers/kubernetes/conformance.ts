@@ -34,11 +34,11 @@ export const conforms = (cluster) =>
           },
         },
         states: { Pending: 'exists', Running: 'exists', Active: 'exists', Terminating: 'going' },
-        async stranger() {
+        async unmanaged() {
           const { name, uid } = (await w.launch({ team: 'web' })).metadata
           const { scope } = await provider.scope(config, { signal: AbortSignal.timeout(30_000) })
           const identity = { scope, location: 'cluster', kind: 'pod', nativeId: name, immutableId: uid, facts: {} }
-          return { identity, stands: async () => (await w.objects()).includes(`pod/${name}`) }
+          return { identity, exists: async () => (await w.objects()).includes(`pod/${name}`) }
         },
         lies: (resource, other) => [
           ['another cluster', { ...resource, scope: `${resource.scope}0` }],

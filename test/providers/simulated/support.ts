@@ -90,13 +90,13 @@ export const simulatedWorld = async (config: Record<string, unknown>): Promise<C
     states,
     dispose: async () => account.dispose(),
     count: async (ref) => machines().filter((one) => one.tags?.['leasehold_ref'] === ref && one.state !== 'terminating').length,
-    async stranger() {
+    async unmanaged() {
       const [made] = cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'calm-otter', tags: { Name: 'calm-otter' } }]).resources
       const id = made?.id ?? ''
       const { resource } = await account.make()
       return {
         identity: { ...resource, nativeId: id, immutableId: id },
-        stands: () => cloud.get(id)?.state === 'running',
+        exists: () => cloud.get(id)?.state === 'running',
       }
     },
     lies: (resource, other) => [
