@@ -3,7 +3,7 @@ import type { Image, Instance, ResourceType, RunInstancesRequest, TagSpecificati
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../../lib/redact.ts'
 import type { MachineSpec, Placement } from '../../model/machine.ts'
-import { CloudError, hasCode, rejection, wasRefused } from '../cloud/errors.ts'
+import { hasCode, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { backstopTags, guardTags, machineTags } from '../cloud/guest-tags.ts'
 import { placementsIn } from '../cloud/machines.ts'
 import { attemptTags, type Tags } from '../cloud/tags.ts'
@@ -131,8 +131,7 @@ const associate = async (ec2: Ec2, AllocationId: string, InstanceId: string, con
 const prepare = async (ec2: Ec2, request: CreateRequest, context: CreateContext): Promise<{ input: RunInstancesRequest; tags: Tags }> => {
   const { config, region } = ec2
   const { machine, direct } = request
-  if (!config.regions.includes(region))
-    throw new CloudError('refused', 'location_unknown', `the backend has no region ${region}; use one of ${config.regions.join(', ')}`)
+  requireRegion(region, config.regions)
   const choice = { ...placementsOf({ ...machine, region }, config)[0]?.choice, ...request.choice }
   const UserData = Buffer.from((isMac(choice['type']) ? macUserData : cloudInit)(request, guestOf(config))).toString('base64')
   const image = await resolveImage(ec2, choice['type'] ?? '', machine.image ?? (isMac(choice['type']) ? macImage : config.image), context)

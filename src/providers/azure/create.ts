@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { errorText } from '../../lib/redact.ts'
 import { sshKeyPair } from '../../lib/ssh-key.ts'
 import type { MachineSpec, Placement } from '../../model/machine.ts'
-import { CloudError, rejection, wasRefused } from '../cloud/errors.ts'
+import { CloudError, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { backstopTags, guardTags, machineTags } from '../cloud/guest-tags.ts'
 import { placementsIn } from '../cloud/machines.ts'
 import { attemptTags, ownershipOf, type Tags } from '../cloud/tags.ts'
@@ -135,8 +135,7 @@ export const createVm = async (arm: Arm, request: CreateRequest, { record }: Cre
     return idOf(arm, kind, base)
   }
   try {
-    if (!config.regions.includes(location))
-      throw new CloudError('refused', 'location_unknown', `the backend has no region ${location}; use one of ${config.regions.join(', ')}`)
+    requireRegion(location, config.regions)
     const body = vmBody(arm, request, base, tags)
     const network = await ensureNetwork(arm)
     stage = 'creating'

@@ -1,6 +1,5 @@
 /** Reads of one resource, of an attempt's group, of an operation, and of the whole resource group. */
-import { listingFailure } from '../cloud/errors.ts'
-import { listCell } from '../cloud/pages.ts'
+import { listAcross } from '../cloud/pages.ts'
 import { ownerTag } from '../cloud/tags.ts'
 import { workFolder } from '../cloud/user-data.ts'
 import type * as Contract from '../contract.ts'
@@ -107,12 +106,6 @@ export const pollOperation = async (arm: Arm, operation: string): Promise<Contra
   return { kind: 'failed', why, ...(failure === 'capacity' || failure === 'quota' ? { tryElsewhere: failure } : {}) }
 }
 
-/** One listing of a kind covers all regions of the resource group, so its pages and its coverage are split by region. */
 export async function* listGroup(arm: Arm, regions: readonly string[]): AsyncGenerator<Contract.ListingItem> {
-  for (const kind of kinds)
-    for await (const item of listCell({ location: arm.location, kind }, taggedPages(arm, kind), listingFailure))
-      for (const location of regions) {
-        if (item.type === 'page') yield { ...item, location, resources: item.resources.filter((one) => one.resource.location === location) }
-        if (item.type === 'coverage') yield { ...item, coverage: { ...item.coverage, location } }
-      }
+  for (const kind of kinds) yield* listAcross(regions, kind, taggedPages(arm, kind))
 }

@@ -62,3 +62,9 @@ export const listingFailure = (error: unknown): Pick<Coverage, 'state' | 'rate'>
   isFailure(error, 'denied')
     ? { state: { kind: 'denied', permission: error.action } }
     : { state: { kind: 'partial', why: errorText(error) }, ...rated(error) }
+
+/** Refuses a create in a region that the backend does not sweep. */
+export const requireRegion = (region: string, regions: readonly string[]): void => {
+  if (!regions.includes(region))
+    throw new CloudError('refused', 'location_unknown', `the backend has no region ${region}; use one of ${regions.join(', ')}`)
+}

@@ -1,5 +1,6 @@
 /** Paged listings. */
 import type { Coverage, ListedResource, ListingItem } from '../contract.ts'
+import { listingFailure } from './errors.ts'
 
 export interface Page<T> {
   items: T[]
@@ -43,4 +44,17 @@ export async function* listCell(
     outcome = failure(error)
   }
   yield { type: 'coverage', coverage: { ...cell, ...outcome, pages: count } }
+}
+
+/** Like `listCell`, for a service whose one listing covers all locations: its pages and its coverage are split by location. */
+export async function* listAcross(
+  locations: readonly string[],
+  kind: string,
+  pages: AsyncIterable<ListedResource[]>,
+): AsyncGenerator<ListingItem> {
+  for await (const item of listCell({ location: '', kind }, pages, listingFailure))
+    for (const location of locations) {
+      if (item.type === 'page') yield { ...item, location, resources: item.resources.filter((one) => one.resource.location === location) }
+      if (item.type === 'coverage') yield { ...item, coverage: { ...item.coverage, location } }
+    }
 }

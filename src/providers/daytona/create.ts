@@ -2,7 +2,7 @@
 import type { CreateSandbox } from '@daytona/api-client'
 import { errorText } from '../../lib/redact.ts'
 import type { MachineChoices, MachineSpec, Placement } from '../../model/machine.ts'
-import { CloudError, hasCode, isFailure, rejection, wasRefused } from '../cloud/errors.ts'
+import { CloudError, hasCode, isFailure, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { placementsIn } from '../cloud/machines.ts'
 import { attemptTags } from '../cloud/tags.ts'
 import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
@@ -40,8 +40,7 @@ const machineOf = (config: DaytonaConfig, { machine, choice }: CreateRequest): C
 
 const sandboxOf = (config: DaytonaConfig, request: CreateRequest): CreateSandbox => {
   const { location, direct, labels, maximumLifetimeSeconds } = request
-  if (!config.regions.includes(location))
-    throw new CloudError('refused', 'location_unknown', `the backend has no region ${location}; use one of ${config.regions.join(', ')}`)
+  requireRegion(location, config.regions)
   return {
     ...machineOf(config, request),
     name: nameOf(request.attemptToken),

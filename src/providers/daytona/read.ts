@@ -1,10 +1,10 @@
 /** Reads and listings. A read hides a sandbox whose deletion failed, and a listing lags, so absence needs both. */
 import type { SandboxApi } from '@daytona/api-client'
 import { errorText } from '../../lib/redact.ts'
-import { hasCode, listingFailure } from '../cloud/errors.ts'
-import { allPages, pagesOf } from '../cloud/pages.ts'
+import { hasCode } from '../cloud/errors.ts'
+import { allPages, listAcross, pagesOf } from '../cloud/pages.ts'
 import { ownerTag } from '../cloud/tags.ts'
-import type { Coverage, FoundResource, ListingItem, ReadOutcome, ResourceIdentity } from '../contract.ts'
+import type { FoundResource, ListedResource, ListingItem, ReadOutcome, ResourceIdentity } from '../contract.ts'
 import type { Daytona } from './client.ts'
 import { describe, kind, nameOf, type Described } from './resources.ts'
 
@@ -71,19 +71,11 @@ export const findSandboxes = async (daytona: Daytona, ref: string, attemptToken?
 }
 
 /** Daytona cannot filter by the presence of a label, so this pages through the whole organization once. */
-export async function* listRegions(open: () => Promise<Daytona>, regions: readonly string[]): AsyncGenerator<ListingItem> {
-  let pages = 0
-  let outcome: Pick<Coverage, 'state' | 'rate'> = { state: { kind: 'complete' } }
-  try {
-    const daytona = await open()
-    for await (const items of listing(daytona)) {
-      pages++
-      const tagged = items.filter(({ labels }) => labels?.[ownerTag.ref] !== undefined).map((sandbox) => describe(daytona, sandbox))
-      for (const location of regions)
-        yield { type: 'page', location, kind, resources: tagged.filter(({ resource }) => resource.location === location) }
-    }
-  } catch (error) {
-    outcome = listingFailure(error)
-  }
-  for (const location of regions) yield { type: 'coverage', coverage: { location, kind, pages, ...outcome } }
+async function* taggedPages(open: () => Promise<Daytona>): AsyncGenerator<ListedResource[]> {
+  const daytona = await open()
+  for await (const items of listing(daytona))
+    yield items.filter(({ labels }) => labels?.[ownerTag.ref] !== undefined).map((sandbox) => describe(daytona, sandbox))
 }
+
+export const listRegions = (open: () => Promise<Daytona>, regions: readonly string[]): AsyncGenerator<ListingItem> =>
+  listAcross(regions, kind, taggedPages(open))

@@ -3,7 +3,7 @@ import { errorText } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { directLifetimeSeconds } from '../../model/direct/lifetime.ts'
 import type { MachineSpec, Placement } from '../../model/machine.ts'
-import { CloudError, hasCode, rejection, wasRefused } from '../cloud/errors.ts'
+import { CloudError, hasCode, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { guardTags } from '../cloud/guest-tags.ts'
 import { placementsIn } from '../cloud/machines.ts'
 import { attemptTags, type Tags } from '../cloud/tags.ts'
@@ -95,8 +95,7 @@ export const createInstance = async (gcp: Gcp, request: CreateRequest, context: 
   const { location: region, attemptToken } = request
   let stage: 'preparing' | 'inserting' | 'inserted' = 'preparing'
   try {
-    if (!regionsOf(config).includes(region))
-      throw new CloudError('refused', 'location_unknown', `the backend has no region ${region}; use one of ${config.regions.join(', ')}`)
+    requireRegion(region, regionsOf(config))
     const choice = { ...placementsOf({ ...request.machine, region }, config)[0]?.choice, ...request.choice }
     const { zone = '' } = choice
     const body = instanceOf(gcp, request, choice)

@@ -4,7 +4,7 @@ import { errorText } from '../../lib/redact.ts'
 import { sshKeyPair } from '../../lib/ssh-key.ts'
 import { labelValue } from '../../model/labels.ts'
 import type { MachineSpec, Placement } from '../../model/machine.ts'
-import { CloudError, rejection, wasRefused } from '../cloud/errors.ts'
+import { rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { placementsIn } from '../cloud/machines.ts'
 import { attemptTags, type Tags } from '../cloud/tags.ts'
 import { cloudInit } from '../cloud/user-data.ts'
@@ -36,8 +36,7 @@ export const createServer = async (open: OpenProject, request: CreateRequest, gi
     const project = await open(context)
     const { api } = project
     const { config } = api
-    if (!config.regions.includes(location))
-      throw new CloudError('refused', 'location_unknown', `the backend has no region ${location}; use one of ${config.regions.join(', ')}`)
+    requireRegion(location, config.regions)
     const userData = cloudInit(request, { user: config.user })
     const firewalls = [markerOf(project), await sshFirewall(api, context)].map((firewall) => ({ firewall }))
     const labels = { ...attemptTags(request), [nameLabel]: labelValue(request.name), [locationLabel]: location }

@@ -1,12 +1,11 @@
 /** Reads of one resource, of an attempt's group, of actions, and of the whole project. */
-import { listingFailure } from '../cloud/errors.ts'
-import { allPages } from '../cloud/pages.ts'
+import { allPages, listAcross } from '../cloud/pages.ts'
 import { ownerTag } from '../cloud/tags.ts'
 import type {
   CallContext,
-  Coverage,
   FoundResource,
   InspectRequest,
+  ListedResource,
   ListingItem,
   OperationOutcome,
   ReadOutcome,
@@ -81,21 +80,11 @@ export const pollActions = async ({ lookups }: Project, operation: string, conte
   return { kind: actions.every((action) => action?.status === 'success') ? 'done' : 'running' }
 }
 
-/** One listing of each kind covers all locations. */
+async function* taggedPages(project: Project, kind: Kind, context: CallContext): AsyncGenerator<ListedResource[]> {
+  for await (const items of pagesOf<Item>(project.api, pathOf(kind), { label_selector: ownerTag.ref }, context))
+    yield items.map((item) => describe(project, kind, item))
+}
+
 export async function* listProject(project: Project, locations: readonly string[], context: CallContext): AsyncGenerator<ListingItem> {
-  for (const kind of kinds) {
-    let pages = 0
-    let outcome: Pick<Coverage, 'state' | 'rate'> = { state: { kind: 'complete' } }
-    try {
-      for await (const items of pagesOf<Item>(project.api, pathOf(kind), { label_selector: ownerTag.ref }, context)) {
-        pages++
-        const listed = items.map((item) => describe(project, kind, item))
-        for (const location of locations)
-          yield { type: 'page', location, kind, resources: listed.filter(({ resource }) => resource.location === location) }
-      }
-    } catch (error) {
-      outcome = listingFailure(error)
-    }
-    for (const location of locations) yield { type: 'coverage', coverage: { location, kind, pages, ...outcome } }
-  }
+  for (const kind of kinds) yield* listAcross(locations, kind, taggedPages(project, kind, context))
 }
