@@ -25,6 +25,19 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     text: 'The bearer token. Default: `admin.token`, for a local coordinator only. Secrets have no flag, because other users can read command lines.',
   },
   databaseUrl: { flag: null, text: 'A PostgreSQL URL (version 14 or newer). Default: SQLite in the data folder.' },
+  adminTokenFile: {
+    flag: null,
+    text: 'A file with the first admin token (`lhx_` and at least 43 characters), read only while the database has no token. Default: `serve` generates `admin.token`.',
+  },
+  localBackend: { flag: null, text: 'Create the `process` backend `local` at the first start.' },
+  backends: {
+    flag: null,
+    text: 'A mapping of names to [declared backends](../guide/configure.md#backends-and-fleets); as JSON in the variable.',
+  },
+  fleets: {
+    flag: null,
+    text: 'A mapping of names to [declared fleets](../guide/configure.md#backends-and-fleets); as JSON in the variable.',
+  },
   logLevel: { flag: '--log-level', text: 'The minimum log level: trace, debug, info, warn, error or silent.' },
   eventsTtlSeconds: {
     flag: null,

@@ -49,6 +49,8 @@ export interface EngineContext {
   fourEyes: boolean
   /** `applications`: no lease is worked on by this process. */
   work: 'all' | 'applications'
+  /** Why each declared backend or fleet has not been applied. */
+  unapplied?: ReadonlyMap<string, string>
   /** After a stall of this process: the deadlines that fell into it are moved first (decisions 1). Undefined when there was none. */
   awake(): Promise<void> | undefined
 }

@@ -1,14 +1,12 @@
 /** The coordinator: wires store, provider, engine and API, and takes them down again. Everything heavy is loaded here and nowhere else in the CLI. */
-import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { join } from 'node:path'
 import type { AddressInfo } from 'node:net'
 import { createApi } from '../../api/index.ts'
-import { firstStart, needsAdminToken } from '../../engine/admin/index.ts'
-import { createEngine, type Engine } from '../../engine/engine.ts'
+import { createEngine } from '../../engine/engine.ts'
 import { installationOf } from '../../engine/installation/index.ts'
 import { openOutbox } from '../../engine/notify/outbox.ts'
-import { secret } from '../../lib/ids.ts'
 import { withTeardown, type AtEnd } from '../../lib/teardown.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
 import { isDirectClaim } from '../../model/direct/claim-file.ts'
@@ -18,6 +16,8 @@ import type { Store } from '../../store/store.ts'
 import { createLog, type Logger } from '../../telemetry/log.ts'
 import { createMetrics } from '../../telemetry/metrics.ts'
 import { loadProviders } from '../../providers/registry.ts'
+import { ensureAdminToken } from './admin-token.ts'
+import { applyDeclared } from './declared.ts'
 import { openPrune, startPrune } from './prune.ts'
 import { openReceivers } from './receivers.ts'
 import { packageVersion } from '../support/version.ts'
@@ -57,22 +57,6 @@ const openDatabase = async (settings: ServeOptions['settings'], data: string): P
       exitCodes.failure,
     )
   }
-}
-
-/** The secret stands in its file before the database knows it: a crash between the two loses nothing. */
-const ensureAdminToken = async (engine: Engine, data: string): Promise<string | null> => {
-  const file = join(data, 'admin.token')
-  if (!(await needsAdminToken(engine.context))) {
-    await firstStart(engine.context)
-    return null
-  }
-  if (!existsSync(file)) {
-    const fresh = `${file}.${process.pid}`
-    writeFileSync(fresh, `${secret('lhx_')}\n`, { mode: 0o600, flag: 'wx' })
-    renameSync(fresh, file)
-  }
-  const { adminToken } = await firstStart(engine.context, readFileSync(file, 'utf8').trim())
-  return adminToken === null ? null : file
 }
 
 /** Another replica on this folder may have written its own address since: that one stays. */
@@ -181,7 +165,8 @@ const serveOnce = async (
     sweepSettings: (provider) => sweeps.get(provider) ?? sweepsOff(`no provider "${provider}"`),
   })
   atEnd(() => engine.stop(stopGraceMs))
-  const tokenFile = await ensureAdminToken(engine, data)
+  const tokenFile = await ensureAdminToken(engine.context, settings)
+  await applyDeclared(engine.context, settings, atEnd)
   const served = prune === null ? null : await openPrune(prune, engine.context, data, process.env)
   atEnd(() => served?.close(stopGraceMs))
   const outbox = await openOutbox(engine.context, receivers)

@@ -16,38 +16,37 @@ const localBackend = 'local'
 export const needsAdminToken = async (context: EngineContext): Promise<boolean> =>
   (await context.store.read((session) => session.db.selectFrom('tokens').select('id').limit(1).executeTakeFirst())) === undefined
 
-/** Makes the project and its backend, once. */
-export const ensureDefaults = async (tx: Tx): Promise<void> => {
+/** Whether the project `default` starts with the `process` backend `local`. */
+export type FirstProject = 'with-local' | 'empty'
+
+/** Creates the project and its backend, once. */
+export const ensureDefaults = async (tx: Tx, project: FirstProject = 'with-local'): Promise<void> => {
   const fresh = await insertProject(tx, defaultProject)
   await forUpdate(tx, tx.db.selectFrom('projects').select('name').where('name', '=', defaultProject)).execute()
-  if (fresh) {
-    await insertBackend(tx, {
-      project: defaultProject,
-      name: localBackend,
-      provider: 'process',
-      config: '{}',
-      scope: null,
-      is_default: 1,
-    })
-    const about = { project: defaultProject, actor: systemActor }
-    const backendTarget = { type: 'backend', id: `${defaultProject}/${localBackend}`, name: localBackend }
-    await appendEvents(tx, [
-      event(tx, 'project.created', {}, { ...about, targets: [{ type: 'project', id: defaultProject, name: defaultProject }] }),
-      event(tx, 'backend.created', { provider: 'process', scope: null }, { ...about, targets: [backendTarget] }),
-    ])
-  }
+  if (!fresh) return
+  const about = { project: defaultProject, actor: systemActor }
+  const projectTarget = { type: 'project', id: defaultProject, name: defaultProject }
+  await appendEvents(tx, [event(tx, 'project.created', {}, { ...about, targets: [projectTarget] })])
+  if (project === 'empty') return
+  await insertBackend(tx, { project: defaultProject, name: localBackend, provider: 'process', config: '{}', scope: null, is_default: 1 })
+  const backendTarget = { type: 'backend', id: `${defaultProject}/${localBackend}`, name: localBackend }
+  await appendEvents(tx, [event(tx, 'backend.created', { provider: 'process', scope: null }, { ...about, targets: [backendTarget] })])
 }
 
 /**
- * Idempotent, also when several replicas start at once: the project's row is what they wait for.
- * @param given a secret (`lhx_…`) that is already in its file; without it one is made
- * @returns the admin token's secret if this call made it, else null
+ * Idempotent, also when several replicas start at once: they wait for the lock on the project's row.
+ * @param given the admin token (`lhx_…`), already saved in its file; by default one is generated
+ * @returns the admin token if this call stored it, else null
  */
-export const firstStart = async (context: EngineContext, given?: string): Promise<{ adminToken: string | null }> => {
+export const firstStart = async (
+  context: EngineContext,
+  given?: string,
+  project?: FirstProject,
+): Promise<{ adminToken: string | null }> => {
   if (given !== undefined && !(given.startsWith(tokenPrefix) && given.length >= tokenPrefix.length + 43))
     throw new LeaseholdError('bad_request', `the admin token is invalid: expected ${tokenPrefix} followed by at least 43 characters`)
   return context.store.write(async (tx) => {
-    await ensureDefaults(tx)
+    await ensureDefaults(tx, project)
     const anyToken = await tx.db.selectFrom('tokens').select('id').limit(1).executeTakeFirst()
     if (anyToken) return { adminToken: null }
     const { secret } = await makeToken(tx, systemActor, { name: 'admin', role: 'admin', project: null }, given)

@@ -96,6 +96,14 @@ const checkProviders = async (context: EngineContext, all: readonly BackendRow[]
   return (await Promise.all([...alike.values()].map((rows) => checkProvider(context, rows)))).flat()
 }
 
+const checkDeclared = ({ unapplied }: EngineContext, actor: Actor): DoctorCheck[] =>
+  [...(actor.project === null ? (unapplied?.values() ?? []) : [])].map((message) => ({
+    name: 'configuration file',
+    level: 'error',
+    message,
+    remedy: 'fix the cause; the coordinator retries every 30 s, and reads the file again when it restarts',
+  }))
+
 const checkClocks = async (session: Session, now: number, self: string): Promise<DoctorCheck> => {
   const name = 'clocks'
   const skews = (await shownReplicas(session, self, now)).map((row) => ({
@@ -228,8 +236,8 @@ export const checkInstallation = async (session: Session, actor: Actor): Promise
 }
 
 /**
- * For operators; one of a single project is told of that project's backends and removals.
- * @param dataFolder looked at if given
+ * For operators. An operator of one project sees only that project's backends and removals.
+ * @param dataFolder checked if given
  * @throws LeaseholdError forbidden
  */
 export const runDoctor = async (context: EngineContext, actor: Actor, dataFolder: string | null): Promise<DoctorCheck[]> => {
@@ -255,5 +263,5 @@ export const runDoctor = async (context: EngineContext, actor: Actor, dataFolder
       ],
     }
   })
-  return [database.check, ...folder, ...(await checkProviders(context, backends)), ...checks]
+  return [database.check, ...folder, ...(await checkProviders(context, backends)), ...checkDeclared(context, actor), ...checks]
 }

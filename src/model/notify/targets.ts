@@ -1,4 +1,5 @@
 /** The setting `notifications`: where to send events, and which. Errors never repeat a value, because addresses can be secrets. */
+import { isMapping } from '../../lib/mapping.ts'
 import { eventCodes, findingCodes } from '../codes.ts'
 import type { EventView } from '../wire/index.ts'
 
@@ -35,8 +36,6 @@ export const codesOf = (patterns: readonly string[]): string[] =>
 export const wants = ({ events, projects }: Pick<Target, 'events' | 'projects'>, { code, project, payload }: EventView): boolean =>
   (projects === null || (project !== null && projects.includes(project))) &&
   events.some((pattern) => matchesCode(pattern, code) && [undefined, payload['code']].includes(pattern.split(':')[1]))
-
-const isMapping = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null && !Array.isArray(value)
 
 const keys = ['type', 'url', 'urlEnv', 'urlFile', 'secretEnv', 'secretFile', 'events', 'projects']
 

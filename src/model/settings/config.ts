@@ -7,6 +7,8 @@ import { oddSpaceNote } from '../../lib/text.ts'
 import { defaultLeaseCheckSeconds } from '../lease-check.ts'
 import { defaultLimits } from '../sweep/limits.ts'
 import { defaultControllerId } from '../prune/owner.ts'
+import { parseTargets } from '../notify/targets.ts'
+import { parseBackends, parseFleets } from './declared.ts'
 import { defaultGraceMs } from './sweep.ts'
 import type { Setting, SettingName, Settings } from './index.ts'
 import {
@@ -19,10 +21,10 @@ import {
   readPort,
   readSeconds,
   readSwitch,
-  readTargets,
   readToken,
   readUrl,
   readWhole,
+  readWith,
   text,
   type Read,
 } from './readers.ts'
@@ -69,7 +71,7 @@ export const isServiceLink = (name: string, value: string): boolean => name.ends
 /** decisions: 30 days. The events of a deletion and audit records are kept for ever, at any setting. */
 export const defaultEventsTtlSeconds = 30 * 86_400
 
-const path = (environment: string, flag: string, what: string): Definition<string | null> => ({
+const path = (environment: string, flag: string | null, what: string): Definition<string | null> => ({
   environment,
   flag,
   isPath: true,
@@ -81,6 +83,16 @@ const cap = (environment: string): Definition<number | null> => ({
   environment,
   flag: null,
   read: readWhole(1, 1_000_000),
+  fallback: () => null,
+})
+
+/** Never shown, because an entry may contain a secret. */
+const mapping = (environment: string, parse: (json: string) => unknown): Definition<string | null> => ({
+  environment,
+  flag: null,
+  secret: 'whole',
+  mapping: true,
+  read: readWith(parse),
   fallback: () => null,
 })
 
@@ -127,6 +139,10 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     fallback: () => null,
   },
   databaseUrl: { environment: 'LEASEHOLD_DATABASE_URL', flag: null, secret: 'password', read: readDatabaseUrl, fallback: () => null },
+  adminTokenFile: path('LEASEHOLD_ADMIN_TOKEN_FILE', null, 'a file'),
+  localBackend: { environment: 'LEASEHOLD_LOCAL_BACKEND', flag: null, read: readSwitch, fallback: () => true },
+  backends: mapping('LEASEHOLD_BACKENDS', parseBackends),
+  fleets: mapping('LEASEHOLD_FLEETS', parseFleets),
   logLevel: { environment: 'LEASEHOLD_LOG_LEVEL', flag: '--log-level', read: readLogLevel, fallback: () => 'info' },
   eventsTtlSeconds: { environment: 'LEASEHOLD_EVENTS_TTL_SECONDS', flag: null, read: readSeconds, fallback: () => defaultEventsTtlSeconds },
   retainLeasesDays: days('LEASEHOLD_RETAIN_LEASES_DAYS'),
@@ -240,14 +256,7 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     read: text(/^[\w.-]+$/, 'must be the name of a stack'),
     fallback: () => null,
   },
-  notifications: {
-    environment: 'LEASEHOLD_NOTIFICATIONS',
-    flag: null,
-    secret: 'whole',
-    mapping: true,
-    read: readTargets,
-    fallback: () => null,
-  },
+  notifications: mapping('LEASEHOLD_NOTIFICATIONS', parseTargets),
   providerPackages: {
     environment: 'LEASEHOLD_PROVIDER_PACKAGES',
     flag: null,

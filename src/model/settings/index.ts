@@ -22,6 +22,14 @@ export interface Settings {
   token: Setting<string | null>
   /** null: SQLite in the data folder. */
   databaseUrl: Setting<string | null>
+  /** Holds the first admin token; null: one is generated in the data folder. */
+  adminTokenFile: Setting<string | null>
+  /** The first start creates the `process` backend `local`. */
+  localBackend: Setting<boolean>
+  /** As `parseBackends` reads it. */
+  backends: Setting<string | null>
+  /** As `parseFleets` reads it. */
+  fleets: Setting<string | null>
   logLevel: Setting<LogLevel>
   /** How long events are kept, in seconds; 0 or less: they are logged and not stored (orphans R86). */
   eventsTtlSeconds: Setting<number>

@@ -1,7 +1,6 @@
 /** Reads the text of one setting as a value, or says what is wrong with it. */
 import { parseDuration } from '../../lib/duration.ts'
 import { parsePostgresUrl } from '../../lib/postgres-url.ts'
-import { parseTargets } from '../notify/targets.ts'
 import { controllerIdProblem, controllerNameProblem } from '../prune/owner.ts'
 import { parseSwarms } from '../prune/swarm-settings.ts'
 import { logLevels, type LogLevel } from './index.ts'
@@ -72,11 +71,14 @@ export const readEngines = (what: 'Swarm' | 'node', value: string): Read<string>
   return read.ok ? good(value) : bad(read.problem)
 }
 
-export const readTargets = (value: string): Read<string> => {
-  try {
-    parseTargets(value)
-    return good(value)
-  } catch (error) {
-    return bad((error as Error).message)
+/** Keeps the text of a setting that `parse` accepts. */
+export const readWith =
+  (parse: (value: string) => unknown) =>
+  (value: string): Read<string> => {
+    try {
+      parse(value)
+      return good(value)
+    } catch (error) {
+      return bad((error as Error).message)
+    }
   }
-}
