@@ -5,10 +5,11 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventCodes, eventText, findingCodes, type EventCode, type EventPayload } from '../src/model/codes.ts'
-import { environmentOf, resolveConfig, settingNames, shownValue, type SettingName } from '../src/model/settings/config.ts'
+import { environmentOf, resolveConfig, settingNames, shownValue, type SettingName, type Settings } from '../src/model/settings/config.ts'
 import { errorCodes } from '../src/model/errors.ts'
 import { rateVariables } from '../src/model/settings/rate.ts'
 import { sweepVariables } from '../src/model/settings/sweep.ts'
+import { configSchema } from './config-schema.ts'
 import { samples } from './event-samples.ts'
 
 /** What each setting is, in a sentence. */
@@ -191,10 +192,14 @@ ${table(
   Object.entries(findingCodes).map(([name, text]) => [code(name), text]),
 )}`
 
-const defaultOf = (name: SettingName): string => {
+const defaults = (): Settings => {
   const result = resolveConfig({ flags: {}, environment: {}, file: null, home: '~', absolute: (path) => path })
   if (!result.ok) throw new Error(result.problem)
-  const value = shownValue(name, result.settings[name].value)
+  return result.settings
+}
+
+const defaultOf = (name: SettingName): string => {
+  const value = shownValue(name, defaults()[name].value)
   return value === null ? 'not set' : code(String(value))
 }
 
@@ -202,7 +207,7 @@ const configurationPage = (): string =>
   `${head('src/model/settings/config.ts')}# Configuration
 
 A flag overrides its environment variable, which overrides \`leasehold.yml\`. An empty variable counts as unset. \`leasehold admin config\`
-shows each value and its source.
+shows each value and its source, and [\`leasehold init\`](../guide/configure.md) writes a commented file.
 
 ${table(
   ['Key', 'Variable', 'Flag', 'Default', 'Description'],
@@ -275,6 +280,11 @@ export const pages = (): Record<string, string> => ({
   'docs/reference/errors.md': errorsPage(),
   'docs/reference/events.md': eventsPage(),
   'docs/reference/configuration.md': configurationPage(),
+  'docs/reference/leasehold.schema.json': `${JSON.stringify(
+    configSchema(defaults(), (name) => settings[name].text),
+    null,
+    2,
+  )}\n`,
 })
 
 /** Which pages differ from what `read` answers for their path; null: there is no such file. */

@@ -48,11 +48,14 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
   ],
   'Swarm:': [{ name: 'prune', summary: 'Sync and prune Docker Swarm applications (GitOps)', load: () => import('./prune/index.ts') }],
   'Operate:': [
+    { name: 'init', summary: 'Write a configuration file', load: () => import('./init.ts') },
     { name: 'serve', summary: 'Run the coordinator', load: () => import('./serve/command.ts') },
     { name: 'doctor', summary: 'Check this machine, the coordinator and its providers', load: () => import('./doctor.ts') },
     { name: 'backend', summary: 'Add, change, test or remove backends', direct: true, load: () => import('./backend.ts') },
     { name: 'notify', summary: 'List or test notification targets', load: () => import('./notify.ts') },
     { name: 'fleet', summary: 'Manage warm pools of boxes', load: () => import('./fleet.ts') },
+    { name: 'backup', summary: 'Back up the SQLite database', load: () => import('./backup.ts') },
+    { name: 'restore', summary: 'Restore the SQLite database from a backup', load: () => import('./restore.ts') },
     {
       name: 'admin',
       summary: 'Manage projects, tokens, removals, the audit log and the installation',

@@ -49,11 +49,18 @@ export interface EngineContext {
   fourEyes: boolean
   /** `applications`: no lease is worked on by this process. */
   work: 'all' | 'applications'
+  /** The backends that only other replicas can serve, as `project/name`. */
+  skipped?: () => readonly string[]
   /** Why each declared backend or fleet has not been applied. */
   unapplied?: ReadonlyMap<string, string>
   /** After a stall of this process: the deadlines that fell into it are moved first (decisions 1). Undefined when there was none. */
   awake(): Promise<void> | undefined
 }
+
+export const isSkipped = (
+  { skipped }: Pick<EngineContext, 'skipped'>,
+  { project, backend }: { project: string; backend: string },
+): boolean => skipped?.().includes(`${project}/${backend}`) ?? false
 
 export const missingProvider = (name: string): string =>
   `provider "${name}" is not loaded: name its package in providerPackages, and pass that file with --config; or upgrade Leasehold`

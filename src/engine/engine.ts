@@ -22,6 +22,7 @@ import { removePipeline } from './remove/index.ts'
 import { describeSelf, sharedSettings, type Self } from './background/replica.ts'
 import { createRetention, defaultRetain, type RetainPolicy } from './background/retain.ts'
 import { createSealer } from './background/seal.ts'
+import { createServed, type Served } from './background/served.ts'
 import { createSignals } from './signals.ts'
 import { noCaps, type AdmissionCaps } from '../model/admission.ts'
 import { defaultLeaseCheckSeconds } from '../model/lease-check.ts'
@@ -74,6 +75,7 @@ export interface Engine {
   context: EngineContext
   self: Self
   awake: Awake
+  served: Served
   /**
    * Extends idle deadlines by the downtime, checks the database's location, and starts the background loops.
    * @param mode `manual` starts no loops: a test calls `runDue` instead
@@ -118,10 +120,13 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     caps: options.caps ?? noCaps,
     fourEyes: options.fourEyes ?? false,
     work: options.work ?? 'all',
+    skipped: () => served.skipped(),
     awake: () => awake.awake(),
   }
   const retain = options.retain ?? defaultRetain
-  const self = describeSelf(replicaId, options.version, sharedSettings(context, eventsTtlMs, retain))
+  const settings = sharedSettings(context, eventsTtlMs, retain)
+  const self = describeSelf(replicaId, options.version, settings)
+  const served = createServed(context, settings)
   const awake = createAwake(store, self, log, options.watchClocks ?? true)
   const pipelines = [
     createPipeline(context, provisionPipeline(context)),
@@ -147,6 +152,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     context,
     self,
     awake,
+    served,
     async start(mode = 'background') {
       await awake.start()
       if (mode === 'background') await newsroom.start()
@@ -155,6 +161,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
       await store.write(lookAtIdle)
       if (mode === 'manual') return
       if (context.work === 'all') {
+        await served.start()
         await enrolment.start()
         for (const pipeline of pipelines) pipeline.start()
         leaseChecks.start()
@@ -171,6 +178,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     },
     async stop(graceMs = 10_000) {
       running = false
+      served.stop()
       enrolment.stop()
       leaseChecks.stop()
       await pricer.stop()

@@ -77,6 +77,8 @@ export interface Pipeline {
 /** @param paused asked before every fetch, with the time by which it would fetch */
 export const createPipeline = (context: EngineContext, spec: PipelineSpec, paused: (now: number) => boolean = () => false): Pipeline => {
   const { store, log } = context
+  // Expiry needs no provider, so every replica does it.
+  const skipped = spec.table === 'leases' ? undefined : context.skipped
   const inWork = new Map<string, { held: Held; abort: AbortController; done: Promise<void> }>()
   let stopping = false
   let renewal: NodeJS.Timeout | undefined
@@ -119,7 +121,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     if (!spec.take) return undefined
     try {
       const { rows, taken } = await store.write(async (tx) => {
-        const chosen = await choose((limit, project) => takeDue(tx, spec.table, limit, project))
+        const chosen = await choose((limit, project) => takeDue(tx, spec.table, limit, project, skipped?.()))
         return { rows: chosen, taken: chosen.length === 0 ? undefined : await spec.take?.(tx, chosen) }
       })
       taken?.committed()
@@ -137,7 +139,9 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     if (taken) return taken.length
     // Before the database is asked: what the lock's own clock counts from is later.
     const standsUntil = performance.now() + lockMs
-    const locked = await store.write((tx) => choose((limit, project) => lockDue(tx, spec.table, context.replicaId, limit, lockMs, project)))
+    const locked = await store.write((tx) =>
+      choose((limit, project) => lockDue(tx, spec.table, context.replicaId, limit, lockMs, project, skipped?.())),
+    )
     for (const lock of locked) work(lock, standsUntil)
     return locked.length
   }
@@ -152,7 +156,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
 
   /** More is due than fits: every project has its turn, however much of another's is due or hangs. */
   const fetchFairly = async (free: number, now: number): Promise<number> => {
-    const due = await store.read((session) => dueProjects(session, spec.table, now))
+    const due = await store.read((session) => dueProjects(session, spec.table, now, skipped?.()))
     const counts = new Map<string, number>()
     for (const { held } of inWork.values()) counts.set(held.project ?? '', (counts.get(held.project ?? '') ?? 0) + 1)
     const shares = fairShares(due, counts, free, spec.capacity, lastServed)
@@ -175,7 +179,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     return crowded && taken === 0 ? fetchFairly(free, now) : taken
   }
 
-  const nextDue = (): Promise<number | null> => store.read((session) => nextDueAt(session, spec.table))
+  const nextDue = (): Promise<number | null> => store.read((session) => nextDueAt(session, spec.table, skipped?.()))
 
   const msToNext = async (fetchedAt: number): Promise<number> => {
     // Whatever is due while it is crowded waits for a place: a row that is done rouses.

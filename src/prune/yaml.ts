@@ -183,7 +183,7 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
   } else if (isSeq(node)) {
     for (const [index, item] of node.items.entries()) walk(item, [...path, index], to)
   } else if (isScalar(node)) {
-    keepText(node, to.scalars)
+    keepText(node, to.scalars === 'settings' && typedSettings.has(path[0]) ? 'compose' : to.scalars)
     checkSpaces(node, path, to)
     const problem = scalarProblem(node)
     if (problem) to.faults.push(faultAt(to.spot(startOf(node)), problem.message, problem.fix))
@@ -211,6 +211,9 @@ const checkSpaces = (node: Scalar, path: Path, to: Walk): void => {
   const list = isEntry && startsLine && (path.length === 0 || to.scalars === 'settings') ? to.faults : to.warnings
   list.push(spaceFault(spot, source))
 }
+
+/** Settings whose numbers and booleans keep their type, as in the API. */
+const typedSettings: ReadonlySet<unknown> = new Set(['backends', 'fleets'])
 
 /** Compose keys whose numbers are commonly written with extra zeros. */
 const numericKeys: ReadonlySet<unknown> = new Set(['mode', 'max_failure_ratio'])

@@ -33,22 +33,31 @@ const nextDueOf = Object.fromEntries(
   queueTables.map((table) => [table, CompiledQuery.raw(`select min(due_at) as at from ${table} where due_at is not null`)]),
 ) as Record<QueueTable, CompiledQuery>
 
-/** ms: when the first row is due, or was; null: none will be. Costs one index look-up, whatever the table's size. */
-export const nextDueAt = async (session: Session, table: QueueTable): Promise<number | null> =>
-  ((await session.db.executeQuery(nextDueOf[table])).rows[0] as { at: number | null }).at
+/** Leaves out the rows of these backends, each given as `project/name`. */
+const except = (skipped: readonly string[]) =>
+  skipped.length === 0 ? sql`` : sql`and (project || '/' || backend) not in (${sql.join(skipped)})`
 
-/** Projects of which something is due. Costs one index look-up for each project that there is, however much is due. */
-export const dueProjects = async (session: Session, table: QueueTable, now: number): Promise<string[]> => {
+/** When the first row is or was due, in ms; null if none will be. Without skipped backends it costs one index lookup. */
+export const nextDueAt = async (session: Session, table: QueueTable, skipped: readonly string[] = []): Promise<number | null> => {
+  const query =
+    skipped.length === 0
+      ? nextDueOf[table]
+      : sql`select min(due_at) as at from ${sql.table(table)} where due_at is not null ${except(skipped)}`.compile(session.db)
+  return ((await session.db.executeQuery(query)).rows[0] as { at: number | null }).at
+}
+
+/** The projects that have a due row. Costs one index lookup per project, however many rows are due. */
+export const dueProjects = async (session: Session, table: QueueTable, now: number, skipped: readonly string[] = []): Promise<string[]> => {
   const query = sql<{ name: string }>`select name from projects
-    where (select min(due_at) from ${sql.table(table)} as due where due.project = projects.name and due.due_at is not null) <= ${now}`
+    where (select min(due_at) from ${sql.table(table)} as due where due.project = projects.name and due.due_at is not null ${except(skipped)}) <= ${now}`
   return (await query.execute(session.db)).rows.map((row) => row.name)
 }
 
 /**
  * Locks up to `limit` due rows, the longest due first.
  * @param owner the replica
- * @param lockMs how long the lock stands unless extended
- * @param project of this one only
+ * @param lockMs how long the lock lasts unless it is extended
+ * @param project only this project's rows
  */
 export const lockDue = async (
   tx: Tx,
@@ -57,13 +66,14 @@ export const lockDue = async (
   limit: number,
   lockMs: number,
   project?: string,
+  skipped: readonly string[] = [],
 ): Promise<Locked[]> => {
   const skip = tx.dialect === 'postgresql' ? sql`for update skip locked` : sql``
   const of = project === undefined ? sql`` : sql`and project = ${project}`
   const until = tx.now + lockMs
   const query = sql<Locked>`update ${sql.table(table)}
     set lock_fence = lock_fence + 1, lock_owner = ${owner}, lock_until = ${until}, due_at = ${until}
-    where id in (select id from ${sql.table(table)} where due_at <= ${tx.now} ${of} order by due_at limit ${limit} ${skip})
+    where id in (select id from ${sql.table(table)} where due_at <= ${tx.now} ${of} ${except(skipped)} order by due_at limit ${limit} ${skip})
     returning id, lock_fence as fence, project`
   return (await query.execute(tx.db)).rows
 }
@@ -78,14 +88,20 @@ export const lockRow = async (tx: Tx, table: QueueTable, id: string, owner: stri
 }
 
 /**
- * The same rows, held by this transaction alone: no lock outlasts it. Whoever writes one raises its fence to the one given here, so that a worker whose lock has
- * run out writes nothing any more.
+ * Selects the same rows as `lockDue`, but locks them only for this transaction. A writer must raise the row's fence to the one returned here,
+ * so that a worker whose lock has expired can no longer write.
  */
-export const takeDue = async (tx: Tx, table: QueueTable, limit: number, project?: string): Promise<Locked[]> => {
+export const takeDue = async (
+  tx: Tx,
+  table: QueueTable,
+  limit: number,
+  project?: string,
+  skipped: readonly string[] = [],
+): Promise<Locked[]> => {
   const skip = tx.dialect === 'postgresql' ? sql`for update skip locked` : sql``
   const of = project === undefined ? sql`` : sql`and project = ${project}`
   const query = sql<Locked>`select id, lock_fence + 1 as fence, project from ${sql.table(table)}
-    where due_at <= ${tx.now} ${of} order by due_at limit ${limit} ${skip}`
+    where due_at <= ${tx.now} ${of} ${except(skipped)} order by due_at limit ${limit} ${skip}`
   return (await query.execute(tx.db)).rows
 }
 

@@ -1,5 +1,6 @@
 /** The processes that work on this database, and when each last said that it lives. */
 import type { Selectable } from 'kysely'
+import type { ReplicaSettings } from '../model/settings/replica.ts'
 import type { ReplicasTable } from './schema/replicas.ts'
 import type { Session, Tx } from './store.ts'
 
@@ -56,4 +57,18 @@ export const lastAliveMark = async (session: Session, except: string): Promise<n
 export const isKnownDead = async (session: Session, id: string): Promise<boolean> => {
   const row = await session.db.selectFrom('replicas').select('stopped_at').where('id', '=', id).executeTakeFirst()
   return row !== undefined && row.stopped_at !== null
+}
+
+/** The running replicas that sent a heartbeat since `since`, in ms. Replicas too old to record their settings are left out. */
+export const liveSettings = async (session: Session, since: number): Promise<{ id: string; name: string; settings: ReplicaSettings }[]> =>
+  (await runningReplicas(session)).flatMap(({ id, host, pid, alive_at: aliveAt, settings }) =>
+    settings === null || aliveAt < since ? [] : [{ id, name: `${host} (pid ${pid})`, settings: JSON.parse(settings) as ReplicaSettings }],
+  )
+
+export const setReplicaSettings = async (tx: Tx, id: string, settings: ReplicaSettings): Promise<void> => {
+  await tx.db
+    .updateTable('replicas')
+    .set({ settings: JSON.stringify(settings) })
+    .where('id', '=', id)
+    .execute()
 }

@@ -12,6 +12,7 @@ import { tryFileLock } from '../../store/claim-lock.ts'
 import { isDirectClaim } from '../../model/direct/claim-file.ts'
 import { openClaims } from '../../store/claims.ts'
 import { openStore } from '../../store/open.ts'
+import { databaseFile, stagedFile, swapInStaged } from '../../store/sqlite/backup.ts'
 import type { Store } from '../../store/store.ts'
 import { createLog, type Logger } from '../../telemetry/log.ts'
 import { createMetrics } from '../../telemetry/metrics.ts'
@@ -50,10 +51,10 @@ const lockFolder = async (data: string): Promise<() => void> => {
 const openDatabase = async (settings: ServeOptions['settings'], data: string): Promise<Store> => {
   const { value: url, origin } = settings.databaseUrl
   try {
-    return await openStore(url ?? join(data, 'leasehold.db'))
+    return await openStore(url ?? databaseFile(data))
   } catch (error) {
     throw new CliError(
-      `failed to open the database (${url === null ? join(data, 'leasehold.db') : origin}): ${messageOf(error)}`,
+      `failed to open the database (${url === null ? databaseFile(data) : origin}): ${messageOf(error)}`,
       exitCodes.failure,
     )
   }
@@ -92,22 +93,22 @@ const warnOfDirect = (data: string, log: Logger): void => {
   )
 }
 
-/** Runs until a signal asks it to stop; calls in flight are let finish and their results recorded. After a fork of its database it begins anew. */
+/** Runs until a signal stops it; calls in flight finish and their results are recorded. It restarts after a fork or a restore of its database. */
 export const serve = async (options: ServeOptions): Promise<void> => {
   const log = createLog(options.settings.logLevel.value)
   let port = options.settings.port.value
   for (;;) {
     const end = await withTeardown((atEnd) => serveOnce(options, port, log, atEnd))
     if (end.kind === 'signal') return
-    // Under the address that its clients know.
+    // Clients know this port.
     port = end.port
-    log.warn({}, 'the database was forked; restarting the coordinator')
+    log.warn({}, `the database was ${end.kind}; restarting the coordinator`)
   }
 }
 
-type End = { kind: 'signal' } | { kind: 'forked'; port: number }
+type End = { kind: 'signal' } | { kind: 'forked' | 'restored'; port: number }
 
-/** A start that fails is taken down too: half started it would neither serve nor end, and its alive marks would hide the downtime (decisions 1). */
+/** A failed start is torn down too. Otherwise the process would neither serve nor exit, and its heartbeats would hide the downtime. */
 const serveOnce = async (
   { settings, sweeps, rates, prune, work }: ServeOptions,
   wantedPort: number,
@@ -120,7 +121,9 @@ const serveOnce = async (
   const data = settings.data.value
   mkdirSync(data, { recursive: true, mode: 0o700 })
   chmodSync(data, 0o700)
-  if (settings.databaseUrl.value === null) atEnd(await lockFolder(data))
+  const isSqlite = settings.databaseUrl.value === null
+  if (isSqlite) atEnd(await lockFolder(data))
+  if (isSqlite && swapInStaged(data)) log.warn({}, 'replaced the database with a restored backup')
   let url = ''
   // Not before its calls in flight have ended: this user's commands would turn to the default port meanwhile.
   atEnd(() => url !== '' && withdrawUrl(join(data, 'serve.url'), url))
@@ -214,9 +217,14 @@ const serveOnce = async (
     log.info({}, `first start: wrote the admin token to ${tokenFile}; this user's local commands read it automatically`)
   warnOfDirect(data, log)
   for (const name of stopSignals) process.once(name, asked.resolve)
-  const offering = setInterval(() => offerUrl(join(data, 'serve.url'), url), offerEveryMs)
-  const signal = await Promise.race([asked.promise, engine.forked.then(() => null)])
-  clearInterval(offering)
-  if (signal !== null) log.info({ signal }, 'stopping: waiting for in-flight calls to finish')
-  return signal === null ? { kind: 'forked', port } : { kind: 'signal' }
+  const restored = Promise.withResolvers<'restored'>()
+  const watching = setInterval(() => {
+    offerUrl(join(data, 'serve.url'), url)
+    if (isSqlite && existsSync(stagedFile(data))) restored.resolve('restored')
+  }, offerEveryMs)
+  const end = await Promise.race([asked.promise, restored.promise, engine.forked.then(() => 'forked' as const)])
+  clearInterval(watching)
+  if (end === 'forked' || end === 'restored') return { kind: end, port }
+  log.info({ signal: end }, 'stopping: waiting for in-flight calls to finish')
+  return { kind: 'signal' }
 }

@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 
-/** From package.json, two folders up in `src` as in `dist`. */
-export const packageVersion = (): string => {
-  const manifest = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as { version: string }
-  return manifest.version
-}
+/** A file of the checkout or the installed package. */
+export const packageFile = (path: string): URL => new URL(`../../../${path}`, import.meta.url)
+
+export const packageVersion = (): string => (JSON.parse(readFileSync(packageFile('package.json'), 'utf8')) as { version: string }).version

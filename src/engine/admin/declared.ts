@@ -55,6 +55,16 @@ const applyFleet = async (context: EngineContext, declared: DeclaredFleet): Prom
   return []
 }
 
+/** 23505 is PostgreSQL's unique violation. */
+const lostRace = new Set<unknown>(['already_exists', 'in_use', '23505'])
+
+/** A replica that starts at the same time may create the project or the entry first; the next try then finds its result. */
+const despiteRaces = <T>(work: () => Promise<T>, retries = 2): Promise<T> =>
+  work().catch((error: unknown) => {
+    if (retries === 0 || !lostRace.has((error as { code?: unknown }).code)) throw error
+    return despiteRaces(work, retries - 1)
+  })
+
 /**
  * An entry is applied once per start, so that replicas with different files do not keep overwriting each other.
  * @returns a function that applies the remaining entries, and logs each new failure
@@ -70,10 +80,7 @@ export const createDeclarations = (
   const applyAll = async (pending: Map<string, () => Promise<string[]>>): Promise<void> => {
     for (const [entry, work] of pending) {
       try {
-        // A replica that starts at the same time may win the race; the second try then finds its result.
-        const warnings = await work().catch((error: unknown) =>
-          ['already_exists', 'in_use'].includes((error as { code?: string }).code ?? '') ? work() : Promise.reject(error as Error),
-        )
+        const warnings = await despiteRaces(work)
         for (const warning of warnings) context.log.warn({ entry }, warning)
         pending.delete(entry)
         problems.delete(entry)

@@ -253,7 +253,7 @@ export const runDoctor = async (context: EngineContext, actor: Actor, dataFolder
       backends: await listBackends(session, actor.project),
       checks: [
         await checkClocks(session, now, context.replicaId),
-        ...(await checkReplicas(session, now)),
+        ...(await checkReplicas(session, now, actor.project)),
         ...(await checkSweeps(session, context, actor)),
         ...(await checkCircuits(session, actor, now)),
         ...(await checkRemovals(session, actor.project)),

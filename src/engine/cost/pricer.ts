@@ -8,7 +8,7 @@ import type { Price } from '../../model/wire/index.ts'
 import type { Config } from '../../providers/contract.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { attemptsToPrice, savePrice, type Unpriced } from '../../store/costs.ts'
-import type { EngineContext } from '../context.ts'
+import { isSkipped, type EngineContext } from '../context.ts'
 import { refreshSpending } from './caps.ts'
 
 const everyMs = 2000
@@ -26,7 +26,8 @@ export interface Pricer {
   stop(): Promise<void>
 }
 
-export const createPricer = ({ store, providers, log }: EngineContext): Pricer => {
+export const createPricer = (context: EngineContext): Pricer => {
+  const { store, providers, log } = context
   const stopping = new AbortController()
   const { signal } = stopping
   const cache = new Map<string, { answer: Answer; until: number }>()
@@ -68,6 +69,7 @@ export const createPricer = ({ store, providers, log }: EngineContext): Pricer =
     for (let page = 0; page < mostPages && !signal.aborted; page++) {
       const due = await store.read((session) => attemptsToPrice(session, now, pageSize))
       for (const alike of Map.groupBy(due, ({ id: _id, ...rest }) => JSON.stringify(rest)).values()) {
+        if (isSkipped(context, alike[0] as Unpriced)) continue
         const answer = await priceOf(alike[0] as Unpriced, now)
         const ids = alike.map(({ id }) => id)
         await store.write((tx) => (answer === 'failed' ? savePrice(tx, ids, null, now + cacheMs) : savePrice(tx, ids, answer, null)))

@@ -12,7 +12,7 @@ import { removalsOfLeases } from '../../store/removals.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { RefreshOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { WaitsForBudget } from '../budget/waits.ts'
-import { providerOf, type EngineContext } from '../context.ts'
+import { isSkipped, providerOf, type EngineContext } from '../context.ts'
 import { remoteAccess } from '../remote-access.ts'
 
 /** A holder that beats faster than this asks no more of the provider. */
@@ -63,7 +63,7 @@ const merge = (context: EngineContext, lease: LeaseRow, warning: string | null):
 export const refreshAccess = async (context: EngineContext, lease: LeaseRow, attempt: AttemptRow): Promise<Access | undefined> => {
   const identity = identityOf(attempt)
   const current = storedAccess(attempt)
-  const answer = identity && (await ask(context, lease, identity, current))
+  const answer = identity && !isSkipped(context, lease) && (await ask(context, lease, identity, current))
   if (!answer) return current
   const renewed = answer.address && remoteAccess(context, lease.provider, attempt, answer.address)
   const access = renewed ? JSON.stringify(renewed) : attempt.access

@@ -16,3 +16,18 @@ export const disagreements = (replicas: readonly { name: string; settings: Repli
     const sides = [...byValue].map(([value, who]) => `${value} on ${who.map(({ name }) => name).join(', ')}`)
     return sides.length > 1 ? [`${key} is ${sides.join(' and ')}`] : []
   })
+
+/** A replica publishes each backend that it can serve as one of its settings, which replicas of older versions ignore. */
+const servesPrefix = 'serves.'
+
+export const withServed = (settings: ReplicaSettings, backends: readonly string[]): ReplicaSettings => ({
+  ...settings,
+  ...Object.fromEntries(backends.map((id) => [servesPrefix + id, true])),
+})
+
+export const servedBy = (settings: ReplicaSettings): string[] =>
+  Object.keys(settings).flatMap((key) => (key.startsWith(servesPrefix) ? [key.slice(servesPrefix.length)] : []))
+
+/** A backend that no replica serves is not skipped, so that its failures are still retried and reported. */
+export const leftToOthers = (own: readonly string[], others: readonly (readonly string[])[]): string[] =>
+  [...new Set(others.flat())].filter((id) => !own.includes(id))

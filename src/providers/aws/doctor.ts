@@ -12,6 +12,7 @@ import { macImage } from './hosts.ts'
 import { resolveImage } from './image.ts'
 import { findGroup, groupRequest, ruleRequest, vpcOf } from './network.ts'
 import { createdKinds } from './policy.ts'
+import { priceOf, readsPrices } from './price.ts'
 import { idPrefixes, taggedPages } from './read.ts'
 import { deletions } from './remove.ts'
 import { kinds, tagList } from './resources.ts'
@@ -183,6 +184,23 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
   return [...checks, ...hostChecks]
 }
 
+/** A failure is only a warning, because leases work without prices. */
+const checkPrices = async (account: Account, location: string, context: CallContext): Promise<DoctorCheck[]> => {
+  const markets = { 'pricing:GetProducts': '', 'ec2:DescribeSpotPriceHistory': 'spot' }
+  if (!(await readsPrices(account, location)))
+    return [ok('prices', `${Object.keys(markets).join(' and ')} were not tried, because this backend reads no prices from AWS`)]
+  const { choice } = placementsOf({ region: location }, account.in(location).config)[0] ?? {}
+  const remedy = 'attach the full policy from "leasehold backend policy", or give the backend a price table'
+  return Promise.all(
+    Object.entries(markets).map(([action, market]) =>
+      priceOf(account, { location, choice: { ...choice, market } }, context).then(
+        () => ok('prices', `${action} is allowed`),
+        (error: unknown) => problem('warning', 'prices', `${action} failed, so costs may be unknown: ${errorText(error)}`, remedy),
+      ),
+    ),
+  )
+}
+
 export const checkBackend = async (
   signIn: () => Promise<Account>,
   config: AwsConfig,
@@ -196,7 +214,10 @@ export const checkBackend = async (
     return [failed('account', error)]
   }
   const names = config.regions.length > 0 ? config.regions : [await defaultRegion(config)]
-  const regions = await Promise.all(names.map((region) => checkRegion(account.in(region), installation, context)))
+  const regions = await Promise.all([
+    ...names.map((region) => checkRegion(account.in(region), installation, context)),
+    ...names.slice(0, 1).map((region) => checkPrices(account, region, context)),
+  ])
   const open = config.securityGroups.length === 0 && !config.privateAddress ? openSsh(config.sshCidrs) : []
   return [ok('account', `signed in as ${account.arn}`), ...regions.flat(), ...untried(config), ...open]
 }

@@ -12,11 +12,15 @@ interface Product {
 const linux = { operatingSystem: 'Linux', tenancy: 'Shared', preInstalledSw: 'NA', capacitystatus: 'Used', marketoption: 'OnDemand' }
 const pricingRegion = 'us-east-1'
 
+/** The Price List API covers only the main partition, and an emulator's backend must not reach the real one. */
+export const readsPrices = async (account: Account, region: string): Promise<boolean> =>
+  partitionOf(region) === 'aws' && (account.in(region).config.priceEndpoint !== null || !(await account.isRedirected()))
+
 export const priceOf = async (account: Account, { location, choice }: Placement, context: CallContext): Promise<ListPrice | null> => {
   const ec2 = account.in(location)
   const { priceEndpoint } = ec2.config
   const { type = '', zone, market } = choice
-  if (partitionOf(location) !== 'aws' || (priceEndpoint === null && (await account.isRedirected()))) return null
+  if (!(await readsPrices(account, location))) return null
   if (market === 'spot') {
     const query = { InstanceTypes: [type as never], ProductDescriptions: ['Linux/UNIX'], StartTime: new Date(), AvailabilityZone: zone }
     const { SpotPriceHistory: history = [], NextToken: more } = await ec2.send('DescribeSpotPriceHistory', query, context)

@@ -1,4 +1,6 @@
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { listAll } from '../../../src/plugin/conformance/listing.ts'
 import { context, rearming } from '../../../src/plugin/conformance/request.ts'
 import { enforce } from '../../support/aws/iam.ts'
@@ -48,6 +50,26 @@ withAws('the IAM policies and doctor', () => {
     const untried = policy('full').Statement.flatMap((one) => one.Action.filter((action) => !tried.includes(action)))
     expect(untried).toEqual(['pricing:GetProducts', 'ec2:DescribeSpotPriceHistory', 'iam:CreateServiceLinkedRole'])
     expect(await world.leftovers()).toEqual(before)
+  })
+
+  it('doctor tries both price permissions, and warns of each that is denied', async () => {
+    let status = 200
+    const server = createServer((_, response) => response.writeHead(status).end('{"PriceList":[]}')).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    onTestFinished(() => void server.close())
+    const config = { ...world.config, priceEndpoint: `http://127.0.0.1:${server.address().port}` }
+    const prices = async () =>
+      (await world.provider.doctor(config, context()))
+        .filter(({ name }) => name === 'aws: prices')
+        .map((one) => `${one.level}: ${one.message}`)
+    enforce(world.proxy, policy('full'))
+    expect(await prices()).toEqual(['ok: pricing:GetProducts is allowed', 'ok: ec2:DescribeSpotPriceHistory is allowed'])
+    status = 403
+    world.proxy.refuse(/^DescribeSpotPriceHistory$/, 'UnauthorizedOperation', { status })
+    expect(await prices()).toEqual([
+      expect.stringMatching(/^warning: pricing:GetProducts failed.*403/),
+      expect.stringMatching(/^warning: ec2:DescribeSpotPriceHistory failed/),
+    ])
   })
 
   it('doctor names a missing permission to delete', async () => {

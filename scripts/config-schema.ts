@@ -1,0 +1,69 @@
+/** The JSON Schema of `leasehold.yml`, for editors. `scripts/docs.ts` writes it. */
+import { largestFleet } from '../src/model/fleet.ts'
+import { targetTypes } from '../src/model/notify/targets.ts'
+import { logLevels, settingNames, type SettingName, type Settings } from '../src/model/settings/config.ts'
+import { declaredKey } from '../src/model/settings/declared.ts'
+import { providerNames } from '../src/providers/registry.ts'
+
+type Schema = Record<string, unknown>
+
+const text = (description: string): Schema => ({ type: 'string', description })
+const names = (description: string): Schema => ({ type: ['array', 'string'], items: { type: 'string' }, description })
+const entries = (key: RegExp, required: string[], properties: Record<string, Schema>): Schema => ({
+  type: ['object', 'null'],
+  propertyNames: { pattern: key.source },
+  additionalProperties: { type: 'object', required, properties, additionalProperties: false },
+})
+
+const shapes: Partial<Record<SettingName, Schema>> = {
+  logLevel: { enum: [...logLevels, null] },
+  providerPackages: { type: ['array', 'string', 'null'], items: { type: 'string' } },
+  swarms: { type: ['object', 'string', 'null'] },
+  nodeEngines: { type: ['object', 'string', 'null'] },
+  backends: entries(declaredKey, ['provider'], {
+    provider: { ...text('A built-in provider, or one from providerPackages.'), examples: providerNames },
+    default: { type: 'boolean', description: "Use it for the project's leases that name no backend." },
+    config: { type: 'object', description: 'The settings of the provider, as for "backend add --set".' },
+  }),
+  fleets: entries(declaredKey, ['size'], {
+    size: { type: 'integer', minimum: 0, maximum: largestFleet, description: 'The number of ready boxes.' },
+    backend: text("Default: the project's default backend."),
+    ttl: { type: ['string', 'integer'], description: 'The lease TTL that each ready box must support, such as 2h.' },
+    labels: { type: 'object', additionalProperties: { type: 'string' } },
+    type: text('The machine type.'),
+    image: text('The machine image.'),
+    region: text("One of the backend's regions."),
+    diskGB: { type: 'integer', minimum: 1 },
+    spot: { type: 'boolean' },
+  }),
+  notifications: entries(/^[a-z0-9][a-z0-9_-]{0,62}$/, ['type'], {
+    type: { enum: targetTypes },
+    url: text('The address, or the DSN for Sentry.'),
+    urlEnv: text('The variable that holds the address.'),
+    urlFile: text('The file that holds the address.'),
+    secretEnv: text("The variable that holds a webhook's signing secret."),
+    secretFile: text("The file that holds a webhook's signing secret."),
+    events: names('Event codes, optionally ending in *.'),
+    projects: names('Default: all projects.'),
+  }),
+}
+
+const scalar = (name: SettingName, fallback: unknown): Schema => {
+  if (typeof fallback === 'boolean') return { enum: [true, false, 'on', 'off', null] }
+  if (name.endsWith('Seconds')) return { type: ['number', 'string', 'null'] }
+  return { type: [typeof fallback === 'number' || name.startsWith('max') ? 'integer' : 'string', 'null'] }
+}
+
+export const configSchema = (defaults: Settings, describe: (name: SettingName) => string): Schema => ({
+  $schema: 'http://json-schema.org/draft-07/schema#',
+  title: 'leasehold.yml',
+  type: ['object', 'null'],
+  additionalProperties: false,
+  properties: Object.fromEntries(
+    settingNames.map((name) => {
+      const { value } = defaults[name]
+      const description = describe(name).replaceAll(/\[(.*?)\]\(.*?\)/g, '$1')
+      return [name, { ...(shapes[name] ?? scalar(name, value)), description, ...(value === null ? {} : { default: value }) }]
+    }),
+  ),
+})
