@@ -1,9 +1,9 @@
 /** `leasehold run -- CMD`: runs a command in a new box, and deletes the box when the command ends. */
 import type { Command } from 'commander'
+import { beat } from '../client/heartbeat.ts'
 import { formatDuration } from '../lib/duration.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { isCloud } from '../providers/registry.ts'
-import { beat } from './support/beat.ts'
 import { keepClaims, type ClaimKeeper } from './support/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { createLease } from './support/create-lease.ts'

@@ -1,14 +1,15 @@
 /** `leasehold stop ID`, also `release`: ends a lease, removes its box, also a kept one, and waits for the proof (leases R30, R39). */
 import { Option, type Command } from 'commander'
+import { cancelCreate, releaseLease } from '../client/leases.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { isReady } from '../model/direct/claim-file.ts'
 import { keepClaims, type ClaimKeeper } from './support/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes } from './support/errors.ts'
-import { ApiError, patiently, type Client } from './support/http.ts'
+import { ApiError, type Client } from './support/http.ts'
 import { identifierOf } from './support/lease-actions.ts'
 import { blockedText, describeLease, directRetry } from './support/lease-text.ts'
-import { getLease, hasFailed, leasePath, waitForRemoval } from './support/leases.ts'
+import { getLease, hasFailed, waitForRemoval } from './support/leases.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { proofMs } from './support/release-after-run.ts'
 
@@ -43,9 +44,9 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   let released: LeaseView
   try {
     id = (await getLease(client, identifier, keeper.store)).id
-    const answer = await client.call<{ lease: LeaseView; warnings?: string[] }>('POST', `${leasePath(id)}/release`, { ...patiently, body })
-    for (const warning of answer.body.warnings ?? []) cli.warn(warning)
-    released = answer.body.lease
+    const answer = await releaseLease(client, id, body)
+    for (const warning of answer.warnings ?? []) cli.warn(warning)
+    released = answer.lease
   } catch (error) {
     if (!session.direct && error instanceof ApiError && error.status === 404 && (await cancelUnborn(cli, client, keeper, identifier)))
       return
@@ -105,10 +106,7 @@ const closedText = ({ id, cleanup }: LeaseView): string => {
 const cancelUnborn = async (cli: Cli, client: Client, keeper: ClaimKeeper, identifier: string): Promise<boolean> => {
   const claim = keeper.store.list().claims.find(({ leaseID, slug }) => leaseID === identifier || slug === identifier)
   if (!claim || claim.createAttemptID === null || isReady(claim) || claim.coordinator !== client.url) return false
-  const body = { createAttemptID: claim.createAttemptID }
-  const answer = (await client.call<{ lease?: LeaseView }>('POST', `${leasePath(claim.leaseID)}/cancel-create`, { ...patiently, body }))
-    .body
-  if (answer.lease) return false
+  if (await cancelCreate(client, { leaseID: claim.leaseID, createAttemptID: claim.createAttemptID })) return false
   await keeper.drop(claim)
   cli.say(`lease ${claim.leaseID} was never created; cancelled the request and dropped its claim`)
   return true

@@ -1,5 +1,5 @@
 /** How a call to the coordinator fails. */
-import type { ErrorAnswer } from '../model/wire/index.ts'
+import type { ErrorAnswer, LeaseView } from '../model/wire/index.ts'
 
 export class ClientError extends Error {
   /** The message without the remedy. */
@@ -10,6 +10,7 @@ export class ClientError extends Error {
 
   constructor(what: string, remedy: string | null, transient: boolean) {
     super(remedy === null ? what : `${what}. ${remedy}`)
+    this.name = new.target.name
     this.what = what
     this.remedy = remedy
     this.transient = transient
@@ -42,5 +43,26 @@ export class NoAnswer extends ClientError {
     this.sent = sent
   }
 }
+
+/** The token function failed, or the token is malformed. No request was sent. */
+export class TokenUnavailable extends ClientError {
+  constructor(cause: unknown) {
+    super(`cannot get a token: ${messageOf(cause)}`, null, isTransient(cause))
+    this.cause = cause
+  }
+}
+
+/** The lease ended before it was ready, or while it was in use. */
+export class LeaseEnded extends ClientError {
+  /** As it was last read. */
+  readonly lease: LeaseView
+
+  constructor(what: string, lease: LeaseView) {
+    super(what, null, false)
+    this.lease = lease
+  }
+}
+
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
 
 export const isTransient = (error: unknown): error is ClientError => error instanceof ClientError && error.transient

@@ -1,7 +1,8 @@
 /** The client of the coordinator's HTTP API. Every call has a deadline, and an idempotent call can be retried. Redirects are not followed. */
+import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ErrorAnswer } from '../model/wire/index.ts'
-import { ApiError, type ClientError, isTransient } from './errors.ts'
+import { ApiError, ClientError, isTransient, TokenUnavailable } from './errors.ts'
 import { connectionFailure, foreignResponse, proxyRefusal, timedOut } from './failure.ts'
 import { type Environment, proxyFor } from './proxy.ts'
 import { exchange } from './transport.ts'
@@ -19,6 +20,11 @@ export interface CallOptions {
   signal?: AbortSignal | undefined
   /** Repeats the same request after a transient failure. Only for idempotent calls. */
   retry?: Retry
+  /** Selects transient failures that are not retried. */
+  isFinal?: (error: ClientError) => boolean
+  /** Replaces the client's token. */
+  token?: string
+  headers?: Record<string, string>
 }
 export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
 export interface Answer<T> {
@@ -31,11 +37,13 @@ export interface Client {
   call<T>(method: Method, path: string, options?: CallOptions): Promise<Answer<T>>
   get<T>(path: string, options?: CallOptions): Promise<T>
 }
+/** A function is called before each attempt. */
+export type TokenSource = string | (() => string | Promise<string>)
 export interface ClientOptions {
   url: string
   /** Where the URL came from, for messages. */
   origin: string
-  token: string | null
+  token: TokenSource | null
   /** Appended to the message of a 401. */
   tokenHint: string
   /** Supplies the proxy variables. */
@@ -55,7 +63,24 @@ const longestRetryAfterMs = 10_000
 /** Encodes user input as one path segment, so that it cannot reach another route. */
 export const segment = (text: string): string => encodeURIComponent(text).replace(/^\.{1,2}$/, (dots) => dots.replaceAll('.', '%2E'))
 
-export const createClient = ({ url, origin, token, tokenHint, environment }: ClientOptions): Client => {
+const tokenFrom = async (source: TokenSource | null, stop: AbortSignal): Promise<string | null> => {
+  const done = new AbortController()
+  const stopped = async (): Promise<never> => {
+    if (!stop.aborted) await once(stop, 'abort', { signal: done.signal })
+    throw new ClientError('the token function did not return in time', null, true)
+  }
+  try {
+    const token = typeof source === 'function' ? await Promise.race([source(), stopped()]) : source
+    if (token === null || (typeof token === 'string' && /^[\x21-\x7e]+$/.test(token))) return token
+    throw new Error('it must be a string of printable ASCII without spaces')
+  } catch (error) {
+    throw new TokenUnavailable(error)
+  } finally {
+    done.abort()
+  }
+}
+
+export const createClient = ({ url, origin, token: source, tokenHint, environment }: ClientOptions): Client => {
   let known = false
   let connected = false
 
@@ -66,7 +91,10 @@ export const createClient = ({ url, origin, token, tokenHint, environment }: Cli
       if (value !== null && value !== undefined) address.searchParams.set(name, String(value))
     const proxy = proxyFor(address, environment)
     const deadline = AbortSignal.timeout(deadlineMs)
+    const stop = signal ? AbortSignal.any([deadline, signal]) : deadline
+    const token = await tokenFrom(options.token ?? source, stop).finally(() => signal?.throwIfAborted())
     const headers = {
+      ...options.headers,
       accept: 'application/json',
       'user-agent': 'leasehold',
       ...(token === null ? {} : { authorization: `Bearer ${token}` }),
@@ -80,7 +108,7 @@ export const createClient = ({ url, origin, token, tokenHint, environment }: Cli
         // Without a length, Node sends the body of a DELETE unframed.
         headers: text === undefined ? headers : { ...headers, 'content-length': String(Buffer.byteLength(text)) },
         body: text,
-        signal: signal ? AbortSignal.any([deadline, signal]) : deadline,
+        signal: stop,
       },
       proxy,
     )
@@ -110,7 +138,7 @@ export const createClient = ({ url, origin, token, tokenHint, environment }: Cli
       try {
         return await attempt<T>(method, path, options, wait)
       } catch (error) {
-        if (retry === undefined || !isTransient(error)) throw error
+        if (retry === undefined || !isTransient(error) || options.isFinal?.(error)) throw error
         failedAt ??= performance.now()
         const internal = error instanceof ApiError && error.status === 500
         const limitMs = Math.min(retry.forMs, connected ? Infinity : firstContactMs, internal ? internalErrorMs : Infinity)

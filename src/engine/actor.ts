@@ -9,7 +9,7 @@ export interface Actor {
   role: Role
   /** null: every project. */
   project: string | null
-  /** Set for a lease's own token: it may beat and release that lease, nothing else. */
+  /** Set for a lease token, which can only read, renew and release that lease. */
   onlyLease: LeaseId | null
 }
 
@@ -40,7 +40,7 @@ export const requireGlobalAdmin = (actor: Actor): void => {
 }
 /** A lease's own token reads nothing but that lease. */
 export const requireFull = (actor: Actor): void => {
-  if (actor.onlyLease !== null) forbid('a lease token can only renew and release its own lease')
+  if (actor.onlyLease !== null) forbid('a lease token can only read, renew and release its own lease')
 }
 
 /** The one project that a request is about: the token's own, else the one named, else `default`. */

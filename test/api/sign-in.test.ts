@@ -68,7 +68,7 @@ eachStore('signing in', (open) => {
     await expect.poll(async () => (await bench.call('GET', '/v1/leases', undefined, { token })).status).toBe(401)
   })
 
-  test("a lease's own token beats and releases that lease, and does nothing else", async () => {
+  test('a lease token reads, renews and releases its lease, and does nothing else', async () => {
     bench = await makeBench(await open())
     const [mine, other] = [await bench.lease(), await bench.lease()]
     const token = mine.leaseToken
@@ -76,13 +76,17 @@ eachStore('signing in', (open) => {
       (await bench.call(method, path, body, { token })).status
     expect(await tried('POST', `/v1/leases/${mine.lease.id}/heartbeat`)).toBe(200)
     expect(await tried('POST', `/v1/leases/${mine.lease.slug}/heartbeat`)).toBe(200)
+    for (const part of ['', '/access']) {
+      expect(await tried('GET', `/v1/leases/${mine.lease.id}${part}`)).toBe(200)
+      for (const name of [other.lease.id, other.lease.slug]) expect(await tried('GET', `/v1/leases/${name}${part}`)).toBe(404)
+    }
     for (const what of ['heartbeat', 'release']) {
       expect(await tried('POST', `/v1/leases/${other.lease.id}/${what}`)).toBe(404)
       expect(await tried('POST', `/v1/leases/${other.lease.slug}/${what}`)).toBe(404)
     }
     for (const [method, path, body] of [
       ['GET', '/v1/leases'],
-      ['GET', `/v1/leases/${mine.lease.id}/access`],
+      ['POST', `/v1/leases/${mine.lease.id}/cancel-create`, { createAttemptID: `cat_${'0'.repeat(32)}` }],
       ['POST', '/v1/leases', {}],
       ['GET', '/v1/events'],
       ['GET', '/v1/status'],

@@ -1,35 +1,20 @@
-/**
- * Creates a lease so that nothing is lost: the claim is written first, a lost answer is asked for again with the same request
- * key, and an interrupted create is cancelled by that key (leases R10, R112).
- */
+/** Creates a lease for a command. The claim is written first, so that an interrupted or crashed create can be found again. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { newCreateKey, prepareCreate, replayMs, type Creation, type LeaseRequest } from '../../client/create.ts'
+import { LeaseEnded } from '../../client/errors.ts'
 import { hex } from '../../lib/ids.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
-import { asksForSshKey, type MachineSpec } from '../../model/machine.ts'
 import { slugify } from '../../model/slug.ts'
 import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import type { ClaimKeeper } from './claim-keeper.ts'
 import type { Cli, Flags } from './cli.ts'
 import type { Direct } from './direct.ts'
 import { CliError, messageOf } from './errors.ts'
-import { ApiError, ClientError, isTransient, NoAnswer, patiently, type Client } from './http.ts'
+import { NoAnswer, type Client } from './http.ts'
 import { Interrupted } from './interrupts.ts'
-import { leasePath, pollLease } from './leases.ts'
+import { leasePath } from './leases.ts'
 import { printable } from './text.ts'
 
-export interface LeaseRequest {
-  slug?: string
-  provider?: string
-  backend?: string
-  fleet?: string
-  project?: string
-  ttlSeconds?: number
-  idleTimeoutSeconds?: number
-  keep?: boolean
-  labels?: Record<string, string>
-  machine?: MachineSpec
-  sshPublicKey?: string
-}
 export interface Created {
   lease: LeaseView
   leaseToken: string | null
@@ -46,20 +31,6 @@ export interface CreateOptions {
   signal: AbortSignal
 }
 
-interface Sent {
-  /** A request may have reached the coordinator. */
-  anything: boolean
-  /** One did perhaps, and its answer never came. */
-  lost: boolean
-  accepted: boolean
-}
-
-/** The server answers within 55 s; it may have been busy before. */
-const answerDeadlineMs = 70_000
-/** How long a lost answer is asked for again. */
-const replayMs = 60_000
-/** Retried only briefly, because the user has asked to stop. */
-const cancelling = { deadlineMs: 20_000, retry: { forMs: 5000 } }
 const progressMs = 1000
 
 /** Answers an active lease. Throws `Interrupted`, or a `CliError` that says what is left and how to look at it. */
@@ -88,43 +59,48 @@ export const createLease = async (flags: Flags, options: CreateOptions): Promise
   }
 }
 
-/** Older coordinators send only the message, without the detail. */
-export const needsSshKey = ({ code, answer }: ApiError): boolean =>
-  code === 'bad_request' && (asksForSshKey(answer) || answer.message.startsWith('sshPublicKey: backend'))
-
-/** Most boxes need no SSH key, and older coordinators reject one, so a key is made only when the backend asks for it. */
-const sendWithKey = (options: CreateOptions, id: string, key: string | null, sent: Sent): Promise<LeaseAnswer> =>
-  send(options, id, key, sent).catch(async (error: unknown) => {
-    if (!(error instanceof ApiError && needsSshKey(error))) throw error
-    const sshPublicKey = await options.keeper.store.locked(id, (file) => file.sshPublicKey())
-    return send({ ...options, request: { ...options.request, sshPublicKey } }, id, key, sent)
-  })
-
 const createRemotely = async (options: CreateOptions, id: string): Promise<Created> => {
-  const { keeper, request, fixedID, signal } = options
-  const key = fixedID === null ? `cat_${hex(16)}` : null
-  const { claim, created } = await keeper.begin(id, key, request)
-  const sent: Sent = { anything: false, lost: false, accepted: false }
+  const { cli, client, keeper, request, fixedID, signal } = options
+  const createAttemptID = fixedID === null ? newCreateKey().createAttemptID : null
+  const { claim, created } = await keeper.begin(id, createAttemptID, request)
+  const creation = prepareCreate(client, request, {
+    leaseID: id,
+    createAttemptID,
+    signal,
+    sshPublicKey: () => keeper.store.locked(id, (file) => file.sshPublicKey()),
+    onReplay: (error) => cli.say(`${error.message}; retrying with the same idempotency key for up to ${replayMs / 1000} s`),
+    onAccepted: (answer) => warnOfChanges(options, answer),
+  })
   try {
-    const answer = await sendWithKey(options, id, key, sent)
-    warnOfChanges(options, answer)
-    const lease = await untilActive(options, answer.lease)
+    const { lease, leaseToken = null } = await creation.run()
     await keeper.ready(claim, lease)
-    return { lease, leaseToken: answer.leaseToken ?? null }
+    return { lease, leaseToken }
   } catch (error) {
-    if (error instanceof Interrupted || signal.aborted) {
-      await cancel(options, id, key, claim)
-      throw error
-    }
-    // Refused with no earlier try whose answer was lost, or never sent at all: nothing was made, and nothing is to be looked after.
-    const refused = error instanceof ApiError && error.status < 500 && error.code !== 'lease_state_changed' && !sent.lost && !sent.accepted
-    if (created && (refused || !sent.anything)) await keeper.drop(claim)
+    if (error instanceof Interrupted || signal.aborted) await cancel(options, creation, claim)
+    else if (error instanceof LeaseEnded) {
+      const gone = await keeper.settle(error.lease)
+      const left = gone
+        ? 'deletion of its box was verified'
+        : `any remaining resources are being deleted: leasehold status ${error.lease.id}`
+      throw new CliError(`${error.message}; ${left}`)
+    } else if (created && !creation.mayExist(error)) await keeper.drop(claim)
     else if (error instanceof NoAnswer) {
       throw new CliError(
         `${error.message}. Lease ${id} may have been created: check with "leasehold status ${id}", release it with "leasehold stop ${id}"`,
       )
     }
     throw error
+  }
+}
+
+const cancel = async ({ cli, keeper }: CreateOptions, creation: Creation, claim: Claim): Promise<void> => {
+  const id = claim.leaseID
+  try {
+    const lease = await creation.cancel()
+    if (lease === null) await keeper.drop(claim)
+    else if (!(await keeper.settle(lease))) cli.say(`cancelled the creation of ${id}; cleanup continues: leasehold status ${id}`)
+  } catch (error) {
+    cli.warn(`failed to cancel the creation of ${id}: ${messageOf(error)}. Release it with "leasehold stop ${id}"`)
   }
 }
 
@@ -168,69 +144,4 @@ const slugRewritten = (wanted: string | undefined, given: string): string | null
   if (plain === given)
     return `changed the slug ${JSON.stringify(wanted)} to ${JSON.stringify(given)}: slugs contain only lower-case letters, digits and -`
   return `the slug ${JSON.stringify(plain ?? wanted)} is in use; using ${JSON.stringify(given)}`
-}
-
-const send = async (options: CreateOptions, id: string, key: string | null, sent: Sent): Promise<LeaseAnswer> => {
-  const { cli, client, request, signal } = options
-  const note = (error: unknown): void => {
-    sent.anything ||= !(error instanceof ClientError) || error instanceof ApiError || (error instanceof NoAnswer && error.sent)
-    sent.lost ||= error instanceof NoAnswer && error.sent
-  }
-  let announced = false
-  const onRetry = (error: ClientError): void => {
-    note(error)
-    if (sent.anything && !announced) cli.say(`${error.message}; retrying with the same idempotency key for up to ${replayMs / 1000} s`)
-    announced = sent.anything
-  }
-  const body = key === null ? request : { ...request, leaseID: id, createAttemptID: key }
-  const call = { body, deadlineMs: answerDeadlineMs, signal, retry: { forMs: replayMs, onRetry } }
-  try {
-    const answer = await (key === null
-      ? client.call<LeaseAnswer>('PUT', leasePath(id), call)
-      : client.call<LeaseAnswer>('POST', '/v1/leases', call))
-    sent.accepted = true
-    return answer.body
-  } catch (error) {
-    note(error)
-    if (!sent.lost || !isTransient(error)) throw error
-    // A load balancer with a short timeout cuts off every attempt while the box is being created. Once it exists, a replay is quick.
-    const found = await client.get<{ lease: LeaseView }>(leasePath(id), { deadlineMs: patiently.deadlineMs, signal }).catch(() => null)
-    if (found === null || sent.accepted) throw error
-    sent.accepted = true
-    await untilActive(options, found.lease)
-    return await send(options, id, key, sent)
-  }
-}
-
-const untilActive = async ({ client, keeper, signal }: CreateOptions, first: LeaseView): Promise<LeaseView> => {
-  let lease = first
-  for (let pauseMs = 100; lease.state === 'provisioning'; pauseMs = Math.min(pauseMs * 1.5, 2000)) {
-    await sleep(pauseMs, undefined, { signal }).catch(() => {
-      throw signal.reason
-    })
-    lease = await pollLease(client, lease, signal)
-  }
-  if (lease.state === 'active') return lease
-  const gone = await keeper.settle(lease)
-  const left = gone ? 'deletion of its box was verified' : `any remaining resources are being deleted: leasehold status ${lease.id}`
-  throw new CliError(
-    `lease ${lease.id} ${lease.state}: ${lease.failureError ?? lease.failureCode ?? 'it ended before it was ready'}; ${left}`,
-  )
-}
-
-const cancel = async ({ cli, client, keeper }: CreateOptions, id: string, key: string | null, claim: Claim): Promise<void> => {
-  try {
-    const { body } =
-      key === null
-        ? await client.call<{ lease?: LeaseView }>('POST', `${leasePath(id)}/release`, { ...cancelling, body: { delete: true } })
-        : await client.call<{ lease?: LeaseView }>('POST', `${leasePath(id)}/cancel-create`, {
-            ...cancelling,
-            body: { createAttemptID: key },
-          })
-    // Without a lease the tombstone stands alone: a create that arrives later makes nothing.
-    if (!body.lease) await keeper.drop(claim)
-    else if (!(await keeper.settle(body.lease))) cli.say(`cancelled the creation of ${id}; cleanup continues: leasehold status ${id}`)
-  } catch (error) {
-    cli.warn(`failed to cancel the creation of ${id}: ${messageOf(error)}. Release it with "leasehold stop ${id}"`)
-  }
 }

@@ -45,4 +45,4 @@ export const asCliError = (error: unknown): CliError | null => {
   return new CliError(error.what, error instanceof ApiError ? exitCodeOf(error) : exitCodes.failure, error.remedy)
 }
 
-export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
+export { messageOf } from '../../client/errors.ts'

@@ -1,10 +1,10 @@
 /** What `lease …` and the short commands do alike. */
 import type { Command } from 'commander'
+import { beat } from '../../client/heartbeat.ts'
 import { isDirectClaim } from '../../model/direct/claim-file.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { leaseStates } from '../../model/wire/index.ts'
-import { beat } from './beat.ts'
 import { keepClaims, settleAll } from './claim-keeper.ts'
 import { act, type Cli } from './cli.ts'
 import { createLease } from './create-lease.ts'

@@ -1,3 +1,4 @@
+import { hasEnded } from '../../client/leases.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { waitText } from '../../model/budget.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
@@ -5,9 +6,7 @@ import type { Cli, Flags } from './cli.ts'
 import type { Column } from './table.ts'
 import { labelsText, relative, stateStyle } from './text.ts'
 
-const terminal = new Set(['released', 'expired', 'failed'])
-/** Terminal: it never becomes live again (I9); its resource may still be there. */
-export const hasEnded = (lease: LeaseView): boolean => terminal.has(lease.state)
+export { hasEnded }
 
 /** What is still owed of an ended lease's resource, or what goes on with it. */
 const cleanupText = (lease: LeaseView): string => {

@@ -1,9 +1,9 @@
 /** The options that describe a new lease, shared by `run`, `warmup` and `lease create`. */
 import type { Command } from 'commander'
+import type { LeaseRequest } from '../../client/create.ts'
 import { normaliseMachine, type MachineSpec } from '../../model/machine.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { Flags } from './cli.ts'
-import type { LeaseRequest } from './create-lease.ts'
 import { usageError } from './errors.ts'
 import { alsoKnownAs, keyValue, wholeNumber, wholeSeconds } from './options.ts'
 

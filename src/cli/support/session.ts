@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { hostname, networkInterfaces } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
+import { withLeaseTokens } from '../../client/lease-token.ts'
 import { resolveConfig, type SettingName, type Settings } from '../../model/settings/config.ts'
 import { readConfigFile } from '../config-file.ts'
 import type { Direct } from './direct.ts'
@@ -123,7 +124,9 @@ export const findToken = (settings: Settings, coordinator: Coordinator): { token
 /** A coordinator on this machine is reached directly, so that `admin.token` never passes a proxy. */
 export const clientFor = (settings: Settings, coordinator: Coordinator, environment: Io['environment']): Client => {
   const { token, hint } = findToken(settings, coordinator)
-  return createClient({ ...coordinator, token, tokenHint: hint, environment: isThisMachine(coordinator.url) ? {} : environment })
+  return withLeaseTokens(
+    createClient({ ...coordinator, token, tokenHint: hint, environment: isThisMachine(coordinator.url) ? {} : environment }),
+  )
 }
 
 /** @throws CliError if no coordinator is configured */

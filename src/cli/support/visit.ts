@@ -3,6 +3,7 @@ import type { ChildProcess } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { heartbeatWarning, keepBeating } from '../../client/heartbeat.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { hex } from '../../lib/ids.ts'
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
@@ -12,7 +13,6 @@ import { download, hideFromGit } from '../transfer/download.ts'
 import type { Box } from '../transfer/in-box.ts'
 import type { Transfer } from '../transfer/options.ts'
 import { syncTree } from '../transfer/sync.ts'
-import { keepBeating } from './beat.ts'
 import type { Cli, Flags } from './cli.ts'
 import { CliError, exitCodes, messageOf } from './errors.ts'
 import { patiently } from './http.ts'
@@ -180,7 +180,7 @@ export const visitBox = async (visit: Visit): Promise<Visited> => {
           if (running) told ??= tell('running', () => `lease ${lease.id} ended while the command was running: ${why}`)
           else leaseEnded.abort(failure(`lease ${lease.id} ended before the command started: ${why}`))
         },
-        (error, last) => cli.warn(`heartbeat failed, retrying; lease ${last.id} may expire at ${last.expiresAt}: ${messageOf(error)}`),
+        (error, last) => cli.warn(heartbeatWarning(error, last)),
       )
   try {
     const connected = await cli.waiting(flags, 'Connecting to the box', connect(visit, early))

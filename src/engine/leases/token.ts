@@ -1,6 +1,6 @@
 /**
- * The token that a box holds: it may beat and release its own lease, nothing else. Derived, so that a replayed create answers the
- * same one and nothing has to be stored (leases R10).
+ * A lease token can only read, renew and release its own lease. It is derived, so a replayed create returns the same token and nothing
+ * has to be stored.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isLeaseId, type LeaseId } from '../../model/ids.ts'

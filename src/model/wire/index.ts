@@ -108,7 +108,7 @@ export interface AccessAnswer {
 
 export interface LeaseAnswer {
   lease: LeaseView
-  /** Only in the answer to a create (and its replay), and in the way into a fleet's box: may beat and release this lease, nothing else. */
+  /** Only in the response to a create. It can read, renew and release this lease, and nothing else. */
   leaseToken?: string
   /** Caps that were applied and the like; absent when there is nothing to say. */
   warnings?: string[]

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { needsSshKey } from '../../../src/cli/support/create-lease.ts'
+import { needsSshKey } from '../../../src/client/create.ts'
 import { ApiError } from '../../../src/client/errors.ts'
 import { createFleet } from '../../../src/engine/admin/index.ts'
 import { accessTo, createHeartbeat, releaseLease } from '../../../src/engine/leases/index.ts'

@@ -1,11 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { directAddress } from '../../model/direct/claim-file.ts'
-import { hardEnd } from '../../model/clocks.ts'
-import type { LeaseView } from '../../model/wire/index.ts'
-import { ApiError, type CallOptions, type Client } from './http.ts'
+import { directAddress } from '../model/direct/claim-file.ts'
+import { hardEnd } from '../model/clocks.ts'
+import type { LeaseView } from '../model/wire/index.ts'
+import { ApiError, messageOf } from './errors.ts'
+import type { CallOptions, Client } from './index.ts'
 import { leasePath } from './leases.ts'
 
-/** Seconds between heartbeats: a third of the idle time, from 0.3 to 60 (decisions, Defaults; leases R26). */
+/** Seconds between heartbeats: a third of the idle time, from 0.3 to 60. */
 export const beatSeconds = (idleTimeoutSeconds: number): number => Math.min(60, Math.max(0.3, idleTimeoutSeconds / 3))
 
 /** After a failed heartbeat: a tenth of the idle timeout, from 0.3 to 5 s. */
@@ -22,18 +23,23 @@ export const beat = async (
 ): Promise<LeaseView> =>
   (await client.call<{ lease: LeaseView }>('POST', `${leasePath(leaseID)}/heartbeat`, { ...options, body })).body.lease
 
+export const heartbeatWarning = (error: unknown, last: LeaseView): string =>
+  `heartbeat failed, retrying; lease ${last.id} may expire at ${last.expiresAt}: ${messageOf(error)}`
+
 /** A claim that is refused may only be locked, or be put back: the lease has not ended for that. */
 const isFinal = ({ status, code }: ApiError): boolean => [403, 404, 409].includes(status) && code !== 'claim_refused'
 
 /**
- * Beats until stopped. `ended` is told once, when the coordinator says that there is nothing to beat for any more; all else is tolerated.
- * @param failing told of the first beat that fails after one that did not, with the lease as it was answered last
+ * Sends heartbeats until stopped. They do not keep the process alive.
+ * @param ended called once, when the coordinator reports that the lease has ended; every other failure is retried
+ * @param failing called for the first of consecutive failures, with the lease as it was last renewed
  */
 export const keepBeating = (
   client: Client,
   lease: LeaseView,
   ended: (why: string) => void,
   failing: (error: unknown, last: LeaseView) => void,
+  renewed?: (lease: LeaseView) => void,
 ): { stop: () => void } => {
   const controller = new AbortController()
   const { signal } = controller
@@ -46,10 +52,11 @@ export const keepBeating = (
     let idle = lease.idleTimeoutSeconds
     let last: LeaseView | null = lease
     for (;;) {
-      await sleep(pauseMs(last === null ? retrySeconds(idle) : beatSeconds(idle)), undefined, { signal })
+      await sleep(pauseMs(last === null ? retrySeconds(idle) : beatSeconds(idle)), undefined, { signal, ref: false })
       try {
         last = await beat(client, lease.id, direct ? { state: 'running' } : {}, { deadlineMs: deadlineMs(idle), signal })
         idle = last.idleTimeoutSeconds
+        renewed?.(last)
       } catch (error) {
         if (signal.aborted) return
         if (error instanceof ApiError && isFinal(error)) return ended(error.message)

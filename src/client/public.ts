@@ -1,0 +1,10 @@
+/** The package's main export. It loads no server code and no dependency. */
+export type { MachineSpec } from '../model/machine.ts'
+export type * from '../model/wire/index.ts'
+export { newCreateKey, type LeaseRequest } from './create.ts'
+export { ApiError, ClientError, LeaseEnded, NoAnswer, TokenUnavailable } from './errors.ts'
+export type { Method, TokenSource } from './index.ts'
+export type { CreatedLease, Lease, ReleaseOptions, WaitOptions } from './lease.ts'
+export { LeaseholdClient, type CreateOptions, type LeaseholdOptions, type ListQuery, type RequestOptions } from './leasehold-client.ts'
+export type { CreateKey } from './leases.ts'
+export type { RemovalWait } from './removal.ts'

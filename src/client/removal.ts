@@ -1,0 +1,75 @@
+/** Waits for the deletion of a lease's box. It only reads. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { directAddress } from '../model/direct/claim-file.ts'
+import type { InstanceView, LeaseView } from '../model/wire/index.ts'
+import { segment, type Client } from './index.ts'
+import { hasEnded, pollLease } from './leases.ts'
+
+/**
+ * True if the box's deletion is verified, the box was wiped and returned to its fleet, or no removal was needed and the instance is
+ * terminated. False if a read fails.
+ */
+export const removalIsFinal = async (client: Client, lease: LeaseView): Promise<boolean> => {
+  if (!hasEnded(lease)) return false
+  if (lease.cleanup.state === 'gone' || lease.cleanup.state === 'returned') return true
+  if (lease.cleanup.state !== 'none' || lease.provisioningResourceMayExist) return false
+  try {
+    const { instance } = await client.get<{ instance: InstanceView }>(`/v1/instances/${segment(lease.instanceID)}`)
+    return instance.state === 'terminated'
+  } catch {
+    return false
+  }
+}
+
+export interface RemovalWait {
+  lease: LeaseView
+  final: boolean
+  /** A hold or a freeze blocks the removal. */
+  held: boolean
+  /** The removal will not be retried: it was closed, needs manual review, or belongs to another installation. */
+  over: boolean
+}
+
+/** Who closes for `system` goes on with another removal. */
+const isClosed = ({ cleanup }: LeaseView): boolean => cleanup.state === 'closed' && cleanup.closedBy !== 'system'
+
+/** @param tries how often it had failed when it was asked for: that failure is not the answer to this order */
+const waitsForPerson = ({ cleanup }: LeaseView, tries: number): boolean =>
+  cleanup.state === 'failed' && cleanup.retryAt === null && cleanup.attempts > tries
+
+/** Its last try failed, or its account is out of reach. */
+export const hasFailed = ({ cleanup }: LeaseView): boolean => cleanup.state === 'failed' || (cleanup.stuck && cleanup.state !== 'verifying')
+
+/** What held a removal back and was just lifted shows until the coordinator has looked at it again. */
+const heldAfterMs = 1000
+
+/** Polls until the removal is final, held, over or far `enough`, `limitMs` have passed, or the signal aborts. Tolerates a coordinator restart. */
+export const waitForRemoval = async (
+  client: Client,
+  lease: LeaseView,
+  limitMs: number,
+  signal?: AbortSignal,
+  enough?: (latest: LeaseView) => boolean,
+): Promise<RemovalWait> => {
+  const start = performance.now()
+  const deadline = start + limitMs
+  let latest = lease
+  let tries = lease.cleanup.attempts
+  for (let pauseMs = 50; ; pauseMs = Math.min(pauseMs * 1.5, 1000)) {
+    if (await removalIsFinal(client, latest)) return { lease: latest, final: true, held: false, over: false }
+    tries = Math.min(tries, latest.cleanup.attempts)
+    if (isClosed(latest) || waitsForPerson(latest, tries)) return { lease: latest, final: false, held: false, over: true }
+    const held = latest.cleanup.state === 'held'
+    if (held && performance.now() - start >= heldAfterMs) return { lease: latest, final: false, held, over: false }
+    // Without a coordinator the next try is the next command's.
+    if (client.url === directAddress && hasFailed(latest)) return { lease: latest, final: false, held, over: false }
+    const left = deadline - performance.now()
+    if (left <= 0 || signal?.aborted || enough?.(latest)) return { lease: latest, final: false, held, over: false }
+    await sleep(Math.min(pauseMs, left), undefined, signal ? { signal } : {}).catch(() => {})
+    if (signal?.aborted) return { lease: latest, final: false, held, over: false }
+    latest = await pollLease(client, latest, signal).catch((error: unknown) => {
+      if (!signal?.aborted) throw error
+      return latest
+    })
+  }
+}
