@@ -71,26 +71,54 @@ describe.each(['git', 'tarball'])('the package installed from %s', (source) => {
     expect(running('sleep', seconds)).toEqual([])
   }
 
+  const serve = async (data: string) => {
+    const settings = { LEASEHOLD_DATA: project(data), LEASEHOLD_PORT: String(await freePort()) }
+    const child = spawn(project('node_modules/.bin/leasehold'), ['serve'], { cwd: project(), env: environment(settings), stdio: 'ignore' })
+    const exited = once(child, 'exit')
+    onTestFinished(async () => {
+      child.kill()
+      await exited
+    })
+    const url = `http://127.0.0.1:${settings.LEASEHOLD_PORT}`
+    await until(async () => (await fetch(`${url}/v1/ready`).catch(() => null))?.ok, 'the coordinator is ready')
+    return { settings, url, token: readFileSync(project(data, 'admin.token'), 'utf8').trim() }
+  }
+
   it('runs a command in direct mode and leaves no process', async () => {
     await expectCleanRun({ LEASEHOLD_DATA: project('direct-data') })
     expect(existsSync(project('direct-data', 'direct'))).toBe(true)
   })
 
   it('runs a command against its own coordinator and leaves no process', async () => {
-    const settings = { LEASEHOLD_DATA: project('served-data'), LEASEHOLD_PORT: String(await freePort()) }
-    const serve = spawn(project('node_modules/.bin/leasehold'), ['serve'], { cwd: project(), env: environment(settings), stdio: 'ignore' })
-    const exited = once(serve, 'exit')
-    onTestFinished(async () => {
-      serve.kill()
-      await exited
-    })
-    const url = `http://127.0.0.1:${settings.LEASEHOLD_PORT}`
-    await until(async () => (await fetch(`${url}/v1/ready`).catch(() => null))?.ok, 'the coordinator is ready')
+    const { settings, url, token } = await serve('served-data')
     await expectCleanRun(settings)
-    const token = readFileSync(project('served-data', 'admin.token'), 'utf8').trim()
     expect((await request({ url }, token, 'GET', '/v1/leases?state=released')).body).toMatchObject({
       leases: [{ cleanup: { state: 'gone' } }],
     })
+  })
+
+  it('has a client that type-checks in a strict TypeScript project and leases a box', async () => {
+    const program = `import { ApiError, LeaseholdClient, type LeaseView } from 'leasehold'
+      const client = new LeaseholdClient()
+      const use = async (): Promise<LeaseView> => {
+        await using lease = await client.lease({ ttlSeconds: 600 })
+        return lease.view
+      }
+      const { id, state } = await use()
+      const missing = await client.get('missing').catch((error) => error instanceof ApiError && error.code)
+      console.log(state, (await client.waitForDeletion(id)).final, missing)`
+    const compile = (text: string): Promise<string> => {
+      writeFileSync(project('program.mts'), text)
+      return sh(project(), '"$NODE" "$TSC" --strict --skipLibCheck false --target es2022 --module nodenext program.mts', {
+        NODE: process.execPath,
+        TSC: join(root, 'node_modules/.bin/tsc'),
+      })
+    }
+    await expect(compile(program.replace('600', "'10m'"))).rejects.toMatchObject({ stdout: expect.stringContaining('TS2322') })
+    await compile(program)
+    const { url, token } = await serve('client-data')
+    const settings = { NODE: process.execPath, LEASEHOLD_URL: url, LEASEHOLD_TOKEN: token }
+    expect(await sh(project(), '"$NODE" program.mjs', settings)).toBe('active true not_found\n')
   })
 
   it('has the files that it reads at run time, and the licences', async () => {

@@ -1,0 +1,61 @@
+/** Commands enter the box through the CLI. This finds or installs it, and writes the scripts that bind it to one lease. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { delimiter, dirname, join, resolve } from 'node:path'
+import { messageOf } from '../src/client/errors.ts'
+import type { Lease } from '../src/client/public.ts'
+import { exportLines, quote } from '../src/lib/shell-variables.ts'
+import { openClaims } from '../src/store/claims.ts'
+import { childEnvironment, say } from './runner.ts'
+
+const root = dirname(import.meta.dirname)
+
+const install = async (signal: AbortSignal): Promise<void> => {
+  say(`installing the CLI's dependencies in ${root}`)
+  const words = ['ci', '--omit=dev', '--omit=optional', '--omit=peer', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error']
+  // The runner's own Node.js may be the only one.
+  const env = { ...childEnvironment(), PATH: [process.env['PATH'], dirname(process.execPath)].join(delimiter) }
+  try {
+    const [status] = (await once(spawn('npm', words, { cwd: root, env, stdio: ['ignore', 2, 2], signal }), 'exit')) as [number | null]
+    if (status !== 0) throw new Error(`npm ci exited with status ${status}`)
+  } catch (error) {
+    signal.throwIfAborted()
+    throw new Error(`failed to install the CLI: ${messageOf(error)}. Make npm and its registry available, or put leasehold on PATH`)
+  }
+}
+
+/** @returns the path of the executable */
+export const findCli = async (signal: AbortSignal): Promise<string> => {
+  const folders = (process.env['PATH'] ?? '').split(delimiter).filter((folder) => folder !== '')
+  const found = folders.map((folder) => resolve(folder, 'leasehold')).find((file) => existsSync(file))
+  if (found !== undefined) return found
+  if (!existsSync(join(root, 'node_modules', '.package-lock.json'))) await install(signal)
+  return join(root, 'bin', 'leasehold')
+}
+
+/** The script travels in a variable, because argument lists are visible to other users and it may contain secrets. */
+const evaluate = `shell=sh; ! command -v bash >/dev/null || shell='bash -o pipefail'; exec $shell -ec 'eval "$_leasehold_script"'`
+
+/** Writes `leasehold-run`, `leasehold-shell` and the SSH key into the private `folder`. @returns the folder of the two commands */
+export const writeCommands = (folder: string, cli: string, url: string, lease: Lease): string => {
+  const [bin, data] = [join(folder, 'bin'), join(folder, 'data')]
+  const write = (file: string, text: string, mode: number): void => {
+    mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
+    writeFileSync(file, text, { mode })
+  }
+  if (lease.sshPrivateKey !== null) write(openClaims(data).privateFiles(lease.id).sshKey, lease.sshPrivateKey, 0o600)
+  const settings = { LEASEHOLD_URL: url, LEASEHOLD_TOKEN: lease.leaseToken, LEASEHOLD_DATA: data, LEASEHOLD_NODE: process.execPath }
+  const run = join(bin, 'leasehold-run')
+  // --reclaim: steps may run in different repositories.
+  write(run, `#!/bin/sh\n${exportLines(settings)}exec ${quote(cli)} run --quiet --reclaim --id ${quote(lease.id)} "$@"\n`, 0o700)
+  const shell = `#!/bin/sh
+[ -f "$1" ] || { echo 'leasehold-shell: the script comes first, as in "shell: leasehold-shell {0} --sync"' >&2; exit 2; }
+_leasehold_script=$(cat -- "$1") || exit 2
+export _leasehold_script
+shift
+exec ${quote(run)} --env _leasehold_script "$@" -- sh -c ${quote(evaluate)}
+`
+  write(join(bin, 'leasehold-shell'), shell, 0o700)
+  return bin
+}

@@ -1,0 +1,77 @@
+/** The main step: leases a box, starts the heartbeats and runs the `run` input. It runs without installed dependencies. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import { constants } from 'node:os'
+import { join } from 'node:path'
+import { messageOf } from '../src/client/errors.ts'
+import { newCreateKey, type Lease, type LeaseholdClient, type LeaseRequest } from '../src/client/public.ts'
+import { findCli, writeCommands } from './cli.ts'
+import { connect } from './connect.ts'
+import { readRequest, readRunOptions } from './inputs.ts'
+import { findRunner } from './job.ts'
+import { addPath, childEnvironment, fail, input, mask, runnerVariable, saveState, say, setOutputs } from './runner.ts'
+
+const stopSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+const cancelled = new AbortController()
+for (const signal of stopSignals) process.on(signal, () => cancelled.abort(new Error(`cancelled by ${signal}`)))
+
+const createLease = (client: LeaseholdClient, request: LeaseRequest): Promise<Lease> => {
+  const key = newCreateKey()
+  // Saved before the request, so that the post step can cancel it even if this process is killed.
+  saveState({ ...key })
+  return client.lease(request, {
+    key,
+    signal: cancelled.signal,
+    onAccepted: ({ lease, leaseToken }) => {
+      mask(leaseToken)
+      saveState({ leaseToken })
+      say(`created lease ${lease.id} (${lease.slug}); waiting for its box`)
+    },
+  })
+}
+
+/** The process shares no pipe with this step, or the runner would wait for it. It keeps the variable by which the runner finds orphans. */
+const startHeartbeats = async (url: string, lease: Lease, folder: string): Promise<void> => {
+  const log = join(folder, 'heartbeat.log')
+  const child = spawn(process.execPath, [join(import.meta.dirname, 'heartbeat.ts'), lease.id, folder, JSON.stringify(findRunner())], {
+    env: { ...childEnvironment(), LEASEHOLD_URL: url, LEASEHOLD_TOKEN: lease.leaseToken },
+    stdio: ['ignore', 'ignore', openSync(log, 'a'), 'ipc'],
+    detached: true,
+  })
+  await Promise.race([once(child, 'message'), once(child, 'disconnect')])
+  if (!child.connected) throw new Error(`failed to start the heartbeats: ${readFileSync(log, 'utf8')}`)
+  child.disconnect()
+  child.unref()
+  lease.detach()
+}
+
+/** The runner signals only this process, so signals are passed on. @returns the script's exit status */
+const runScript = async (folder: string, bin: string, options: string[]): Promise<number> => {
+  const script = join(folder, 'run.sh')
+  writeFileSync(script, input('run'))
+  const child = spawn(join(bin, 'leasehold-shell'), [script, ...options], { env: childEnvironment(), stdio: ['ignore', 1, 2] })
+  for (const signal of stopSignals) process.on(signal, () => child.kill(signal))
+  const [status, signal] = (await once(child, 'exit')) as [number, NodeJS.Signals | null]
+  return signal === null ? status : 128 + constants.signals[signal]
+}
+
+try {
+  if (process.platform === 'win32') throw new Error('Windows runners are not supported: use a Linux runner')
+  const [request, options, client] = [readRequest(), readRunOptions(), connect()]
+  const cli = await findCli(cancelled.signal)
+  const folder = mkdtempSync(join(runnerVariable('RUNNER_TEMP'), 'leasehold-'))
+  saveState({ folder })
+  const lease = await createLease(client, request)
+  await startHeartbeats(client.url, lease, folder)
+  const bin = writeCommands(folder, cli, client.url, lease)
+  addPath(bin)
+  setOutputs({ id: lease.id, slug: lease.view.slug, 'lease-token': lease.leaseToken, bin })
+  say(`lease ${lease.id} is ready`)
+  cancelled.signal.throwIfAborted()
+  const status = input('run') === '' ? 0 : await runScript(folder, bin, options)
+  if (status !== 0) fail(`the script exited with status ${status}`)
+  process.exitCode = status
+} catch (error) {
+  fail(messageOf(error))
+}
