@@ -91,6 +91,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     text: 'The address at which browsers reach the coordinator, such as that of a TLS proxy. Links to the dashboard use it.',
   },
   notifications: { flag: null, text: 'A mapping of names to [notification targets](../guide/notifications.md); as JSON in the variable.' },
+  oidc: { flag: null, text: 'A mapping of names to [OIDC issuers](../guide/oidc.md) for CI and sign-in; as JSON in the variable.' },
   abandon: {
     flag: '--abandon',
     text: 'Comma-separated ids or names of Swarms removed from `swarms` that still have releases. Needed for one start; audited.',

@@ -14,6 +14,7 @@ import type { EngineContext } from '../engine/context.ts'
 import type { Outbox } from '../engine/notify/outbox.ts'
 import type { Prune } from '../prune/loop/index.ts'
 import type { Metrics } from '../telemetry/metrics.ts'
+import type { Oidc } from './oidc/index.ts'
 import { ref } from './schemas/kinds.ts'
 import { ErrorAnswer } from './schemas/views.ts'
 
@@ -64,6 +65,8 @@ export interface Wiring {
   /** The address at which browsers reach the coordinator, if it is configured. */
   publicUrl: string | null
   outbox: Outbox
+  /** Null: no issuer is configured. */
+  oidc: Oidc | null
 }
 
 const error = ref(ErrorAnswer)

@@ -1,25 +1,32 @@
 /** From the `Authorization` header to who asks. Only a token's hash is looked up, compared and remembered. */
 import type { Actor } from '../engine/actor.ts'
 import { hashOfToken, tokenPrefix } from '../engine/admin/index.ts'
-import { sessionPrefix, tokenOfSession } from '../engine/admin/sessions.ts'
+import { oidcSession, sessionPrefix, tokenOfSession } from '../engine/admin/sessions.ts'
 import type { EngineContext } from '../engine/context.ts'
 import { leaseOfToken } from '../engine/leases/token.ts'
 import { LeaseholdError } from '../model/errors.ts'
 import { tokenByHash } from '../store/tokens.ts'
+import type { Oidc } from './oidc/index.ts'
 
 /** How long a revocation by another replica may take to be seen. */
 const rememberMs = 5_000
 const mostRemembered = 10_000
 const shape = /^[A-Za-z0-9_-]{20,200}$/
+const jwtShape = /^[\w-]+\.[\w-]+\.[\w-]*$/
 
 export interface Authenticator {
   /**
    * An actor at once when the token was seen lately, else a promise of one.
-   * @throws LeaseholdError unauthorized
+   * @throws LeaseholdError unauthorized; for an OIDC token also forbidden and issuer_unavailable
    */
   identify(header: string | undefined): Actor | Promise<Actor>
   /** Forgets everybody: after a revocation in this process. */
   forget(): void
+}
+
+interface Found {
+  actor: Actor
+  expiresAt: number | null
 }
 
 const unauthorized = (message: string): never => {
@@ -34,7 +41,7 @@ export const tokenIn = (header: string | undefined): string => {
   return token
 }
 
-export const createAuthenticator = (context: EngineContext): Authenticator => {
+export const createAuthenticator = (context: EngineContext, oidc: Oidc | null = null): Authenticator => {
   const remembered = new Map<string, { actor: Actor; until: number }>()
   let generation = 0
 
@@ -43,14 +50,24 @@ export const createAuthenticator = (context: EngineContext): Authenticator => {
     remembered.set(hash, { actor, until: performance.now() + ms })
   }
 
+  const ofPerson = async (hash: string): Promise<Found> => {
+    const person = await context.store.read((session) => oidcSession(session, hash))
+    const actor = person && oidc?.identifyPerson(person.issuer, person.claims)
+    return actor ? { actor, expiresAt: person.expiresAt } : unauthorized('the session has ended; sign in again')
+  }
+
+  const find = async (hash: string, isSession: boolean): Promise<Found> => {
+    const row = await context.store.read((session) => (isSession ? tokenOfSession : tokenByHash)(session, hash))
+    if (!row) return isSession ? ofPerson(hash) : unauthorized('the token is not valid for this coordinator')
+    if (row.revoked_at !== null) return unauthorized('the token is revoked')
+    return { actor: { name: row.name, role: row.role, project: row.project, onlyLease: null }, expiresAt: row.expires_at }
+  }
+
   const lookUp = async (hash: string, isSession: boolean): Promise<Actor> => {
     const begun = generation
-    const row = await context.store.read((session) => (isSession ? tokenOfSession : tokenByHash)(session, hash))
-    if (!row) return unauthorized(isSession ? 'the session has ended; sign in again' : 'the token is not valid for this coordinator')
-    if (row.revoked_at !== null) return unauthorized('the token is revoked')
-    const left = row.expires_at === null ? rememberMs : row.expires_at - (await context.store.now())
+    const { actor, expiresAt } = await find(hash, isSession)
+    const left = expiresAt === null ? rememberMs : expiresAt - (await context.store.now())
     if (left <= 0) return unauthorized(isSession ? 'the session has expired; sign in again' : 'the token has expired')
-    const actor: Actor = { name: row.name, role: row.role, project: row.project, onlyLease: null }
     // Do not cache a token that may have been revoked since the read.
     if (begun === generation) remember(hash, actor, Math.min(rememberMs, left))
     return actor
@@ -63,10 +80,17 @@ export const createAuthenticator = (context: EngineContext): Authenticator => {
     return { name: `lease:${leaseId}`, role: 'user', project: null, onlyLease: leaseId }
   }
 
+  const ofJob = (token: string): Promise<Actor> => {
+    if (!jwtShape.test(token)) return unauthorized('the token is not valid for this coordinator')
+    return (
+      oidc?.identifyJob(token) ?? unauthorized('this coordinator accepts no OIDC tokens; an admin can enable them with the setting "oidc"')
+    )
+  }
+
   return {
     identify(header) {
       const token = tokenIn(header)
-      if (!shape.test(token)) return unauthorized('the token is not valid for this coordinator')
+      if (!shape.test(token)) return ofJob(token)
       const isSession = token.startsWith(sessionPrefix)
       if (!isSession && !token.startsWith(tokenPrefix)) return ofLease(token)
       const hash = hashOfToken(token)

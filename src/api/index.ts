@@ -17,6 +17,7 @@ import { createAuthenticator, type Authenticator } from './authenticate.ts'
 import { dashboardRoutes } from './dashboard.ts'
 import { createErrorHandler, largestBody, rawBadRequest } from './errors.ts'
 import { checkBrowser, createHostCheck } from './host-check.ts'
+import type { OidcOptions } from './oidc/index.ts'
 import { describeApi } from './openapi.ts'
 import { adminLeaseRoutes } from './routes/admin-leases.ts'
 import { installationRoutes } from './routes/installation.ts'
@@ -26,6 +27,7 @@ import { readRoutes } from './routes/reads.ts'
 import { serviceRoutes } from './routes/service.ts'
 import { costRoutes } from './routes/costs.ts'
 import { notificationRoutes } from './routes/notifications.ts'
+import { oidcRoutes } from './routes/oidc.ts'
 import { sessionRoutes } from './routes/sessions.ts'
 import { fleetRoutes } from './routes/fleets.ts'
 import { hostRoutes } from './routes/hosts.ts'
@@ -70,6 +72,8 @@ export interface ApiOptions {
   dataFolder?: string
   /** Missing or null: no app set is named in the settings. */
   prune?: PruneDoor | null
+  /** Missing or null: no issuer is configured. */
+  oidc?: OidcOptions | null
   /** Default: by the tokens in the database. */
   authenticator?: Authenticator
 }
@@ -226,7 +230,8 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
   ])
     app.addSchema(schema)
   addFirstLook(app, host, publicUrl)
-  const signIn = addSignIn(app, options.authenticator ?? createAuthenticator(context))
+  const oidc = options.oidc ? (await import('./oidc/index.ts')).createOidc(context, options.oidc, log) : null
+  const signIn = addSignIn(app, options.authenticator ?? createAuthenticator(context, oidc))
   addBodies(app)
   addLog(app, log)
   app.addHook('preClose', (done) => {
@@ -243,6 +248,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     closing: closing.signal,
     publicUrl,
     outbox: options.outbox ?? (await openOutbox(context, [])),
+    oidc,
     ...signIn,
   }
   for (const add of [
@@ -266,6 +272,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     auditRoutes,
     serviceRoutes,
     sessionRoutes,
+    oidcRoutes,
     notificationRoutes,
     costRoutes,
     dashboardRoutes,

@@ -38,7 +38,7 @@ export const describeApi = async (app: Api, version: string): Promise<void> => {
             type: 'http',
             scheme: 'bearer',
             description:
-              'An API token (`lhx_…`), a browser session (`lhs_…`), or a lease token (`lht_…`), which can only renew and release its lease.',
+              'An API token (`lhx_…`), a browser session (`lhs_…`), the OIDC token of a CI job, or a lease token (`lht_…`), which can only read, enter, renew and release its lease.',
           },
         },
       },

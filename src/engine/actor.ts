@@ -4,14 +4,19 @@ import type { LeaseId } from '../model/ids.ts'
 import type { Role } from '../model/wire/index.ts'
 
 export interface Actor {
-  /** The token's name: the owner of the leases that it creates. */
+  /** Shown in events and the audit log. */
   name: string
+  /** Set for an OIDC identity, whose name can change from one token to the next. */
+  owner?: string
   role: Role
   /** null: every project. */
   project: string | null
-  /** Set for a lease's own token: it may beat and release that lease, nothing else. */
+  /** Set for a lease's own token: it may read, enter, renew and release that lease, nothing else. */
   onlyLease: LeaseId | null
 }
+
+/** The identity that owns leases, counts towards per-owner caps and is compared for fourEyes. */
+export const ownerOf = (actor: Actor): string => actor.owner ?? actor.name
 
 export const seesProject = (actor: Actor, project: string): boolean => actor.project === null || actor.project === project
 /** approver stands beside operator, not above it: sweeps, plans and holds are the operator's. */
@@ -40,7 +45,7 @@ export const requireGlobalAdmin = (actor: Actor): void => {
 }
 /** A lease's own token reads nothing but that lease. */
 export const requireFull = (actor: Actor): void => {
-  if (actor.onlyLease !== null) forbid('a lease token can only renew and release its own lease')
+  if (actor.onlyLease !== null) forbid('a lease token can only read, enter, renew and release its own lease')
 }
 
 /** The one project that a request is about: the token's own, else the one named, else `default`. */
@@ -56,7 +61,7 @@ export const listedProject = (actor: Actor, named: string | undefined): string |
 
 export const mayManageLease = (actor: Actor, lease: { id: string; owner: string; project: string }): boolean =>
   actor.onlyLease === null
-    ? seesProject(actor, lease.project) && ((lease.owner === actor.name && actor.role !== 'reader') || isOperator(actor))
+    ? seesProject(actor, lease.project) && ((lease.owner === ownerOf(actor) && actor.role !== 'reader') || isOperator(actor))
     : actor.onlyLease === lease.id
 
 export const maySeeLease = (actor: Actor, lease: { id: string; project: string }): boolean =>

@@ -33,6 +33,7 @@ export const errorCodes = {
   internal: { status: 500, text: 'Internal error; see the coordinator log.' },
   not_ready: { status: 503, text: 'The coordinator is starting or stopping.' },
   database_unavailable: { status: 503, text: 'The database is unavailable.' },
+  issuer_unavailable: { status: 503, text: 'The coordinator cannot reach the OIDC issuer; retry.' },
 } as const
 
 export type ErrorCode = keyof typeof errorCodes

@@ -60,6 +60,9 @@ describe('/openapi.json', () => {
         'GET /v1/notifications',
         'POST /v1/notifications/test',
         'POST /v1/sign-in-links',
+        'GET /v1/oidc/issuers',
+        'POST /v1/oidc/start',
+        'POST /v1/oidc/session',
         'POST /v1/session',
         'GET /v1/session',
         'DELETE /v1/session',
@@ -190,6 +193,8 @@ describe('/openapi.json', () => {
       '/v1/installation/fork',
       '/v1/installation/keys',
       '/v1/leases/{id}/cancel-create',
+      '/v1/oidc/session',
+      '/v1/oidc/start',
       '/v1/plans/{id}/approve',
       '/v1/plans/{id}/drop',
       '/v1/projects',
@@ -208,6 +213,15 @@ describe('/openapi.json', () => {
 
   test('asks for a token everywhere but on the public routes', async () => {
     const open = operations(await read()).filter(({ operation }) => operation.security?.length === 0)
-    expect(open.map(({ path }) => path)).toEqual(['/v1/health', '/v1/ready', '/openapi.json', '/v1/session', '/v1/prune/webhook'])
+    expect(open.map(({ path }) => path)).toEqual([
+      '/v1/health',
+      '/v1/ready',
+      '/openapi.json',
+      '/v1/session',
+      '/v1/oidc/issuers',
+      '/v1/oidc/start',
+      '/v1/oidc/session',
+      '/v1/prune/webhook',
+    ])
   })
 })

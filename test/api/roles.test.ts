@@ -149,7 +149,16 @@ describe('roles and routes', () => {
     const left = Object.entries(document.paths).flatMap(([path, operations]) =>
       Object.keys(operations).flatMap((method) => (isIn(method.toUpperCase(), path) ? [] : [path])),
     )
-    expect(left).toEqual(['/v1/health', '/v1/ready', '/openapi.json', '/v1/session', '/v1/prune/webhook'])
+    expect(left).toEqual([
+      '/v1/health',
+      '/v1/ready',
+      '/openapi.json',
+      '/v1/session',
+      '/v1/oidc/issuers',
+      '/v1/oidc/start',
+      '/v1/oidc/session',
+      '/v1/prune/webhook',
+    ])
   })
 
   test("a lease of another project is 404 for everybody of this one, and 403 for none: ids don't leak (decisions, Roles)", async () => {

@@ -68,7 +68,7 @@ eachStore('signing in', (open) => {
     await expect.poll(async () => (await bench.call('GET', '/v1/leases', undefined, { token })).status).toBe(401)
   })
 
-  test("a lease's own token beats and releases that lease, and does nothing else", async () => {
+  test("a lease's own token reads, enters, renews and releases that lease, and does nothing else", async () => {
     bench = await makeBench(await open())
     const [mine, other] = [await bench.lease(), await bench.lease()]
     const token = mine.leaseToken
@@ -76,13 +76,16 @@ eachStore('signing in', (open) => {
       (await bench.call(method, path, body, { token })).status
     expect(await tried('POST', `/v1/leases/${mine.lease.id}/heartbeat`)).toBe(200)
     expect(await tried('POST', `/v1/leases/${mine.lease.slug}/heartbeat`)).toBe(200)
+    for (const path of ['', '/access']) {
+      const read = (key: string) => tried('GET', `/v1/leases/${key}${path}`)
+      expect([await read(mine.lease.id), await read(other.lease.id), await read(other.lease.slug)]).toEqual([200, 404, 404])
+    }
     for (const what of ['heartbeat', 'release']) {
       expect(await tried('POST', `/v1/leases/${other.lease.id}/${what}`)).toBe(404)
       expect(await tried('POST', `/v1/leases/${other.lease.slug}/${what}`)).toBe(404)
     }
     for (const [method, path, body] of [
       ['GET', '/v1/leases'],
-      ['GET', `/v1/leases/${mine.lease.id}/access`],
       ['POST', '/v1/leases', {}],
       ['GET', '/v1/events'],
       ['GET', '/v1/status'],

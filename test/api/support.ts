@@ -2,7 +2,7 @@
 import { Compile, type Validator } from 'typebox/compile'
 import type { TSchema } from 'typebox'
 import { afterAll, beforeAll, expect } from 'vitest'
-import { createApi, type Api, type PruneDoor } from '../../src/api/index.ts'
+import { createApi, type Api, type ApiOptions, type PruneDoor } from '../../src/api/index.ts'
 import { createToken, firstStart } from '../../src/engine/admin/index.ts'
 import { silentLog, type Log } from '../../src/engine/context.ts'
 import type { Actor } from '../../src/engine/actor.ts'
@@ -91,6 +91,9 @@ export interface BenchOptions {
   start?: boolean
   /** The applications behind it; missing: there are none. */
   prune?: PruneDoor
+  oidc?: ApiOptions['oidc']
+  /** More options of the engine. */
+  engine?: object
 }
 
 /** Projects `default` and `other`, each with a backend of its own account. */
@@ -99,7 +102,15 @@ export const makeBench = async (store: Store, options: BenchOptions = {}): Promi
   // Under the name of the first backend's provider, so that the first start is the real one.
   const provider = scriptedProvider('process')
   const metrics = createMetrics({ ofProcess: false })
-  const engine = await createEngine({ store, providers: [provider], log, meter: metrics, version: 'test', watchClocks: false })
+  const engine = await createEngine({
+    store,
+    providers: [provider],
+    log,
+    meter: metrics,
+    version: 'test',
+    watchClocks: false,
+    ...options.engine,
+  })
   const { adminToken } = await firstStart(engine.context)
   await store.write(async (tx) => {
     await tx.db.updateTable('backends').set({ scope: testScope }).execute()
@@ -123,6 +134,7 @@ export const makeBench = async (store: Store, options: BenchOptions = {}): Promi
     ...(options.host === undefined ? {} : { host: options.host }),
     prune: options.prune ?? null,
     publicUrl: options.publicUrl ?? null,
+    oidc: options.oidc ?? null,
   })
   await api.ready()
   const admin = adminToken as string

@@ -18,15 +18,16 @@ export const useBrowser = () => {
     browser = await chromium.launch({ executablePath, args: ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'] })
   })
   afterAll(() => browser?.close())
-  return async (url) => {
+  return async (url, otherOrigins = []) => {
     const context = await browser.newContext({ viewport: { width: 1280, height: 800 } })
     context.setDefaultTimeout(30_000 * patience)
+    const origins = [new URL(url).origin, ...otherOrigins]
     const page = await context.newPage()
     const [problems, responses] = [[], []]
     page.on('pageerror', (error) => problems.push(error.message))
     page.on('dialog', (dialog) => (problems.push(`alert ${dialog.message()}`), dialog.dismiss()))
     page.on('console', (line) => /Content Security Policy/.test(line.text()) && problems.push(line.text()))
-    page.on('request', (request) => new URL(request.url()).origin !== new URL(url).origin && problems.push(request.url()))
+    page.on('request', (request) => !origins.includes(new URL(request.url()).origin) && problems.push(request.url()))
     page.on('response', (response) => responses.push(response))
     onTestFinished(async () => {
       await context.close()

@@ -153,6 +153,17 @@ eachStore('a plan', (open) => {
     expect(standing(w), 'both go').toBe(0)
   })
 
+  it('is not approved under fourEyes by another run of the repository that created it', async () => {
+    const w = await world('report')
+    await ripe(w, 2)
+    const run = (repository: number, number: number) => ({ ...root, name: `ci:web/runs/${number}`, owner: `ci:${repository}` })
+    const [plan] = await makePlans(w.engine.context, run(1, 1), {}, forever)
+    w.settings.mode = 'delete'
+    w.engine.context.fourEyes = true
+    const approve = (actor: Actor) => refusal(approvePlan(w.engine.context, actor, plan?.id ?? '', 'reviewed'))
+    expect([await approve(run(1, 2)), await approve(run(2, 3))]).toEqual([expect.stringContaining('fourEyes'), 'no refusal'])
+  })
+
   it('that was approved stops in the middle when the mode flips or a freeze comes (I8)', async () => {
     const w = await world()
     await ripe(w, 4)

@@ -56,7 +56,7 @@ const oneLease = (description: string) => answer(description, { lease: ref(Lease
 const created = (description: string) =>
   answer(description, {
     lease: ref(Lease),
-    leaseToken: text({ description: 'Can only renew and release this lease.' }),
+    leaseToken: text({ description: 'Can only read, enter, renew and release this lease.' }),
     warnings: may(Type.Array(text())),
   })
 const createAnswers = answers({
@@ -167,6 +167,7 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
   app.get(
     '/v1/leases/:id',
     {
+      config: { access: 'lease' },
       schema: {
         operationId: 'getLease',
         summary: 'Read a lease',
@@ -249,6 +250,7 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
   app.get(
     '/v1/leases/:id/access',
     {
+      config: { access: 'lease' },
       schema: {
         operationId: 'accessLease',
         summary: 'Read the connection details of the box',

@@ -159,7 +159,7 @@ export const Access = Type.Unsafe<AccessView>({
 /** Nothing of a lease is set in a box that was made before it. */
 export const Holder = closed({
   leaseID: text({ description: 'The value for `LEASEHOLD_LEASE_ID`.' }),
-  leaseToken: text({ description: 'The value for `LEASEHOLD_LEASE_TOKEN`, which can only renew and release this lease.' }),
+  leaseToken: text({ description: 'The value for `LEASEHOLD_LEASE_TOKEN`, which can only read, enter, renew and release this lease.' }),
 })
 
 const seconds = (description: string) =>

@@ -18,6 +18,7 @@ import type { Store } from '../../store/store.ts'
 import { createLog, type Logger } from '../../telemetry/log.ts'
 import { createMetrics } from '../../telemetry/metrics.ts'
 import { loadProviders } from '../../providers/registry.ts'
+import { readOidc } from './oidc.ts'
 import { openPrune, startPrune } from './prune.ts'
 import { openReceivers } from './receivers.ts'
 import { packageVersion } from '../support/version.ts'
@@ -133,6 +134,7 @@ const serveOnce = async (
   const asked = Promise.withResolvers<NodeJS.Signals>()
   for (const name of stopSignals) atEnd(() => process.removeListener(name, asked.resolve))
   const receivers = await openReceivers(settings, process.env)
+  const oidc = readOidc(settings, process.env)
   const data = settings.data.value
   mkdirSync(data, { recursive: true, mode: 0o700 })
   chmodSync(data, 0o700)
@@ -197,6 +199,7 @@ const serveOnce = async (
     host: settings.host.value,
     publicUrl: settings.publicUrl.value,
     outbox,
+    oidc,
     prune: served?.prune ?? null,
   })
   atEnd(() => api.close())

@@ -14,7 +14,7 @@ type Encode = (notification: Notification) => { body: string; headers?: Record<s
 
 const loadSentry = lazySdk('Sentry', ['@sentry/core'], () => import('@sentry/core'))
 
-const valueOf = ({ from, text }: Source, environment: Environment): string => {
+export const valueOf = ({ from, text }: Source, environment: Environment): string => {
   const value = (from === 'value' ? text : from === 'env' ? environment[text] : readFileSync(text, 'utf8'))?.trim()
   if (!value) throw new Error(`the ${from === 'env' ? 'variable' : 'file'} ${text} is empty or not set`)
   return value

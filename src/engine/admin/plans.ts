@@ -8,7 +8,7 @@ import type { PlanView } from '../../model/wire/index.ts'
 import { appendEvents } from '../../store/events.ts'
 import { listPlans as list, lockPlan, planById, plansByPrefix, type PlanRow } from '../../store/plans.ts'
 import type { Session } from '../../store/store.ts'
-import { requireApprover, requireFull, requireOperator, seesProject, type Actor } from '../actor.ts'
+import { ownerOf, requireApprover, requireFull, requireOperator, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { requireKnown } from '../known.ts'
 import { event } from '../record.ts'
@@ -90,7 +90,7 @@ export const makePlans = async (context: EngineContext, actor: Actor, input: Swe
       // Begun while this looked: written anew it would wait again, and forget who approved it.
       const before = await lockPlan(tx, id)
       if (before?.state === 'begun' && (before.settled_at ?? 0) >= askedAt) return before
-      await writePlan(tx, work, { ...eligible, id, why: null, madeBy: actor.name })
+      await writePlan(tx, work, { ...eligible, id, why: null, madeBy: ownerOf(actor) })
       return planById(tx, id)
     })
   })
@@ -119,7 +119,8 @@ export const getPlan = async (context: EngineContext, actor: Actor, key: string)
 /** Why it may not be approved so; null: it may. */
 const obstacle = (context: EngineContext, actor: Actor, row: PlanRow): string | null => {
   if (row.state !== 'waiting') return `it is ${row.state}${row.approved_by === null ? '' : `, approved by ${row.approved_by}`}`
-  if (context.fourEyes && row.made_by === actor.name) return `${actor.name} created this plan, and fourEyes requires a different approver`
+  if (context.fourEyes && row.made_by === ownerOf(actor))
+    return `${row.made_by} created this plan, and fourEyes requires a different approver`
   // Prune has its own opt-ins, and plans only what they allow.
   if (row.project === noProject) return null
   const mode = context.sweepSettings(row.provider).mode

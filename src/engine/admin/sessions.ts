@@ -1,6 +1,7 @@
 /** Browser sign-in. A one-time link or a token is exchanged for a session, which ends when that token does. Only hashes are stored. */
 import { secret as newSecret } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import type { Claims } from '../../model/oidc/match.ts'
 import type { Role } from '../../model/wire/index.ts'
 import type { SessionsTable } from '../../store/schema/index.ts'
 import type { Session, Tx } from '../../store/store.ts'
@@ -66,6 +67,25 @@ export const tokenOfSession = async (session: Session, hash: string): Promise<To
   return token && { ...token, role: row.role, expires_at: row.expires_at }
 }
 
-export const endSession = async (context: EngineContext, bearer: string): Promise<void> => {
-  await context.store.write(({ db }) => db.deleteFrom('sessions').where('hash', '=', hashOfToken(bearer)).execute())
+/** The session of a person who signed in with OIDC. It keeps the claims, so that every request is subject to the current rules. */
+export const startOidcSession = (context: EngineContext, issuer: string, claims: Claims): Promise<Issued> =>
+  context.store.write(async ({ db, now }) => {
+    const secret = newSecret(sessionPrefix)
+    const row = { hash: hashOfToken(secret), issuer, claims: JSON.stringify(claims), expires_at: now + kinds.session.lastsMs }
+    await db.deleteFrom('oidc_sessions').where('expires_at', '<=', now).execute()
+    await db.insertInto('oidc_sessions').values(row).execute()
+    return { secret, expiresAt: iso(row.expires_at) }
+  })
+
+export const oidcSession = async (
+  { db }: Session,
+  hash: string,
+): Promise<{ issuer: string; claims: Claims; expiresAt: number } | undefined> => {
+  const row = await db.selectFrom('oidc_sessions').selectAll().where('hash', '=', hash).executeTakeFirst()
+  return row && { issuer: row.issuer, claims: JSON.parse(row.claims) as Claims, expiresAt: row.expires_at }
 }
+
+export const endSession = (context: EngineContext, bearer: string): Promise<void> =>
+  context.store.write(async ({ db }) => {
+    for (const table of ['sessions', 'oidc_sessions'] as const) await db.deleteFrom(table).where('hash', '=', hashOfToken(bearer)).execute()
+  })

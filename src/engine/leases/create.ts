@@ -20,7 +20,7 @@ import { providerOf, type EngineContext } from '../context.ts'
 import { requireFleet, takeFromFleet } from '../fleet/take.ts'
 import { wakeFleet } from '../fleet/wake.ts'
 import { leaseToken } from './token.ts'
-import { projectFor, requireFull, type Actor } from '../actor.ts'
+import { mayManageLease, ownerOf, projectFor, requireFull, type Actor } from '../actor.ts'
 import { requireLiving } from '../known.ts'
 import { event, instanceTarget, leaseTarget } from '../record.ts'
 import { leaseViews } from '../views.ts'
@@ -133,7 +133,7 @@ export const reserve = async (tx: Tx, reservation: Reservation): Promise<{ row: 
     id: leaseId,
     slug,
     project: request.project,
-    owner: actor.name,
+    owner: ownerOf(actor),
     provider: place.backend.provider,
     backend: place.backend.name,
     instance_id: instance.id,
@@ -232,7 +232,7 @@ const requireRoom = async (tx: Tx, { caps }: EngineContext, actor: Actor, projec
     provisioning: row.state === 'provisioning',
     endsAt: row.expires_at,
   }))
-  const refusal = admit(live, caps, project, actor.name, tx.now)
+  const refusal = admit(live, caps, project, ownerOf(actor), tx.now)
   if (refusal !== null) throw refusal
 }
 
@@ -291,6 +291,9 @@ const create = async (context: EngineContext, actor: Actor, input: CreateInput, 
     const project = await lockLivingProject(tx, actor, request.project, capped)
     const leaseId = wantedId ?? (`lh_${hex(6)}` as LeaseId)
     const before = await replayOrClaim(tx, request, wantedId, leaseId, requestKey, fixed)
+    // A replay returns the lease token, so it needs the right to manage the lease.
+    if (before !== null && !mayManageLease(actor, before))
+      conflict(`${before.id} belongs to ${before.owner}; choose another lease id or createAttemptID`)
     const overCap = project && before === null ? capRefusal(request.project, project, tx.now) : null
     if (overCap) throw overCap
     if (capped && before === null) await requireRoom(tx, context, actor, request.project)

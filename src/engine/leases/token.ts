@@ -1,6 +1,6 @@
 /**
- * The token that a box holds: it may beat and release its own lease, nothing else. Derived, so that a replayed create answers the
- * same one and nothing has to be stored (leases R10).
+ * A lease token can only read, enter, renew and release its own lease. It is derived from the lease id, so that a replayed create
+ * returns the same token without storing it.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isLeaseId, type LeaseId } from '../../model/ids.ts'

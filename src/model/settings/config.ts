@@ -16,6 +16,7 @@ import {
   readEngines,
   readInterval,
   readLogLevel,
+  readOidc,
   readPort,
   readSeconds,
   readSwitch,
@@ -248,6 +249,7 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     read: readTargets,
     fallback: () => null,
   },
+  oidc: { environment: 'LEASEHOLD_OIDC', flag: null, mapping: true, read: readOidc, fallback: () => null },
   providerPackages: {
     environment: 'LEASEHOLD_PROVIDER_PACKAGES',
     flag: null,

@@ -88,5 +88,7 @@ export interface Settings {
   providerPackages: Setting<string | null>
   /** As `parseTargets` reads it. */
   notifications: Setting<string | null>
+  /** As `parseIssuers` reads it. */
+  oidc: Setting<string | null>
 }
 export type SettingName = keyof Settings

@@ -2,6 +2,7 @@
 import { parseDuration } from '../../lib/duration.ts'
 import { parsePostgresUrl } from '../../lib/postgres-url.ts'
 import { parseTargets } from '../notify/targets.ts'
+import { parseIssuers } from '../oidc/issuers.ts'
 import { controllerIdProblem, controllerNameProblem } from '../prune/owner.ts'
 import { parseSwarms } from '../prune/swarm-settings.ts'
 import { logLevels, type LogLevel } from './index.ts'
@@ -72,11 +73,16 @@ export const readEngines = (what: 'Swarm' | 'node', value: string): Read<string>
   return read.ok ? good(value) : bad(read.problem)
 }
 
-export const readTargets = (value: string): Read<string> => {
-  try {
-    parseTargets(value)
-    return good(value)
-  } catch (error) {
-    return bad((error as Error).message)
+const checkedBy =
+  (parse: (value: string) => unknown) =>
+  (value: string): Read<string> => {
+    try {
+      parse(value)
+      return good(value)
+    } catch (error) {
+      return bad((error as Error).message)
+    }
   }
-}
+
+export const readTargets = checkedBy(parseTargets)
+export const readOidc = checkedBy(parseIssuers)

@@ -30,6 +30,7 @@ import { progress } from './0025-progress.ts'
 import { sessions } from './0026-sessions.ts'
 import { outbox } from './0027-outbox.ts'
 import { prices } from './0028-prices.ts'
+import { oidc } from './0029-oidc.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -61,4 +62,5 @@ export const migrations: readonly Migration[] = [
   sessions,
   outbox,
   prices,
+  oidc,
 ]

@@ -95,6 +95,14 @@ export interface SessionsTable {
   role: Role
   expires_at: number
 }
+export interface OidcSessionsTable {
+  hash: string
+  /** Its name in the setting `oidc`. */
+  issuer: string
+  /** JSON. The role and project are not stored: the current rules decide them. */
+  claims: string
+  expires_at: number
+}
 export interface TokensTable {
   id: string
   name: string
@@ -302,6 +310,7 @@ export interface Schema extends PruneTables {
   projects: ProjectsTable
   tokens: TokensTable
   sessions: SessionsTable
+  oidc_sessions: OidcSessionsTable
   outbox: OutboxTable
   backends: BackendsTable
   scopes: ScopesTable

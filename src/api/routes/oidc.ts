@@ -1,0 +1,82 @@
+/** Dashboard sign-in with OIDC. The provider redirects to the dashboard's own page, which posts the result here. */
+import { Type } from 'typebox'
+import { LeaseholdError } from '../../model/errors.ts'
+import { answers, type Api, type Wiring } from '../app.ts'
+import type { SignInFlow } from '../oidc/people.ts'
+import { answer, closed, nothing, text, time } from '../schemas/kinds.ts'
+
+const config = { access: 'sign-in' as const }
+const common = { tags: ['sessions'], querystring: nothing, security: [] }
+const issuer = text({ minLength: 1, maxLength: 30, description: 'The name of an issuer.' })
+
+export const oidcRoutes = (app: Api, { oidc, refuseSignIn }: Wiring): void => {
+  const flowOf = (name: string): SignInFlow => {
+    const flow = oidc?.flows.get(name)
+    if (!flow) throw new LeaseholdError('not_found', `no OIDC issuer "${name}" is configured for the dashboard; reload the page`)
+    return flow
+  }
+
+  app.get(
+    '/v1/oidc/issuers',
+    {
+      config,
+      schema: {
+        ...common,
+        operationId: 'listOidcIssuers',
+        summary: 'List the OIDC issuers that sign people in',
+        response: answers({ 200: answer('In the configured order.', { issuers: Type.Array(closed({ name: text(), label: text() })) }) }),
+      },
+    },
+    async () => ({ issuers: [...(oidc?.flows.values() ?? [])].map(({ issuer: { name, label } }) => ({ name, label })) }),
+  )
+
+  app.post(
+    '/v1/oidc/start',
+    {
+      config,
+      schema: {
+        ...common,
+        operationId: 'startOidcSignIn',
+        summary: 'Start a sign-in with OIDC',
+        body: closed({ issuer }),
+        response: answers({ 200: answer('Keep `flow` secret, and send the browser to `url`.', { url: text(), flow: text() }) }),
+      },
+    },
+    async ({ body, headers: { origin } }) => {
+      const flow = flowOf(body.issuer)
+      const { redirectUri, label } = flow.issuer
+      // The browser can read the flow secret only at the origin that stored it.
+      if (origin !== undefined && origin !== new URL(redirectUri).origin)
+        throw new LeaseholdError('bad_request', `to sign in with ${label}, open the dashboard at ${redirectUri}`)
+      return flow.start()
+    },
+  )
+
+  app.post(
+    '/v1/oidc/session',
+    {
+      config,
+      schema: {
+        ...common,
+        operationId: 'finishOidcSignIn',
+        summary: "Exchange the OIDC provider's response for a session",
+        body: closed({
+          issuer,
+          flow: text({ minLength: 1, maxLength: 200 }),
+          query: text({ maxLength: 16_000, description: 'The query string with which the provider redirected the browser.' }),
+        }),
+        response: answers({ 201: answer('Send `secret` as a bearer token. It lasts 12 hours.', { secret: text(), expiresAt: time() }) }),
+      },
+    },
+    async (request, reply) => {
+      const { body } = request
+      const issued = await flowOf(body.issuer)
+        .finish(body.flow, body.query)
+        .catch((error: unknown) => {
+          throw refuseSignIn(request, error)
+        })
+      reply.code(201)
+      return issued
+    },
+  )
+}

@@ -1,0 +1,38 @@
+/** The claims by which each CI platform identifies a job. */
+
+export interface Platform {
+  defaultIssuer: string
+  /** Immutable ids. A rule must pin one of them. */
+  repositoryId: string
+  ownerId: string
+  howToFindId: string
+  repository: string
+  run: { claim: string; segment: string }
+  event: string
+  /** Events that may run the code of a pull request. They match only a rule that names them. */
+  optInEvents: RegExp
+}
+
+export const platforms = {
+  github: {
+    defaultIssuer: 'https://token.actions.githubusercontent.com',
+    repositoryId: 'repository_id',
+    ownerId: 'repository_owner_id',
+    howToFindId: `"gh api repos/OWNER/REPO --jq '.id, .owner.id'" prints both`,
+    repository: 'repository',
+    run: { claim: 'run_id', segment: 'runs' },
+    event: 'event_name',
+    optInEvents: /^pull_request/,
+  },
+  gitlab: {
+    defaultIssuer: 'https://gitlab.com',
+    repositoryId: 'project_id',
+    ownerId: 'namespace_id',
+    howToFindId: 'a job has them in CI_PROJECT_ID and CI_PROJECT_NAMESPACE_ID, and Settings > General shows the id of a project or group',
+    repository: 'project_path',
+    run: { claim: 'job_id', segment: 'jobs' },
+    event: 'pipeline_source',
+    // A merge request can start a child pipeline, whose source is parent_pipeline.
+    optInEvents: /^(?:merge_request_event|external_pull_request_event|parent_pipeline)$/,
+  },
+} satisfies Record<string, Platform>

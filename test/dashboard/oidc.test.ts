@@ -1,0 +1,66 @@
+/** Sign-in with OIDC in Chromium, on a real coordinator and a real local provider. */
+import { mkdtempSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, expect, it } from 'vitest'
+import { freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
+import { clientSecret, startIssuer } from '../support/oidc.ts'
+import { browserSuite, checkLooks, useBrowser } from './browser.ts'
+
+browserSuite('sign-in with OIDC', () => {
+  const open = useBrowser()
+  afterEach(killCoordinators)
+
+  const start = async () => {
+    const [data, port] = [mkdtempSync(join(tmpdir(), 'oidc-')), await freePort()]
+    const url = `http://127.0.0.1:${port}`
+    const issuer = await startIssuer({ redirectUri: `${url}/` })
+    const clientSecretFile = join(data, 'client-secret')
+    writeFileSync(clientSecretFile, `${clientSecret}\n`)
+    const rules = [{ claims: { groups: 'platform' }, project: '*', role: 'operator' }]
+    const sso = {
+      type: 'dashboard',
+      label: 'Acme SSO',
+      issuer: issuer.url,
+      clientId: 'leasehold',
+      clientSecretFile,
+      scopes: ['groups'],
+      rules,
+    }
+    await startCoordinator({ data, port, env: { LEASEHOLD_PUBLIC_URL: url, LEASEHOLD_OIDC: JSON.stringify({ sso }) } })
+    const { page, responses } = await open(`${url}/#/fleets`, [issuer.url])
+    const button = page.getByRole('button', { name: 'Sign in with Acme SSO' })
+    const signIn = async (user) => {
+      await button.click()
+      await page.getByLabel('User').fill(user)
+      await page.getByRole('button', { name: 'Continue' }).click()
+    }
+    return { url, page, responses, button, signIn }
+  }
+
+  it('takes a matched person to the page that they opened', async () => {
+    const { url, page, button, signIn } = await start()
+    await button.waitFor()
+    expect(await checkLooks(page, 'oidc-sign-in')).toEqual([])
+    await signIn('ann')
+    await page.getByRole('heading', { name: 'Fleets', exact: true }).waitFor()
+    expect([page.url(), await page.locator('.who p').textContent()]).toEqual([
+      `${url}/#/fleets`,
+      'sso:ann@example.com operator, all projects',
+    ])
+    expect(await checkLooks(page, 'oidc-signed-in')).toEqual([])
+    await page.getByRole('button', { name: 'Sign out' }).click()
+    await button.waitFor()
+  })
+
+  it('tells an unmatched person why, and accepts the callback in no other browser', async () => {
+    const { url, page, responses, button, signIn } = await start()
+    await signIn('bob')
+    await page.getByText('as bob@example.org, but this account has no access').waitFor()
+    await button.waitFor()
+    expect([page.url(), await page.evaluate(() => localStorage.length)]).toEqual([`${url}/#/sign-in`, 0])
+    expect(await checkLooks(page, 'oidc-unmatched')).toEqual([])
+    const other = await open(responses.find((one) => one.url().startsWith(`${url}/?code=`)).url())
+    await other.page.getByText('not started in this browser tab').waitFor()
+  })
+})
