@@ -1,10 +1,10 @@
 /** Dashboard sign-in against a real local provider. Each `replica` is another API on the same database. */
-import { expect, it, onTestFinished } from 'vitest'
+import { afterEach, expect, it, onTestFinished } from 'vitest'
 import { createApi } from '../../src/api/index.ts'
 import { createLog } from '../../src/telemetry/log.ts'
 import { elapse } from '../support/elapse.ts'
 import { clientSecret, oidcOptions, startIssuer } from '../support/oidc.ts'
-import { eachStore } from '../support/stores.ts'
+import { eachStore, setClock } from '../support/stores.ts'
 import { makeBench } from './support.ts'
 
 const publicUrl = 'https://lh.example'
@@ -14,14 +14,16 @@ const rules = [
 ]
 
 eachStore('sign-in with OIDC', (openStore) => {
+  let bench
+  afterEach(() => bench.close())
+
   const open = async ({ client = {}, ...options } = {}) => {
     const issuer = await startIssuer(options)
     const sso = { type: 'dashboard', issuer: issuer.url, clientId: 'leasehold', clientSecretEnv: 'SSO_SECRET', scopes: ['groups'], rules }
     const lines = []
     const log = createLog('debug', { write: (line) => lines.push(line) })
     const configured = (changes) => ({ log, publicUrl, oidc: changes && oidcOptions({ sso: { ...sso, ...changes } }, publicUrl) })
-    const bench = await makeBench(await openStore(), { start: false, ...configured(client) })
-    onTestFinished(() => bench.close())
+    bench = await makeBench(await openStore(), { start: false, ...configured(client) })
     const replica = async (changes) => {
       const api = await createApi({ context: bench.engine.context, engine: bench.engine, version: 'test', ...configured(changes) })
       onTestFinished(() => api.close())
@@ -35,7 +37,7 @@ eachStore('sign-in with OIDC', (openStore) => {
     const signIn = async (user) => post('session', await authorize(user))
     const whoIs = async (secret, api = bench.api) =>
       (await api.inject({ url: '/v1/session', headers: { authorization: `Bearer ${secret}` } })).json()
-    return { issuer, bench, lines, replica, post, authorize, signIn, whoIs }
+    return { issuer, lines, replica, post, authorize, signIn, whoIs }
   }
 
   it('finishes on another replica, and logs no secret', async () => {
@@ -93,12 +95,15 @@ eachStore('sign-in with OIDC', (openStore) => {
   })
 
   it('ends a session on sign-out or after 12 hours, and lets none extend itself', async () => {
-    const { signIn, bench, whoIs } = await open()
-    const [one, two] = [(await signIn('ann')).body.secret, (await signIn('ann')).body.secret]
+    const { signIn, whoIs } = await open()
+    await setClock(bench.store, await bench.store.now())
+    const answers = [await signIn('ann'), await signIn('ann')]
+    expect(answers).toMatchObject([{ status: 201 }, { status: 201 }])
+    const [one, two] = answers.map(({ body }) => body.secret)
     expect((await bench.call('POST', '/v1/sign-in-links', {}, { token: one })).status).toBe(403)
     await bench.call('DELETE', '/v1/session', undefined, { token: one })
     await elapse(bench.store, 11 * 3_600_000)
-    expect([(await whoIs(one)).error, (await whoIs(two)).error]).toEqual(['unauthorized', undefined])
+    expect([(await whoIs(one)).error, (await whoIs(two)).message]).toEqual(['unauthorized', undefined])
     await elapse(bench.store, 2 * 3_600_000)
     expect((await whoIs(two)).message).toContain('expired')
   })
