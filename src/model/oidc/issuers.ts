@@ -1,6 +1,7 @@
 /** Parses the setting `oidc`. */
+import { isMapping } from '../../lib/mapping.ts'
 import { platforms } from './platforms.ts'
-import { checkKeys, isMapping, optionalText, parseRule, type IssuerType, type Refuse, type Rule } from './rules.ts'
+import { checkKeys, optionalText, parseRule, type IssuerType, type Refuse, type Rule } from './rules.ts'
 import { oidcSchema } from './schema.ts'
 
 interface Common {

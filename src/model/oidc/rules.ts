@@ -1,4 +1,5 @@
 /** Parses the rules of an issuer, and rejects those that an outsider could satisfy. */
+import { isMapping } from '../../lib/mapping.ts'
 import { roles, type Role } from '../wire/index.ts'
 import { platforms } from './platforms.ts'
 import { oidcSchema } from './schema.ts'
@@ -16,9 +17,6 @@ export interface Rule {
 }
 
 export type Refuse = (problem: string) => never
-
-export const isMapping = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
 
 export const checkKeys = (given: object, valid: readonly string[], refuse: Refuse): void => {
   const unknown = Object.keys(given).find((key) => !valid.includes(key))

@@ -1,8 +1,6 @@
 /** Reads the text of one setting as a value, or says what is wrong with it. */
 import { parseDuration } from '../../lib/duration.ts'
 import { parsePostgresUrl } from '../../lib/postgres-url.ts'
-import { parseTargets } from '../notify/targets.ts'
-import { parseIssuers } from '../oidc/issuers.ts'
 import { controllerIdProblem, controllerNameProblem } from '../prune/owner.ts'
 import { parseSwarms } from '../prune/swarm-settings.ts'
 import { logLevels, type LogLevel } from './index.ts'
@@ -73,7 +71,8 @@ export const readEngines = (what: 'Swarm' | 'node', value: string): Read<string>
   return read.ok ? good(value) : bad(read.problem)
 }
 
-const checkedBy =
+/** Keeps the text of a setting that `parse` accepts. */
+export const readWith =
   (parse: (value: string) => unknown) =>
   (value: string): Read<string> => {
     try {
@@ -83,6 +82,3 @@ const checkedBy =
       return bad((error as Error).message)
     }
   }
-
-export const readTargets = checkedBy(parseTargets)
-export const readOidc = checkedBy(parseIssuers)
