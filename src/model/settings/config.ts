@@ -8,6 +8,7 @@ import { defaultLeaseCheckSeconds } from '../lease-check.ts'
 import { defaultLimits } from '../sweep/limits.ts'
 import { defaultControllerId } from '../prune/owner.ts'
 import { parseTargets } from '../notify/targets.ts'
+import { parseIssuers } from '../oidc/issuers.ts'
 import { parseBackends, parseFleets } from './declared.ts'
 import { defaultGraceMs } from './sweep.ts'
 import type { Setting, SettingName, Settings } from './index.ts'
@@ -257,6 +258,7 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     fallback: () => null,
   },
   notifications: mapping('LEASEHOLD_NOTIFICATIONS', parseTargets),
+  oidc: mapping('LEASEHOLD_OIDC', parseIssuers),
   providerPackages: {
     environment: 'LEASEHOLD_PROVIDER_PACKAGES',
     flag: null,
