@@ -1,6 +1,7 @@
 /** The JSON Schema of `leasehold.yml`, for editors. `scripts/docs.ts` writes it. */
 import { largestFleet } from '../src/model/fleet.ts'
 import { targetTypes } from '../src/model/notify/targets.ts'
+import { oidcSchema } from '../src/model/oidc/schema.ts'
 import { logLevels, settingNames, type SettingName, type Settings } from '../src/model/settings/config.ts'
 import { declaredKey } from '../src/model/settings/declared.ts'
 import { providerNames } from '../src/providers/registry.ts'
@@ -20,6 +21,7 @@ const shapes: Partial<Record<SettingName, Schema>> = {
   providerPackages: { type: ['array', 'string', 'null'], items: { type: 'string' } },
   swarms: { type: ['object', 'string', 'null'] },
   nodeEngines: { type: ['object', 'string', 'null'] },
+  oidc: oidcSchema,
   backends: entries(declaredKey, ['provider'], {
     provider: { ...text('A built-in provider, or one from providerPackages.'), examples: providerNames },
     default: { type: 'boolean', description: "Use it for the project's leases that name no backend." },
