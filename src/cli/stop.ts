@@ -11,7 +11,7 @@ import { identifierOf } from './support/lease-actions.ts'
 import { blockedText, describeLease, directRetry } from './support/lease-text.ts'
 import { getLease, hasFailed, waitForRemoval } from './support/leases.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
-import { proofMs } from './support/release-after-run.ts'
+import { proofMs, releaseOptions } from './support/release-after-run.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command
@@ -43,8 +43,9 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   let id: string
   let released: LeaseView
   try {
-    id = (await getLease(client, identifier, keeper.store)).id
-    const answer = await releaseLease(client, id, body)
+    const found = await getLease(client, identifier, keeper.store)
+    id = found.id
+    const answer = await releaseLease(client, id, body, releaseOptions(found, flags['wait'] !== false && !flags['waitTimeout']))
     for (const warning of answer.warnings ?? []) cli.warn(warning)
     released = answer.lease
   } catch (error) {

@@ -1,5 +1,5 @@
 /** Turns an exchange that brought no Leasehold response into an error that names the hop at fault. */
-import { STATUS_CODES } from 'node:http'
+import { http } from '../lib/node-http.ts'
 import { NoAnswer } from './errors.ts'
 import type { Proxy } from './proxy.ts'
 import type { Exchange } from './transport.ts'
@@ -18,7 +18,7 @@ const proxyOf = ({ url, variable }: Proxy): string => `the proxy ${url.origin} (
 const coordinatorOf = (route: Route): string =>
   `the coordinator at ${placeOf(route)}${route.proxy === null ? '' : ` through ${proxyOf(route.proxy)}`}`
 const bypass = ({ url }: Route): string => `add ${new URL(url).hostname} to NO_PROXY`
-const statusText = (status: number): string => `HTTP ${status} ${STATUS_CODES[status] ?? ''}`.trim()
+const statusText = (status: number): string => `HTTP ${status} ${http.STATUS_CODES[status] ?? ''}`.trim()
 const isTemporary = (status: number): boolean => status >= 500 || status === 408 || status === 429
 
 export const timedOut = (route: Route, deadlineMs: number, sent: boolean): NoAnswer =>

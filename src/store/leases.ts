@@ -79,7 +79,6 @@ const filtered = (session: Session, filter: LeaseFilter) => {
   const pattern = `%${search?.toLowerCase().replace(/[!%_]/g, '!$&')}%`
   return session.db
     .selectFrom('leases')
-    .selectAll()
     .$if(filter.project !== null, (query) => query.where('project', '=', filter.project as string))
     .$if(filter.states !== null, (query) => query.where('state', 'in', filter.states as LeaseState[]))
     .$if(filter.provider !== null, (query) => query.where('provider', '=', filter.provider as string))
@@ -90,8 +89,13 @@ const filtered = (session: Session, filter: LeaseFilter) => {
 }
 
 /** Newest first. */
-export const listLeases = (session: Session, filter: LeaseFilter): Promise<LeaseRow[]> =>
-  filtered(session, filter).orderBy('created_at', 'desc').orderBy('id', 'desc').limit(filter.limit).execute()
+const newest = (session: Session, filter: LeaseFilter) =>
+  filtered(session, filter).orderBy('created_at', 'desc').orderBy('id', 'desc').limit(filter.limit)
+
+export const listLeases = (session: Session, filter: LeaseFilter): Promise<LeaseRow[]> => newest(session, filter).selectAll().execute()
+
+export const listLeaseColumns = (session: Session, filter: LeaseFilter, columns: (keyof LeaseRow)[]): Promise<Partial<LeaseRow>[]> =>
+  newest(session, filter).select(columns).execute()
 
 /**
  * Leases with cleanup debt (leases R49): an error or a retry, a removal that is open, a resource that may exist, a reminder that
@@ -100,6 +104,7 @@ export const listLeases = (session: Session, filter: LeaseFilter): Promise<Lease
  */
 export const leasesWithDebt = (session: Session, filter: LeaseFilter, now: number, since: number): Promise<LeaseRow[]> =>
   filtered(session, filter)
+    .selectAll()
     .where((where) =>
       where.or([
         where('may_exist', '=', 1),

@@ -1,64 +1,111 @@
-/**
- * Heartbeats at 1,000, 10,000 and 100,000 leases beside the twin route, in interleaved rounds: the ratio is what counts, the machine cancels out. At the largest
- * also while sweeps over all that there is follow one another.
- */
-import { load, serve, type Served } from './served.ts'
-import { median, type BenchDatabase, type Row } from './shared.ts'
+/** Heartbeats with lease tokens on a real `leasehold serve`. Each round measures every case and bare `node:http`, so the machine cancels out. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { freePort, request, startCoordinator } from '../support/coordinator.ts'
+import { until } from '../support/until.ts'
+import { load, type Call } from './load.ts'
+import { placeFor, serve } from './served.ts'
+import { median, ratio, rounds, type BenchDatabase, type Row } from './shared.ts'
 
 const connections = 64
-const rounds = Number(process.env['LEASEHOLD_BENCH_ROUNDS'] ?? 5)
 const most = Number(process.env['LEASEHOLD_BENCH_LEASES'] ?? 100_000)
-const roundSeconds = 4
+const seconds = 3
 
-const measure = async (served: Served): Promise<Record<string, number>> => {
-  const beat = (ids: readonly string[], path: 'leases' | 'twin') => ids.map((id) => `/v1/${path}/${id}/heartbeat`)
-  const twins = { method: 'POST', paths: beat(served.ids.slice(0, served.inMemory), 'twin'), connections } as const
-  const leases = { method: 'POST', paths: beat(served.ids, 'leases'), connections } as const
-  await load(served, { ...twins, seconds: 2 })
-  // Whoever is beaten for the first time since the start is read once; from then on its beats are what is measured.
-  await load(served, { ...leases, seconds: 'once' })
-  const [twin, beats, p99]: [number[], number[], number[]] = [[], [], []]
-  for (let round = 0; round < rounds; round++) {
-    twin.push((await load(served, { ...twins, seconds: roundSeconds })).rate)
-    const one = await load(served, { ...leases, seconds: roundSeconds })
-    beats.push(one.rate)
-    p99.push(one.p99)
-  }
-  return {
-    beatsPerSecond: Math.round(median(beats)),
-    twinPerSecond: Math.round(median(twin)),
-    ratioToTwin: median(beats.map((rate, i) => rate / (twin[i] as number))),
-    p99Ms: median(p99),
+const beatsOf = (leases): Call[] => leases.map(({ id, token }) => ({ method: 'POST', path: `/v1/leases/${id}/heartbeat`, token }))
+
+const whileSweeping = async (served, work) => {
+  const sweeping = { isOn: true }
+  const sweeps = (async () => {
+    while (sweeping.isOn) {
+      const { status, body } = await request(served, served.token, 'POST', '/v1/sweeps', {})
+      if (status >= 300) throw new Error(`a sweep failed: ${JSON.stringify(body)}`)
+    }
+  })()
+  const [result] = await Promise.all([work().finally(() => (sweeping.isOn = false)), sweeps])
+  return result
+}
+
+export const heartbeats = async (database: BenchDatabase, open: () => Promise<BenchDatabase>): Promise<Row[]> => {
+  const second = await open()
+  const [small, large] = [await serve(database, 1000), await serve(second, most)]
+  const [few, many] = [beatsOf(small.leases), beatsOf(large.leases)]
+  const { bytes } = await load(small.url, few, connections, seconds)
+  const child = spawn(process.execPath, [join(import.meta.dirname, 'bare.ts'), String(bytes)], { stdio: ['ignore', 'pipe', 'inherit'] })
+  try {
+    const bareUrl = `http://127.0.0.1:${Number(await once(child.stdout, 'data'))}`
+    await load(bareUrl, few, connections, 1)
+    const results = []
+    for (let round = 0; round < rounds; round++) {
+      await large.restart()
+      const cold = await load(large.url, many, connections, 'once')
+      const warm = await load(large.url, many, connections, seconds)
+      const sweeping = await whileSweeping(large, () => load(large.url, many, connections, seconds))
+      // Otherwise its queued access refreshes would compete with the next two cases.
+      process.kill(large.pid(), 'SIGSTOP')
+      const [thousand, bare] = [await load(small.url, few, connections, seconds), await load(bareUrl, few, connections, seconds)]
+      results.push({ cold, warm, sweeping, thousand, bare })
+    }
+    const rates = (name: string) => results.map((one) => one[name].rate)
+    const row = (name: string, what: string, target?: string, more = {}): Row => ({
+      bench: 'heartbeats',
+      database: database.name,
+      what,
+      target,
+      figures: {
+        perSecond: Math.round(median(rates(name))),
+        p99Ms: Math.round(median(results.map((one) => one[name].p99))),
+        ratioToBare: ratio(rates(name), rates('bare')),
+        ...more,
+      },
+    })
+    return [
+      row('bare', 'bare node:http'),
+      row('thousand', '1000 leases', '0.25 of bare'),
+      row('warm', `${most} leases`, '0.25 of bare, 0.9 of 1,000 leases', { ratioToThousand: ratio(rates('warm'), rates('thousand')) }),
+      row('cold', `${most} leases, each first heartbeat after a start`, '0.25 of bare'),
+      row('sweeping', `${most} leases, during sweeps`, 'p99 100 ms'),
+    ]
+  } finally {
+    child.kill()
+    await Promise.all([small.end(), large.end()])
+    await second.drop()
   }
 }
 
-/** @param open a fresh database for each size */
-export const heartbeats = async (database: BenchDatabase, open: () => Promise<BenchDatabase>): Promise<Row[]> => {
-  const rows: Row[] = []
-  const target = `${database.name === 'sqlite' ? 0.65 : 0.5} of the twin, p99 100 ms`
-  const row = (what: string, figures: Record<string, number>, aim = target): void =>
-    void rows.push({ bench: 'heartbeats', database: database.name, what, target: aim, figures })
-  for (const leases of [1_000, 10_000, 100_000].filter((size) => size <= most)) {
-    const own = await open()
-    const served = await serve(own.target, leases)
-    try {
-      const figures = await measure(served)
-      const first = rows[0]?.figures['beatsPerSecond']
-      const ratio = first === undefined ? {} : { ratioToThousand: (figures['beatsPerSecond'] ?? 0) / first }
-      row(
-        `${leases} leases, ${connections} connections`,
-        { ...figures, ...ratio },
-        leases === 100_000 ? `${target}, 0.8 of 1,000 leases` : target,
-      )
-      if (leases < most) continue
-      served.say('sweep')
-      const during = await measure(served)
-      served.say('rest')
-      row(`the same while sweeps of ${leases} run`, { ...during, ...(await served.heard()) })
-    } finally {
-      served.end()
-      await own.drop()
+/** On real `process` boxes. A heartbeat refreshes a box's access at most once a minute, so only the first of two passes does. */
+export const heartbeatsApart = async (database: BenchDatabase): Promise<Row[]> => {
+  const boxes = Math.min(most, 2000)
+  const { options, remove } = placeFor(database)
+  const coordinator = await startCoordinator({ ...options, port: await freePort() })
+  const call = async (method: string, path: string, body?: object) =>
+    (await request(coordinator, coordinator.token(), method, path, body)).body
+  const leases = []
+  try {
+    while (leases.length < boxes)
+      for (const { lease, leaseToken } of await Promise.all(Array.from({ length: 8 }, () => call('POST', '/v1/leases', {}))))
+        leases.push({ id: lease.id, token: leaseToken })
+    const pass = async () => (await load(coordinator.url, beatsOf(leases), connections, 'once')).rate
+    await load(coordinator.url, beatsOf(leases), connections, seconds)
+    const [apart, backToBack] = [[], []]
+    for (let round = 0; round < rounds; round++) {
+      await sleep(65_000)
+      apart.push(await pass())
+      // The same idle start for both passes, once the refreshes have ended.
+      await sleep(3000)
+      backToBack.push(await pass())
     }
+    const figures = {
+      apartPerSecond: Math.round(median(apart)),
+      backToBackPerSecond: Math.round(median(backToBack)),
+      ratio: ratio(apart, backToBack),
+    }
+    return [{ bench: 'heartbeats-apart', database: database.name, what: `${boxes} process boxes`, target: '0.85', figures }]
+  } finally {
+    for (const { id } of leases) await call('POST', `/v1/leases/${id}/release`, {})
+    await until(async () => (await call('GET', '/v1/instances?state=terminating')).instances.length === 0, 'the boxes are deleted', 300_000)
+    await coordinator.stop()
+    remove()
   }
-  return rows
 }

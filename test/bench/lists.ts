@@ -1,41 +1,45 @@
-/** One lease by its id, and a page of a hundred, at 100,000 leases beside 1,000: reads must not slow down with what there is. */
-import { load, serve } from './served.ts'
-import { type BenchDatabase, type Row } from './shared.ts'
+/** Reads on a real `leasehold serve`, at 100,000 leases beside 1,000. */
+import { load } from './load.ts'
+import { serve } from './served.ts'
+import { median, ratio, rounds, type BenchDatabase, type Row } from './shared.ts'
 
-const sizes = [1_000, 100_000]
-const seconds = 4
+const seconds = 2
 const connections = 8
 
+const reads = {
+  'a lease by its id': ({ leases }) => leases.map(({ id }) => `/v1/leases/${id}`),
+  'the newest hundred': () => ['/v1/leases?limit=100'],
+  'the same with four fields': () => ['/v1/leases?limit=100&fields=slug,state,owner,expiresAt'],
+}
+
 export const lists = async (database: BenchDatabase, open: () => Promise<BenchDatabase>): Promise<Row[]> => {
-  const rows: Row[] = []
-  const first = new Map<string, number>()
-  for (const leases of sizes) {
-    const own = await open()
-    const served = await serve(own.target, leases, 'spread')
-    try {
-      const asked = { get: served.ids.map((id) => `/v1/leases/${id}`), list: ['/v1/leases?limit=100'] }
-      for (const [name, paths] of Object.entries(asked)) {
-        const request = { method: 'GET', paths, connections } as const
-        await load(served, { ...request, seconds: 1 })
-        const { rate, p50, p99 } = await load(served, { ...request, seconds })
-        const before = first.get(name)
-        first.set(name, before ?? rate)
-        rows.push({
-          bench: 'reads',
-          database: database.name,
-          what: `${name === 'get' ? 'a lease by its id' : 'the newest hundred'}, ${leases} leases`,
-          figures: {
-            perSecond: Math.round(rate),
-            p50Ms: p50,
-            p99Ms: p99,
-            ...(before === undefined ? {} : { ratioToThousand: rate / before }),
-          },
-        })
-      }
-    } finally {
-      served.end()
-      await own.drop()
-    }
+  const second = await open()
+  const servers = [await serve(database, 1000), await serve(second, 100_000)]
+  try {
+    const cases = Object.entries(reads).map(([what, paths]) => ({ what, paths, rates: [[], []], bytes: 0 }))
+    // The first round only warms up.
+    for (let round = 0; round <= rounds; round++)
+      for (const one of cases)
+        for (const [size, served] of servers.entries()) {
+          const calls = one.paths(served).map((path) => ({ method: 'GET', path, token: served.token }))
+          const { rate, bytes } = await load(served.url, calls, connections, seconds)
+          if (round > 0) one.rates[size].push(rate)
+          one.bytes = bytes
+        }
+    return cases.map(({ what, rates: [few, many], bytes }, index) => ({
+      bench: 'reads',
+      database: database.name,
+      what: `${what}, 100000 leases`,
+      target: index === 2 ? '3 times the full page' : undefined,
+      figures: {
+        perSecond: Math.round(median(many)),
+        bytes,
+        ratioToThousand: ratio(many, few),
+        ...(index === 2 ? { ratioToFullPage: ratio(many, cases[1].rates[1]) } : {}),
+      },
+    }))
+  } finally {
+    await Promise.all(servers.map((served) => served.end()))
+    await second.drop()
   }
-  return rows
 }

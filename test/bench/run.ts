@@ -6,9 +6,10 @@ import { parseArgs } from 'node:util'
 import { applications } from './applications.ts'
 import { awsExpiry, awsSweep } from './aws.ts'
 import { azureSweep } from './azure.ts'
+import { commands } from './commands.ts'
 import { drain } from './drain.ts'
 import { gcpSweep } from './gcp.ts'
-import { heartbeats } from './heartbeats.ts'
+import { heartbeats, heartbeatsApart } from './heartbeats.ts'
 import { hetznerExpiry } from './hetzner.ts'
 import { hung } from './hung.ts'
 import { idle } from './idle.ts'
@@ -24,7 +25,9 @@ import { sweep } from './sweep.ts'
 /** `open`: another fresh database of the same kind. */
 type Bench = (database: BenchDatabase, open: () => Promise<BenchDatabase>) => Promise<Row[]>
 const benches: Record<string, Bench> = {
+  commands,
   heartbeats,
+  'heartbeats-apart': heartbeatsApart,
   drain,
   slow,
   hung,

@@ -8,6 +8,8 @@ import type { DialectName, Store } from '../../src/store/store.ts'
 
 export interface Scope {
   scope: ScopeId
+  /** Default: `process`. */
+  provider?: string
   /** ms relative to now. */
   createdAgoMs: number
   endsInMs: number
@@ -21,9 +23,9 @@ const made: Record<DialectName, (from: number, to: number) => string> = {
     `select lpad(to_hex(i), 12, '0') as stamp, md5(i || ' ' || random()) as r from generate_series(${from}, ${to - 1}) as s(i)`,
 }
 
-const statements = (dialect: DialectName, from: number, to: number, at: number, end: number, scope: string): string[] => [
+const statements = (dialect: DialectName, from: number, to: number, at: number, end: number, scope: string, provider: string): string[] => [
   `insert into instances (id, project, backend, provider, scope, location, name, ref, state, lease_id, attempt_id, created_at, changed_at)
-    select 'in_' || stamp || substr(r, 1, 20), 'default', 'local', 'process', '${scope}', 'local', 's-' || substr(r, 1, 12), 'r' || substr(r, 13, 6) || substr(stamp, 8), 'busy',
+    select 'in_' || stamp || substr(r, 1, 20), 'default', 'local', '${provider}', '${scope}', 'local', 's-' || substr(r, 1, 12), 'r' || substr(r, 13, 6) || substr(stamp, 8), 'busy',
       'lh_' || substr(r, 1, 7) || substr(stamp, 8), 'at_' || stamp || substr(r, 1, 20), ${at}, ${at}
     from (${made[dialect](from, to)}) as made`,
   `insert into ledger (ref, project, owner_kind, owner_id, owner_name, parents, issued_at)
@@ -40,12 +42,17 @@ const statements = (dialect: DialectName, from: number, to: number, at: number, 
 ]
 
 /** @param from how many there are already */
-export const seedScope = async (store: Store, { scope, createdAgoMs, endsInMs }: Scope, from: number, to: number): Promise<void> => {
+export const seedScope = async (
+  store: Store,
+  { scope, provider = 'process', createdAgoMs, endsInMs }: Scope,
+  from: number,
+  to: number,
+): Promise<void> => {
   const run = (db: Parameters<Parameters<Store['read']>[0]>[0]['db'], text: string) => db.executeQuery(CompiledQuery.raw(text))
   await store.write(async (tx) => {
     // The default of 2 MB would have every index page written many times.
     if (tx.dialect === 'sqlite') await run(tx.db, 'pragma cache_size = -2000000')
-    for (const text of statements(tx.dialect, from, to, tx.now - createdAgoMs, tx.now + endsInMs, scope)) await run(tx.db, text)
+    for (const text of statements(tx.dialect, from, to, tx.now - createdAgoMs, tx.now + endsInMs, scope, provider)) await run(tx.db, text)
   })
   // What autovacuum has done long before a table is of such a size.
   if (store.dialect === 'postgresql') await store.read(({ db }) => run(db, 'vacuum analyze'))

@@ -1,73 +1,87 @@
-/** The coordinator of `server.ts` as a child of a bench, and the load on it. */
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { createInterface, type Interface } from 'node:readline'
-import autocannon from 'autocannon'
+/** A real `leasehold serve` on a seeded database. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { sql } from 'kysely'
+import { firstStart } from '../../src/engine/admin/index.ts'
+import { silentLog } from '../../src/engine/context.ts'
+import { createEngine } from '../../src/engine/engine.ts'
+import { leaseToken } from '../../src/engine/leases/token.ts'
+import { secret } from '../../src/lib/ids.ts'
+import { insertBackend } from '../../src/store/backends.ts'
+import { enrol } from '../../src/store/cleanups.ts'
+import { rememberScope } from '../../src/store/scopes.ts'
+import { openStore } from '../../src/store/open.ts'
+import { freePort, startCoordinator } from '../support/coordinator.ts'
+import { testScope } from '../support/scripted-provider.ts'
+import { seedScope } from './scope.ts'
+import type { BenchDatabase } from './shared.ts'
 
-export interface Served {
-  port: number
-  token: string
-  ids: string[]
-  /** So many of them, the first ones, the twin route has in memory. */
-  inMemory: number
-  say(line: 'sweep' | 'rest'): void
-  heard(): Promise<Record<string, number>>
-  end(): void
+/** Without a real create, neither sweeps nor lease checks are due. */
+const seed = async (target: string, count: number, token: string) => {
+  const store = await openStore(target)
+  const { context } = await createEngine({ store, providers: [], log: silentLog, version: 'bench' })
+  await firstStart(context, token, 'empty')
+  await store.write(async (tx) => {
+    await rememberScope(tx, { name: testScope, provider: 'seeded', description: 'seeded' })
+    await insertBackend(tx, { project: 'default', name: 'local', provider: 'seeded', config: '{}', scope: testScope, is_default: 1 })
+    await enrol(tx, 'default', 'local', tx.now + 3_600_000)
+  })
+  await seedScope(store, { scope: testScope, provider: 'seeded', createdAgoMs: 3_600_000, endsInMs: 3_600_000 }, 0, count)
+  await store.write(async ({ db }) => {
+    // Real leases are not all created in one millisecond.
+    await sql`update leases set created_at = created_at - v.n from (select id, row_number() over (order by id desc) as n from leases) as v
+      where leases.id = v.id`.execute(db)
+    await sql`analyze`.execute(db)
+  })
+  const rows = await store.read(({ db }) =>
+    db
+      .selectFrom('leases')
+      .select('id')
+      .orderBy(sql`random()`)
+      .execute(),
+  )
+  await store.close()
+  return rows.map(({ id }) => ({ id, token: leaseToken(context.installation.secret, id) }))
 }
 
-const nextLine = async (lines: Interface): Promise<string> => ((await once(lines, 'line')) as [string])[0]
-
-/** @param how `spread`: made one after the other, not all at once */
-export const serve = async (target: string, leases: number, how: 'spread' | 'at once' = 'at once'): Promise<Served> => {
-  const child = spawn(process.execPath, [new URL('./server.ts', import.meta.url).pathname, target, String(leases), how], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-  })
-  const lines = createInterface(child.stdout)
-  const ready = JSON.parse(await nextLine(lines)) as Pick<Served, 'port' | 'token' | 'ids' | 'inMemory'>
+/** A data folder and the variables for a coordinator on this kind of database. */
+export const placeFor = (database: BenchDatabase) => {
+  const data = mkdtempSync(join(tmpdir(), 'leasehold-bench-'))
+  const isSqlite = database.name === 'sqlite'
   return {
-    ...ready,
-    say: (line) => void child.stdin.write(`${line}\n`),
-    heard: async () => JSON.parse(await nextLine(lines)) as Record<string, number>,
-    end: () => void child.kill('SIGKILL'),
+    data,
+    target: isSqlite ? join(data, 'leasehold.db') : database.target,
+    options: isSqlite ? { data } : { data, databaseUrl: database.target },
+    remove: () => rmSync(data, { recursive: true, force: true }),
   }
 }
 
-export interface Load {
-  method: 'GET' | 'POST'
-  paths: readonly string[]
-  connections: number
-  /** For so long, or each path about once. */
-  seconds: number | 'once'
-}
-
-/** Each connection goes round its own part of the paths. */
-export const load = async (
-  served: Served,
-  { method, paths, connections, seconds }: Load,
-): Promise<{ rate: number; p50: number; p99: number }> => {
-  let next = Math.floor(Math.random() * paths.length)
-  const share = Math.ceil(paths.length / connections)
-  const running = autocannon({
-    url: `http://127.0.0.1:${served.port}`,
-    connections,
-    ...(seconds === 'once' ? { amount: paths.length } : { duration: seconds }),
-    method,
-    headers: { authorization: `Bearer ${served.token}`, 'content-type': 'application/json' },
-    ...(method === 'POST' ? { body: '{}' } : {}),
-    setupClient(client) {
-      client.setRequests(
-        Array.from({ length: share }, () => {
-          next = (next + 1) % paths.length
-          return { method, path: paths[next] as string }
-        }),
-      )
+export const serve = async (database: BenchDatabase, count: number) => {
+  const { data, target, options, remove } = placeFor(database)
+  const token = secret('lhx_')
+  writeFileSync(join(data, 'admin.token'), token)
+  const leases = await seed(target, count, token)
+  const env = {
+    LEASEHOLD_PROVIDER_PACKAGES: join(import.meta.dirname, 'provider.ts'),
+    LEASEHOLD_LEASE_CHECK_SECONDS: '86400',
+    BENCH_DATABASE: target,
+  }
+  const port = await freePort()
+  let coordinator = await startCoordinator({ ...options, port, env })
+  return {
+    url: coordinator.url,
+    token,
+    leases,
+    pid: () => coordinator.process.pid,
+    /** The new process has no lease in its cache. */
+    async restart() {
+      await coordinator.kill()
+      coordinator = await startCoordinator({ ...options, port, env })
     },
-  })
-  // Its own duration includes making the requests, before it has sent one: a second for 100,000 paths.
-  const startedAt = performance.now()
-  const result = await running
-  const tookSeconds = (performance.now() - startedAt) / 1000
-  if (result.non2xx > 0 || result.errors > 0)
-    throw new Error(`${paths[0]}: ${result.non2xx} answers other than 2xx, ${result.errors} errors`)
-  return { rate: result.requests.total / tookSeconds, p50: result.latency.p50, p99: result.latency.p99 }
+    async end() {
+      await coordinator.kill()
+      remove()
+    },
+  }
 }

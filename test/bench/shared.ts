@@ -23,6 +23,12 @@ export const median = (values: readonly number[]): number => {
   return sorted.length % 2 === 1 ? (sorted[middle] as number) : ((sorted[middle - 1] as number) + (sorted[middle] as number)) / 2
 }
 
+export const rounds = Number(process.env['LEASEHOLD_BENCH_ROUNDS'] ?? 3)
+
+/** The median of the ratios within each round. */
+export const ratio = (values: readonly number[], references: readonly number[]): number =>
+  median(values.map((value, round) => value / references[round]))
+
 /** A fresh database for each bench. */
 export const databases = async (wanted: string | undefined): Promise<{ make: (() => Promise<BenchDatabase>)[]; stop(): Promise<void> }> => {
   const make: (() => Promise<BenchDatabase>)[] = []

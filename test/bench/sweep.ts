@@ -1,4 +1,4 @@
-/** One sweep over 100,000 and 1,000,000 listed resources against a ledger of the same size: time beyond producing the listing, peak memory, longest stretch. */
+/** One sweep over 100,000 and 1,000,000 listed resources against a ledger of the same size: its phases, peak memory and longest event-loop stall. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { createEngine } from '../../src/engine/engine.ts'
@@ -28,16 +28,7 @@ export const sweepOver = async (database: Omit<BenchDatabase, 'drop'>, count: nu
     bench: 'sweep',
     database: database.name,
     what: `${count} listed resources`,
-    figures: {
-      beyondListingMs: Math.round(figures['beyondMs'] ?? 0),
-      beforeMs: Math.round(figures['beforeMs'] ?? 0),
-      siftMs: Math.round(figures['siftMs'] ?? 0),
-      afterMs: Math.round(figures['afterMs'] ?? 0),
-      cpuBeyondListingMs: Math.round(figures['beyondCpuMs'] ?? 0),
-      listingMs: Math.round(figures['producedMs'] ?? 0),
-      peakMegabytes: Math.round(figures['peakMegabytes'] ?? 0),
-      longestStretchMs: figures['longestStretchMs'] ?? 0,
-    },
+    figures: Object.fromEntries(Object.entries(figures).map(([name, value]) => [name, Math.round(value)])),
   }
 }
 

@@ -8,6 +8,7 @@ import {
   createHeartbeat,
   createLease,
   getLease,
+  listLeaseFields,
   listLeases,
   putLease,
   releaseLease,
@@ -17,6 +18,7 @@ import {
 import { inHaste } from '../../lib/turns.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
+import { isCleaningUp } from '../../model/removal/index.ts'
 import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
 import {
@@ -65,18 +67,29 @@ const createAnswers = answers({
   202: created('Created and still provisioning: poll the lease.'),
 })
 
-/** In steps, so that a closing server answers with what it knows. */
-const settled = async (wiring: Wiring, lease: LeaseView, gone: AbortSignal): Promise<LeaseView> => {
-  const end = performance.now() + waitMs
+/** Waits in steps, so that a closing server answers with the latest state. */
+const settled = async (
+  { context, closing }: Wiring,
+  reply: FastifyReply,
+  lease: LeaseView,
+  ms: number,
+  isSettled: (view: LeaseView) => boolean,
+): Promise<LeaseView> => {
+  const [end, gone] = [performance.now() + ms, untilGone(reply, closing)]
   for (let known = lease; ;) {
     const left = end - performance.now()
-    if (known.state !== 'provisioning' || left <= 0 || gone.aborted) return known
-    known = await settledLease(wiring.context, lease.id, Math.min(stepMs, left))
+    if (isSettled(known) || left <= 0 || gone.aborted) return known
+    known = await settledLease(context, lease.id, Math.min(stepMs, left), isSettled)
   }
 }
 
-const wantsNoWait = (request: FastifyRequest): boolean =>
-  /(^|[,\s])respond-async($|[,;\s])/i.test([request.headers['prefer'] ?? ''].flat().join(','))
+const preferences = (request: FastifyRequest): string => [request.headers['prefer'] ?? ''].flat().join(',')
+
+/** From `Prefer: wait=SECONDS`; 0 without it. */
+const preferredWaitMs = (request: FastifyRequest): number =>
+  Math.min(waitMs, Number(/(?:^|[,\s])wait\s*=\s*(\d+)/i.exec(preferences(request))?.[1] ?? 0) * 1000)
+
+const wantsNoWait = (request: FastifyRequest): boolean => /(^|[,\s])respond-async($|[,;\s])/i.test(preferences(request))
 
 /** A create whose lease has ended meanwhile: the lease comes with the error. */
 const refuseEnded = (lease: LeaseView, replayed: boolean): never => {
@@ -99,8 +112,11 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
   const beat = createHeartbeat(context)
 
   const answerCreate = async (request: FastifyRequest, reply: FastifyReply, made: Created): Promise<LeaseAnswer> => {
-    // A replay is answered as it stands: whoever asks again looks again.
-    const lease = made.replayed || wantsNoWait(request) ? made.lease : await settled(wiring, made.lease, untilGone(reply, wiring.closing))
+    // A repeated request does not wait, because its sender polls.
+    const lease =
+      made.replayed || wantsNoWait(request)
+        ? made.lease
+        : await settled(wiring, reply, made.lease, waitMs, ({ state }) => state !== 'provisioning')
     if (lease.state !== 'active' && lease.state !== 'provisioning') refuseEnded(lease, made.replayed)
     reply.code(lease.state === 'provisioning' ? 202 : made.replayed ? 200 : 201)
     return { lease, leaseToken: made.leaseToken, ...(made.warnings.length > 0 ? { warnings: made.warnings } : {}) }
@@ -159,7 +175,11 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
       },
     },
     async (request) => {
-      const leases = await listLeases(context, request.actor, { ...request.query, limit: request.query.limit ?? defaultLimit })
+      const { fields, limit = defaultLimit, ...filter } = request.query
+      const input = { ...filter, limit }
+      const leases = await (fields?.length
+        ? listLeaseFields(context, request.actor, input, fields)
+        : listLeases(context, request.actor, input))
       return { leases, unknown: countUnknown(leases) }
     },
   )
@@ -205,7 +225,8 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
       schema: {
         operationId: 'releaseLease',
         summary: 'Release a lease',
-        description: 'Does not wait for the removal: see `cleanup.state`. Idempotent.',
+        description:
+          'Idempotent. Returns at once, with the state of the removal in `cleanup`. With `Prefer: wait=SECONDS` it first waits, for up to 55 s, until the removal has finished, failed or is blocked.',
         tags,
         params: leaseKey,
         querystring: nothing,
@@ -213,9 +234,10 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
         response: answers({ 200: answer('The released lease.', { lease: ref(Lease), warnings: may(Type.Array(text())) }) }),
       },
     },
-    async (request) => {
-      const lease = await releaseLease(context, request.actor, request.params.id, withoutNulls(request.body))
-      const warning = await postponeForRetention(context, lease)
+    async (request, reply) => {
+      const released = await releaseLease(context, request.actor, request.params.id, withoutNulls(request.body))
+      const warning = await postponeForRetention(context, released)
+      const lease = await settled(wiring, reply, released, preferredWaitMs(request), ({ cleanup }) => !isCleaningUp(cleanup.state))
       return { lease, ...(warning === null ? {} : { warnings: [warning] }) }
     },
   )

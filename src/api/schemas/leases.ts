@@ -1,5 +1,5 @@
 /** Leases on the wire: `LeaseView` of `model/wire/index.ts`, and what is asked of them. */
-import { Type } from 'typebox'
+import { Type, type Static } from 'typebox'
 import { leaseStates, type Access as AccessView } from '../../model/wire/index.ts'
 import { price } from './cost.ts'
 import {
@@ -232,6 +232,12 @@ export const leaseQuery = closed({
   ...common,
   ...reportFilters,
   search: may(text({ minLength: 1, maxLength: 100, description: 'Text that the id, slug or owner contains, in any case.' })),
+  fields: may(
+    Type.Array(oneOf(Object.keys(Lease.properties) as (keyof Static<typeof Lease>)[]), {
+      description:
+        'Return only `id` and these fields of each lease, repeated or comma-separated. Fields that are otherwise required are then omitted.',
+    }),
+  ),
   before: may(text({ minLength: 1, description: 'For the next page: the id of the last lease on this one.' })),
 })
 export const debtQuery = closed({ ...common, owner: may(text({ minLength: 1 })) })

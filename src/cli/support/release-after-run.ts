@@ -1,18 +1,23 @@
+import { releaseLease } from '../../client/leases.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { isCloud } from '../../providers/registry.ts'
 import type { ClaimKeeper } from './claim-keeper.ts'
 import type { Cli } from './cli.ts'
 import { messageOf } from './errors.ts'
-import { patiently } from './http.ts'
+import { patiently, type CallOptions } from './http.ts'
 import { inAMoment, onceMore, type Interrupts } from './interrupts.ts'
 import { blockedText, directRetry } from './lease-text.ts'
-import { leasePath, waitForRemoval } from './leases.ts'
+import { waitForRemoval } from './leases.ts'
 import type { Session } from './session.ts'
 
 /** How long `run`, `stop` and `cleanup` wait for a deletion to be verified. */
 export const proofMs = (provider: string): number => (isCloud(provider) ? 600_000 : 30_000)
 /** How long `run` waits for a cloud to accept the delete. */
 const acceptMs = 30_000
+
+/** A local box is deleted within milliseconds, so the coordinator answers the release when that is done. Older ones ignore the header. */
+export const releaseOptions = ({ provider }: LeaseView, wait: boolean): CallOptions =>
+  wait && !isCloud(provider) ? { ...patiently, headers: { prefer: 'wait=1' } } : patiently
 
 export interface ReleaseAfterRun {
   cli: Cli
@@ -48,7 +53,7 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
     if (!quiet && !over) cli.say(text)
   })
   try {
-    const { lease: released, warnings = [] } = await release(session, lease)
+    const { lease: released, warnings = [] } = await releaseLease(session.client, lease.id, {}, releaseOptions(lease, wait))
     for (const warning of warnings) cli.warn(warning)
     if (session.direct && released.releaseDeletesServer === false)
       return cli.warn(`kept the box of ${lease.id} because it is marked keep; delete it with "leasehold stop ${lease.id}"`)
@@ -96,8 +101,3 @@ export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts,
     over = true
   }
 }
-
-type Released = { lease: LeaseView; warnings?: string[] }
-
-const release = async ({ client }: Session, lease: LeaseView): Promise<Released> =>
-  (await client.call<Released>('POST', `${leasePath(lease.id)}/release`, { ...patiently, body: {} })).body

@@ -4,6 +4,7 @@
  */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
+import { giveWay } from '../../lib/turns.ts'
 import { isOverRemoval } from '../../model/removal/index.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { identityOf, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
@@ -18,7 +19,7 @@ import { remoteAccess } from '../remote-access.ts'
 /** A holder that beats faster than this asks no more of the provider. */
 const everyMs = 60_000
 const atOnce = 16
-const remembered = 20_000
+const remembered = 150_000
 
 export const storedAccess = (attempt: AttemptRow): Access | undefined =>
   (JSON.parse(attempt.access ?? 'null') as Access | null) ?? undefined
@@ -72,25 +73,39 @@ export const refreshAccess = async (context: EngineContext, lease: LeaseRow, att
   return renewed ?? current
 }
 
-export type AccessRefresh = (lease: LeaseRow, attempt: AttemptRow | undefined) => Promise<unknown> | undefined
+/** Never rejects, so it need not be awaited. A caller that finds the queue idle can await its own refresh. */
+export type AccessRefresh = (lease: LeaseRow, attempt: AttemptRow | undefined) => Promise<void> | undefined
 
-/** @returns a rate-limited `refreshAccess` for heartbeats. It never rejects, so it need not be awaited. */
+/** @returns a function that queues `refreshAccess` for a heartbeat. The queue yields to heartbeats, so a burst of them is answered first. */
 export const createAccessRefresh = (context: EngineContext): AccessRefresh => {
   const lastAsked = new Map<string, number>()
-  let working = 0
+  const queue = new Map<string, [LeaseRow, AttemptRow]>()
+  const running = new Set<Promise<unknown>>()
+  let isDraining = false
+
+  const drain = async (): Promise<void> => {
+    isDraining = true
+    for (const [id, [lease, attempt]] of queue) {
+      queue.delete(id)
+      lastAsked.delete(id)
+      lastAsked.set(id, performance.now())
+      if (lastAsked.size > remembered) lastAsked.delete(lastAsked.keys().next().value as string)
+      const refresh: Promise<unknown> = refreshAccess(context, lease, attempt)
+        .catch((error: unknown) => context.log.debug({ lease: id, error: errorText(error) }, 'failed to record an access warning'))
+        .finally(() => running.delete(refresh))
+      running.add(refresh)
+      if (running.size >= atOnce) await Promise.race(running)
+      await giveWay()
+    }
+    isDraining = false
+    await Promise.all(running)
+  }
+
   return (lease, attempt) => {
-    if (lease.state !== 'active' || context.providers.get(lease.provider)?.refreshAccess === undefined) return undefined
-    const identity = attempt ? identityOf(attempt) : null
-    const now = performance.now()
-    if (!attempt || !identity || working >= atOnce || now - (lastAsked.get(lease.id) ?? -Infinity) < everyMs) return undefined
-    lastAsked.delete(lease.id)
-    lastAsked.set(lease.id, now)
-    if (lastAsked.size > remembered) lastAsked.delete(lastAsked.keys().next().value as string)
-    working++
-    return refreshAccess(context, lease, attempt)
-      .catch((error: unknown) => context.log.debug({ lease: lease.id, error: errorText(error) }, 'failed to record an access warning'))
-      .finally(() => {
-        working--
-      })
+    const isRecent = performance.now() - (lastAsked.get(lease.id) ?? -Infinity) < everyMs
+    if (isRecent || lease.state !== 'active' || !attempt || queue.size >= remembered) return undefined
+    if (!queue.has(lease.id) && context.providers.get(lease.provider)?.refreshAccess === undefined) return undefined
+    queue.set(lease.id, [lease, attempt])
+    return isDraining ? undefined : drain()
   }
 }

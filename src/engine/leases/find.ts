@@ -7,13 +7,14 @@ import { leaseStates, type AccessAnswer, type LeaseState, type LeaseView } from 
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { boundKinds, instancesByIds } from '../../store/instances.ts'
-import { leaseById, listLeases as list, liveLeasesBySlug, type LeaseRow } from '../../store/leases.ts'
+import { leaseById, listLeaseColumns, listLeases as list, liveLeasesBySlug, type LeaseFilter, type LeaseRow } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
 import { mayManageLease, maySeeLease, requireFull, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { requireKnown, requireLabel } from '../known.ts'
 import { isRemote } from '../remote-access.ts'
 import { refreshAccess, storedAccess } from './access.ts'
+import { columnsFor, fieldsOfRow, fieldsOfView, type LeaseField } from './fields.ts'
 import { leaseToken } from './token.ts'
 import { companionsOf, conditionsOf, marked } from '../report-marks.ts'
 import { leaseViews } from '../views.ts'
@@ -80,23 +81,28 @@ export interface ListInput extends ReportFilter {
   limit: number
 }
 
-export const listLeases = async (context: EngineContext, actor: Actor, input: ListInput): Promise<LeaseView[]> => {
+const filterOf = async (context: EngineContext, session: Session, actor: Actor, input: ListInput, now: number): Promise<LeaseFilter> => {
   requireFull(actor)
   const unknown = input.state?.find((state) => !leaseStates.includes(state as LeaseState))
   if (unknown !== undefined) throw new LeaseholdError('bad_request', `state: must be one of ${leaseStates.join(', ')}, not "${unknown}"`)
-  const now = await context.store.now()
-  const filter = {
+  return {
     states: input.state && input.state.length > 0 ? (input.state as LeaseState[]) : null,
     provider: input.provider ?? null,
     owner: null,
     report: conditionsOf(context.providers, input, now),
     limit: input.limit,
+    project: await requireKnown(context, session, actor, input),
+    before: input.before === undefined ? undefined : await resolveLease(session, actor, input.before, now),
+    search: input.search,
   }
+}
+
+export const listLeases = async (context: EngineContext, actor: Actor, input: ListInput): Promise<LeaseView[]> => {
+  const now = await context.store.now()
   return context.store.read(async (session) => {
-    const project = await requireKnown(context, session, actor, input)
-    const before = input.before === undefined ? undefined : await resolveLease(session, actor, input.before, now)
-    const rows = await list(session, { ...filter, project, before, search: input.search })
-    if (rows.length === 0 && input.label !== undefined) await requireLabel(session, project, input.label)
+    const filter = await filterOf(context, session, actor, input, now)
+    const rows = await list(session, filter)
+    if (rows.length === 0 && input.label !== undefined) await requireLabel(session, filter.project, input.label)
     const kinds =
       input.kind === undefined
         ? new Map<string, string>()
@@ -115,13 +121,35 @@ export const listLeases = async (context: EngineContext, actor: Actor, input: Li
   })
 }
 
+/** As `listLeases`, with only `id` and the wanted fields. Where it can, it reads only their columns. */
+export const listLeaseFields = async (
+  context: EngineContext,
+  actor: Actor,
+  input: ListInput,
+  wanted: readonly LeaseField[],
+): Promise<Partial<LeaseView>[]> => {
+  const fields = [...new Set(['id' as const, ...wanted])]
+  const columns = input.kind === undefined && input.label === undefined ? columnsFor(fields) : null
+  if (columns === null) return (await listLeases(context, actor, input)).map((view) => fieldsOfView(view, fields))
+  const now = await context.store.now()
+  const rows = await context.store.read(async (session) =>
+    listLeaseColumns(session, await filterOf(context, session, actor, input, now), columns),
+  )
+  return rows.map((row) => fieldsOfRow(row, fields))
+}
+
 const pollMs = 500
 
-/** Waits until the lease is no longer `provisioning`, `ms` at most; holds no connection meanwhile. */
-export const settledLease = async (context: EngineContext, leaseId: string, ms: number): Promise<LeaseView> => {
+/** Waits up to `ms` until the lease is no longer `provisioning`, or satisfies `isSettled`. It holds no connection meanwhile. */
+export const settledLease = async (
+  context: EngineContext,
+  leaseId: string,
+  ms: number,
+  isSettled = (view: LeaseView): boolean => view.state !== 'provisioning',
+): Promise<LeaseView> => {
   const end = performance.now() + ms
   for (;;) {
-    // Listen before looking: a change between the two is not missed.
+    // Subscribe before reading, so that a change in between is not missed.
     const left = end - performance.now()
     const change = left > 0 ? context.signals.nextChange(leaseId, Math.min(pollMs, left)) : undefined
     const view = await context.store.read(async (session) => {
@@ -129,7 +157,7 @@ export const settledLease = async (context: EngineContext, leaseId: string, ms: 
       return row ? (await leaseViews(session, [row]))[0] : undefined
     })
     if (!view) throw leaseNotFound(leaseId)
-    if (view.state !== 'provisioning' || !change) return view
+    if (isSettled(view) || !change) return view
     await change
   }
 }

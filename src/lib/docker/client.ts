@@ -2,8 +2,9 @@
  * The Docker Engine's API, as far as it is used here: requests with a time limit, the API version negotiated, and errors that say what the Engine said.
  * Not in here: what the calls mean.
  */
-import { Agent, type IncomingMessage, type RequestOptions, request as httpRequest } from 'node:http'
+import type { IncomingMessage, RequestOptions } from 'node:http'
 import type { Duplex } from 'node:stream'
+import { http } from '../node-http.ts'
 import { type EngineAddress, addressText } from './address.ts'
 import { connectEngine } from './connect.ts'
 import { EngineError, EngineUnreachable } from './errors.ts'
@@ -57,7 +58,7 @@ const number = (version: string): number => {
   return major * 1000 + minor
 }
 
-class EngineAgent extends Agent {
+class EngineAgent extends http.Agent {
   readonly #address: EngineAddress
 
   constructor(address: EngineAddress) {
@@ -123,7 +124,7 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
         },
         ...(upgrade ? { createConnection: () => connectEngine(address) } : { agent }),
       }
-      const request = httpRequest(options)
+      const request = http.request(options)
       request.on('response', (answer) => resolve({ answer, socket: null }))
       request.on('upgrade', (answer, socket, head) => {
         if (head.length > 0) socket.unshift(head)

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { connect as connectNet } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { type ConnectionOptions, connect as connectTls } from 'node:tls'
+import type { ConnectionOptions } from 'node:tls'
 import type { EngineAddress } from './address.ts'
 import { connectSsh } from './ssh.ts'
 
@@ -22,7 +22,7 @@ export const connectEngine = (address: EngineAddress): Duplex => {
         minVersion: 'TLSv1.2',
         allowHalfOpen: true,
       }
-      return connectTls(options)
+      return process.getBuiltinModule('node:tls').connect(options)
     }
     case 'ssh':
       return connectSsh(address)

@@ -187,6 +187,9 @@ export const heldBy = (target: RemovalTarget, holds: readonly HoldFacts[], froze
   return hold ? `hold ${hold.id}` : null
 }
 
+/** For a value of `cleanup.state`: the deletion or wipe is in progress, and has neither failed nor been blocked. */
+export const isCleaningUp = (state: string): boolean => ['preparing', 'removing', 'verifying', 'wiping'].includes(state)
+
 /** What `cleanup.state` says (leases D8): one block, whatever the lease's own state is. */
 export const cleanupState = (
   removal: { state: RemovalState; failedAt: number | null; heldBy: string | null } | null,

@@ -1,9 +1,8 @@
-import { setFlagsFromString } from 'node:v8'
 import { ConfigError } from '../contract.ts'
 
 /** By default V8 lets the heap grow to four times its live size. With an SDK's code and parsed pages, that costs a large sweep about 80 MB. */
 const limitHeapGrowth = <T>(sdk: T): T => {
-  setFlagsFromString('--heap-growing-percent=50')
+  process.getBuiltinModule('node:v8').setFlagsFromString('--heap-growing-percent=50')
   return sdk
 }
 

@@ -1,6 +1,5 @@
 /** Requests to one namespace. Nothing is retried. */
-import { request as http, type IncomingMessage } from 'node:http'
-import { request as https } from 'node:https'
+import type { IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { errorText } from '../../lib/redact.ts'
 import type { ScopeId } from '../../model/ids.ts'
@@ -73,7 +72,7 @@ const exchange = async (credentials: Credentials, call: Call, signal: AbortSigna
   try {
     signal.throwIfAborted()
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const request = server.startsWith('http:') ? http : https
+      const { request } = server.startsWith('http:') ? process.getBuiltinModule('node:http') : process.getBuiltinModule('node:https')
       request(url, { ...options, method: methods[verb], headers, signal }, resolve)
         .on('error', reject)
         .end(sent)

@@ -10,7 +10,7 @@ import { rollBackIfOpen } from '../../lib/sqlite.ts'
 const logPages = 8192
 const logBytes = logPages * 4096
 
-export const hasResetBug = (version: string): boolean => version.localeCompare('3.51.3', 'en', { numeric: true }) < 0
+export const hasResetBug = (version: string): boolean => version.split('.').reduce((sum, part) => sum * 1000 + Number(part), 0) < 3_051_003
 
 /** @returns a function to call after each commit */
 export const setUpCheckpoints = (writer: DatabaseSync, path: string, version: string): (() => void) => {

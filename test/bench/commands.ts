@@ -1,0 +1,52 @@
+/** Whole commands beside `node -e 0`, from the checkout and from the installed package. Needs the npm registry. */
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { cleanEnvironment, executable, freePort, startCoordinator } from '../support/coordinator.ts'
+import { placeFor } from './served.ts'
+import { median, ratio, rounds, type BenchDatabase, type Row } from './shared.ts'
+
+const targets = { list: '3', 'run -- true': '4.5', 'run --direct -- true': '9 when installed' }
+
+const install = (folder: string): string => {
+  mkdirSync(folder)
+  writeFileSync(join(folder, 'package.json'), '{}')
+  const npm = (cwd: string, ...args: string[]) =>
+    execFileSync('npm', [...args, '--loglevel=error'], { cwd, encoding: 'utf8', stdio: 'pipe' })
+  npm(folder, 'install', '--no-audit', `./${npm(join(executable, '../..'), 'pack', '--pack-destination', folder).trim()}`)
+  return join(folder, 'node_modules/.bin/leasehold')
+}
+
+export const commands = async (database: BenchDatabase): Promise<Row[]> => {
+  if (database.name !== 'sqlite') return []
+  const { data, options, remove } = placeFor(database)
+  const programs = { checkout: executable, installed: install(join(data, 'project')) }
+  const coordinator = await startCoordinator({ ...options, port: await freePort() })
+  const env = cleanEnvironment({ LEASEHOLD_DATA: data, PATH: `${dirname(process.execPath)}:${process.env['PATH']}` })
+  const timed = (program: string, line: string): number => {
+    const start = performance.now()
+    execFileSync(program, line.split(' '), { env, cwd: data, stdio: 'pipe' })
+    return performance.now() - start
+  }
+  try {
+    const cases = Object.keys(targets).flatMap((line) => Object.keys(programs).map((from) => ({ line, from, ms: [], nodeMs: [] })))
+    // The first two rounds fill the code cache.
+    for (let round = -2; round < 5 * rounds; round++)
+      for (const { line, from, ms, nodeMs } of cases) {
+        const [node, own] = [timed(process.execPath, '-e 0'), timed(programs[from], line)]
+        if (round < 0) continue
+        nodeMs.push(node)
+        ms.push(own)
+      }
+    return cases.map(({ line, from, ms, nodeMs }) => ({
+      bench: 'commands',
+      database: database.name,
+      what: `${line} (${from})`,
+      target: targets[line],
+      figures: { ms: Math.round(median(ms)), nodeMs: Math.round(median(nodeMs)), ratioToNode: ratio(ms, nodeMs) },
+    }))
+  } finally {
+    await coordinator.stop()
+    remove()
+  }
+}
