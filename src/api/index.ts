@@ -2,7 +2,6 @@
  * The HTTP API. A handler parses, calls one function of the engine, and renders; schemas validate, and make `/openapi.json`.
  * Not in here: listening, TLS, and what is behind the engine's functions.
  */
-import helmet from '@fastify/helmet'
 import { fastify, type FastifyRequest } from 'fastify'
 import { requireFull, type Actor } from '../engine/actor.ts'
 import { sessionPrefix } from '../engine/admin/sessions.ts'
@@ -49,6 +48,7 @@ import { removalComponents } from './schemas/removals.ts'
 import { auditComponents } from './schemas/audit.ts'
 import { sweepComponents } from './schemas/sweeps.ts'
 import { shared } from './schemas/views.ts'
+import { securityHeaders } from './security-headers.ts'
 import { createSignInFailures } from './sign-in-failures.ts'
 import { createMetrics, type Metrics } from '../telemetry/metrics.ts'
 import { validatorCompiler } from './validate.ts'
@@ -86,12 +86,11 @@ const routeNotFound = (request: FastifyRequest): LeaseholdError =>
 
 const isSession = new RegExp(`\\s${sessionPrefix}`)
 
-/** Runs first: sets the request id, and checks the host, the route and a browser's origin. */
+/** Runs first: sets the response headers, and checks the host, the route and a browser's origin. */
 const addFirstLook = (app: Api, host: string, publicUrl: string | null): void => {
   const checkHost = createHostCheck(host, publicUrl)
   app.addHook('onRequest', (request, reply, done) => {
-    reply.header('x-request-id', request.id)
-    reply.header('cache-control', 'no-store')
+    reply.headers(securityHeaders).header('x-request-id', request.id)
     try {
       checkHost(request.headers.host)
       if (request.is404) throw routeNotFound(request)
@@ -209,11 +208,6 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
   app.setSerializerCompiler(() => (body: unknown) => JSON.stringify(body))
   app.setNotFoundHandler((request) => {
     throw routeNotFound(request)
-  })
-  await app.register(helmet, {
-    contentSecurityPolicy: { useDefaults: false, directives: { defaultSrc: ["'none'"], frameAncestors: ["'none'"] } },
-    // TLS ends in front of us, if at all: whoever ends it says so.
-    strictTransportSecurity: false,
   })
   await describeApi(app, version)
   for (const schema of [

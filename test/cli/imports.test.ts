@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { providerNames } from '../../src/providers/registry.ts'
 
 const root = join(import.meta.dirname, '../..')
 const files = (folder: string): string[] =>
@@ -31,7 +32,7 @@ describe('what the command line loads', () => {
   it('is commander and nothing else but for serve and the direct door: no server, no database driver', () => {
     const commands = ['src/cli', 'src/cli/prune', 'src/cli/serve']
       .flatMap(files)
-      .filter((file) => !/\/serve\/(index|direct.*)\.ts$/.test(file))
+      .filter((file) => !/\/serve\/(index|direct.*|admin-token|declared|restore)\.ts$/.test(file))
     expect(
       packagesOf([...commands, ...files('src/cli/support'), './src/providers/process/enter.ts', './src/providers/docker/enter.ts']),
     ).toEqual(['commander'])
@@ -40,6 +41,19 @@ describe('what the command line loads', () => {
   it('is the query builder for a direct lease, and no server', () => {
     expect(packagesOf(['./src/cli/serve/direct.ts'])).toEqual(['kysely'])
   }, 20_000)
+
+  it('does not include the fetch implementation of Node.js, which an import of node:http loads', () => {
+    const loadsUndici = (...modules: string[]) => {
+      const script = `for (const module of ${JSON.stringify(modules)}) await import(module)
+        console.log(process.moduleLoadList.some((name) => name.includes('undici')))`
+      return execFileSync(process.execPath, ['--no-warnings', '--input-type=module', '-e', script], { cwd: root, encoding: 'utf8' }).trim()
+    }
+    const providers = providerNames.map((name) => `./src/providers/${name}/index.ts`)
+    expect([loadsUndici('./src/cli/run.ts', './src/cli/serve/direct.ts', ...providers), loadsUndici('node:http')]).toEqual([
+      'false',
+      'true',
+    ])
+  }, 60_000)
 
   it('would show more if there were more', () => {
     expect(packagesOf(['yaml', './src/cli/main.ts'])).toEqual(['commander', 'yaml'])

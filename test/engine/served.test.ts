@@ -60,7 +60,7 @@ eachStore('a replica', (open) => {
     const lacking = lacks.credentials()
     const { store, provider, able, other, refresh } = await pair(lacking)
     expect(other.served.skipped()).toEqual(['default/local'])
-    lacking.scope = provider.scope
+    lacking.scope = provider.scope.bind(provider)
     const now = await advance(store, 61_000)
     await store.write(({ db }) => db.updateTable('replicas').set({ alive_at: now }).execute())
     await refresh()

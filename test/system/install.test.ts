@@ -130,7 +130,7 @@ describe.each(['git', 'tarball'])('the package installed from %s', (source) => {
       stdout: expect.stringContaining('portz'),
     })
     const files = readdirSync(project('node_modules/leasehold'), { recursive: true, encoding: 'utf8' })
-    expect(files).toEqual(expect.arrayContaining(['dist/providers/docker/enter-main.js', 'LICENSE']))
+    expect(files).toEqual(expect.arrayContaining(['dist/providers/docker/enter-main.js', 'dist/bundle/LICENSES.txt', 'LICENSE']))
     expect(files.filter((file) => /^(src|test|scripts|dist\/.*(?<!\.d)\.ts)$/.test(file))).toEqual([])
   })
 

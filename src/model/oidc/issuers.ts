@@ -56,7 +56,7 @@ const parseIssuer = (name: string, given: unknown): Issuer => {
     throw new Error(`has an invalid issuer "${name}": ${problem}`)
   }
   if (!new RegExp(oidcSchema.propertyNames.pattern).test(name))
-    refuse('its name must be at most 30 lower-case letters, digits and -, starting with a letter; "lease" is reserved')
+    refuse('its name must be at most 30 lower-case letters, digits and -, starting with a letter; "lease" and "system" are reserved')
   if (!isMapping(given)) refuse('it must be a mapping with type and rules')
   if (!properties.type.enum.some((one) => one === given['type'])) refuse(`type must be one of ${properties.type.enum.join(', ')}`)
   const type = given['type'] as IssuerType

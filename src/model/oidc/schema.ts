@@ -25,7 +25,7 @@ const rule = {
 export const oidcSchema = {
   type: 'object',
   description: 'OpenID Connect issuers for CI jobs and for dashboard sign-in. The name of an issuer prefixes the names of its identities.',
-  propertyNames: { pattern: '^(?!lease$)[a-z][a-z0-9-]{0,29}$' },
+  propertyNames: { pattern: '^(?!(?:lease|system)$)[a-z][a-z0-9-]{0,29}$' },
   additionalProperties: {
     type: 'object',
     additionalProperties: false,

@@ -74,7 +74,7 @@ eachStore('declared backends and fleets', (open) => {
 
   it('are retried while their account cannot be read', async () => {
     const { provider, context, declare, problems } = await setUp()
-    const { scope } = provider
+    const scope = provider.scope.bind(provider)
     provider.scope = async () => ({ kind: 'unknown', error: 'timed out' })
     const apply = declare({ lab }, { warm: { size: 1, backend: 'lab' } })
     await apply()
