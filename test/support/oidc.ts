@@ -78,7 +78,7 @@ export const startIssuer = async ({ redirectUri = 'https://lh.example/', clientA
     void provider.callback()(Object.assign(request, { originalUrl: request.url, url: request.url.slice(path.length) }), response)
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  onTestFinished(() => void server.close().closeAllConnections())
+  onTestFinished(() => server.close().closeAllConnections())
   const url = `http://127.0.0.1:${server.address().port}${path}`
   let provider
   const issuer = {
