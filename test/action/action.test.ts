@@ -82,7 +82,9 @@ describe('commands', () => {
     await main.printed('started')
     main.signal('SIGINT')
     await main.printed('ignored')
-    await until(() => (main.signal('SIGTERM'), Promise.race([main.ended, null])), 'the step ends')
+    // Repeated, because the CLI counts signals that arrive together as one.
+    const terminating = setInterval(() => main.signal('SIGTERM'), 100)
+    expect(await main.ended.finally(() => clearInterval(terminating))).toMatchObject({ status: 130 })
     await succeeds(job.post())
     await nothingIsLeft(job)
   })

@@ -1,7 +1,7 @@
 /** Installs the working tree with npm, from a git URL and from a tarball, and uses it with the machine's own Node.js. */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
@@ -119,6 +119,17 @@ describe.each(['git', 'tarball'])('the package installed from %s', (source) => {
     const { url, token } = await serve('client-data')
     const settings = { NODE: process.execPath, LEASEHOLD_URL: url, LEASEHOLD_TOKEN: token }
     expect(await sh(project(), '"$NODE" program.mjs', settings)).toBe('active true not_found\n')
+  })
+
+  it('has a client that loads where no dependency is installed', async () => {
+    const alone = join(here, `${source}-alone`)
+    cpSync(project('node_modules/leasehold'), join(alone, 'node_modules/leasehold'), {
+      recursive: true,
+      filter: (path) => !path.endsWith('leasehold/node_modules'),
+    })
+    const script = `"$NODE" --input-type=module -e 'console.log((await import("leasehold")).LeaseholdClient.name)'`
+    expect(await sh(alone, script, { NODE: process.execPath })).toBe('LeaseholdClient\n')
+    await expect(sh(alone, script.replace('"leasehold"', '"fastify"'), { NODE: process.execPath })).rejects.toThrow('Cannot find package')
   })
 
   it('has the files that it reads at run time, and the licences', async () => {
