@@ -1,5 +1,5 @@
 /**
- * Global setup of the full run: one PostgreSQL server, and a Docker Engine and moto that start on demand.
+ * Global setup of the full run: one PostgreSQL server, and on demand a Docker Engine, moto and the container image.
  * `LEASEHOLD_TEST_POSTGRES_URL` names an existing server to use instead (14 or newer, with a role that may create databases).
  */
 import type { TestProject } from 'vitest/node'
@@ -7,6 +7,7 @@ import { motoProblem, startMoto } from '../aws/moto.ts'
 import { dockerProblem, startDocker } from './docker.ts'
 import { type OnDemand, offer } from './on-demand.ts'
 import { postgresDatabase } from '../databases.ts'
+import { buildImages, imageProblem } from '../deploy/image.ts'
 import { fullRun } from '../full-run.ts'
 import { type Postgres, postgresPrograms, startPostgres } from './postgres.ts'
 
@@ -23,6 +24,7 @@ declare module 'vitest' {
     postgres: PostgresService
     docker: OnDemand
     moto: OnDemand
+    images: OnDemand
   }
 }
 
@@ -33,17 +35,21 @@ export default async function setup(project: TestProject): Promise<(() => Promis
     const problem = 'services start only with CI=true'
     project.provide('docker', { socket: null, problem })
     project.provide('moto', { socket: null, problem })
+    project.provide('images', { socket: null, problem })
     project.provide('postgres', { url: null, problem, ready: null })
     return undefined
   }
   const docker = await offer(dockerProblem(), startDocker)
   const moto = await offer(motoProblem(), startMoto)
+  const images = await offer(imageProblem(), buildImages)
+  project.provide('images', images.service)
   project.provide('moto', moto.service)
   project.provide('docker', docker.service)
   const stopPostgres = await setupPostgres(project)
   return async () => {
     await docker.stop()
     await moto.stop()
+    await images.stop()
     await stopPostgres?.()
   }
 }

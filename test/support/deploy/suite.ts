@@ -1,0 +1,26 @@
+/** The run's images and the deployment tools, for the suites that need them. */
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { inject } from 'vitest'
+import { ask } from '../services/on-demand.ts'
+import { serviceOr } from '../services/skip.ts'
+import { patience } from '../until.ts'
+import { root } from './image.ts'
+
+const programs = join(root, '.tmp/deploy/bin')
+export const buildDeadlineMs = 600_000 * patience
+
+/** The first caller of a run waits for the build. `LEASEHOLD_TEST_IMAGES` names the archive of an earlier one. */
+export const imageArchive = async (): Promise<string> =>
+  process.env.LEASEHOLD_TEST_IMAGES ?? (await ask<{ archive: string }>(inject('images'))).archive
+
+export const toolSuite = serviceOr(
+  'helm and docker-compose',
+  existsSync(join(programs, 'helm')),
+  'micromamba create -p .tmp/deploy -c conda-forge kubernetes-helm actionlint docker-compose',
+)
+
+/** Runs helm or docker-compose with only these variables. */
+export const tool = async (name, words, env = {}) => (await promisify(execFile)(join(programs, name), words, { env })).stdout
