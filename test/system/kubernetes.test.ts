@@ -1,13 +1,15 @@
 /** Every test that needs Kubernetes, in one file so that one cluster serves them all. */
 import { afterAll, beforeAll, describe } from 'vitest'
+import { installsChart } from '../deploy/chart.ts'
 import { runsCommands } from '../providers/kubernetes/commands.ts'
 import { conforms } from '../providers/kubernetes/conformance.ts'
 import { hasOutcomes } from '../providers/kubernetes/outcomes.ts'
+import { buildDeadlineMs, imageArchive } from '../support/deploy/suite.ts'
 import { kubernetesSuite, startCluster } from '../support/kubernetes/cluster.ts'
 
 kubernetesSuite('on a real cluster', () => {
   let cluster
-  beforeAll(async () => void (cluster = await startCluster()), 240_000)
+  beforeAll(async () => void (cluster = await startCluster([await imageArchive()])), buildDeadlineMs + 240_000)
   afterAll(() => cluster?.stop())
 
   describe('conformance', () => {
@@ -18,5 +20,8 @@ kubernetesSuite('on a real cluster', () => {
   })
   describe('commands', () => {
     runsCommands(() => cluster)
+  })
+  describe('Helm chart', () => {
+    installsChart(() => cluster)
   })
 })

@@ -7,7 +7,7 @@ import { inject } from 'vitest'
 import { ask } from '../services/on-demand.ts'
 import { serviceOr } from '../services/skip.ts'
 import { patience } from '../until.ts'
-import { root } from './image.ts'
+import { leaseholdImage, root } from './image.ts'
 
 const programs = join(root, '.tmp/deploy/bin')
 export const buildDeadlineMs = 600_000 * patience
@@ -24,3 +24,10 @@ export const toolSuite = serviceOr(
 
 /** Runs helm or docker-compose with only these variables. */
 export const tool = async (name, words, env = {}) => (await promisify(execFile)(join(programs, name), words, { env })).stdout
+
+/** The chart and these values, as arguments for helm. The image is the run's. */
+export const helmValues = (values) => {
+  const [repository, tag] = leaseholdImage.split(':')
+  const settings = Object.entries({ image: { repository, tag }, ...values })
+  return [join(root, 'deploy/helm/leasehold'), ...settings.map(([key, value]) => `--set-json=${key}=${JSON.stringify(value)}`)]
+}

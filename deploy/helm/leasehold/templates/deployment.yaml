@@ -58,6 +58,8 @@ spec:
           env:
             # A subfolder, because the volume's root belongs to root and the data folder must be private.
             - { name: LEASEHOLD_DATA, value: /var/lib/leasehold/data }
+            # Keeps commands in the pod from falling back to direct mode.
+            - { name: LEASEHOLD_URL, value: "http://127.0.0.1:7400" }
             {{- if $postgres }}
             - name: LEASEHOLD_DATABASE_URL
               valueFrom:
