@@ -2,7 +2,6 @@
 import { chmodSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
 import { hex } from '../../src/lib/ids.ts'
-import { postgresImage } from '../support/deploy/image.ts'
 import { helmValues, tool } from '../support/deploy/suite.ts'
 import { scratchFolder } from '../support/git.ts'
 import { image } from '../support/kubernetes/cluster.ts'
@@ -32,7 +31,7 @@ const runPostgres = async ({ api, namespace }) => {
   const [pods, password] = [`/api/v1/namespaces/${await namespace()}/pods`, hex(16)]
   const env = variables({ POSTGRES_USER: 'leasehold', POSTGRES_PASSWORD: password })
   const readinessProbe = { exec: { command: ['pg_isready', '--host=127.0.0.1'] }, periodSeconds: 1, timeoutSeconds: 5 }
-  const containers = [{ name: 'postgres', image: postgresImage, env, readinessProbe }]
+  const containers = [{ name: 'postgres', image: 'postgres:17', env, readinessProbe }]
   await api('POST', pods, { metadata: { name: 'postgres' }, spec: { containers } })
   onTestFinished(() => api('DELETE', `${pods}?gracePeriodSeconds=0`))
   const ready = async () => {

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { hex } from '../../src/lib/ids.ts'
 import { leaseholdImage, root } from '../support/deploy/image.ts'
-import { buildDeadlineMs, imageArchive, tool, toolSuite } from '../support/deploy/suite.ts'
+import { buildDeadlineMs, imageArchives, tool, toolSuite } from '../support/deploy/suite.ts'
 import { makeRepository, scratchFolder } from '../support/git.ts'
 import { startSwarm } from '../support/services/swarm.ts'
 import { until } from '../support/until.ts'
@@ -18,9 +18,9 @@ toolSuite('on a real Docker Engine', () => {
   let swarm
   const scratch = scratchFolder()
   beforeAll(async () => {
-    const archive = await imageArchive()
+    const archives = await imageArchives()
     swarm = await startSwarm()
-    await docker('load', '--input', archive)
+    for (const archive of archives) await docker('load', '--input', archive)
   }, buildDeadlineMs)
   afterAll(async () => {
     await swarm?.stop()

@@ -4,12 +4,12 @@ import { installsChart } from '../deploy/chart.ts'
 import { runsCommands } from '../providers/kubernetes/commands.ts'
 import { conforms } from '../providers/kubernetes/conformance.ts'
 import { hasOutcomes } from '../providers/kubernetes/outcomes.ts'
-import { buildDeadlineMs, imageArchive } from '../support/deploy/suite.ts'
+import { buildDeadlineMs, imageArchives } from '../support/deploy/suite.ts'
 import { kubernetesSuite, startCluster } from '../support/kubernetes/cluster.ts'
 
 kubernetesSuite('on a real cluster', () => {
   let cluster
-  beforeAll(async () => void (cluster = await startCluster([await imageArchive()])), buildDeadlineMs + 240_000)
+  beforeAll(async () => void (cluster = await startCluster(await imageArchives())), buildDeadlineMs + 240_000)
   afterAll(() => cluster?.stop())
 
   describe('conformance', () => {

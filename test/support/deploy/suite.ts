@@ -7,14 +7,16 @@ import { inject } from 'vitest'
 import { ask } from '../services/on-demand.ts'
 import { serviceOr } from '../services/skip.ts'
 import { patience } from '../until.ts'
-import { leaseholdImage, root } from './image.ts'
+import { leaseholdImage, root, standIns } from './image.ts'
 
 const programs = join(root, '.tmp/deploy/bin')
 export const buildDeadlineMs = 600_000 * patience
 
-/** The first caller of a run waits for the build. `LEASEHOLD_TEST_IMAGES` names the archive of an earlier one. */
-export const imageArchive = async (): Promise<string> =>
-  process.env.LEASEHOLD_TEST_IMAGES ?? (await ask<{ archive: string }>(inject('images'))).archive
+/** The image and the services' stand-ins. The first caller of a run waits for the build, unless `LEASEHOLD_TEST_IMAGE` names an archive. */
+export const imageArchives = async (): Promise<string[]> => [
+  process.env.LEASEHOLD_TEST_IMAGE ?? (await ask<{ archive: string }>(inject('image'))).archive,
+  join(standIns, 'services.tar'),
+]
 
 export const toolSuite = serviceOr(
   'helm and docker-compose',

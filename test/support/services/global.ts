@@ -7,7 +7,7 @@ import { motoProblem, startMoto } from '../aws/moto.ts'
 import { dockerProblem, startDocker } from './docker.ts'
 import { type OnDemand, offer } from './on-demand.ts'
 import { postgresDatabase } from '../databases.ts'
-import { buildImages, imageProblem } from '../deploy/image.ts'
+import { buildImage, imageProblem } from '../deploy/image.ts'
 import { fullRun } from '../full-run.ts'
 import { type Postgres, postgresPrograms, startPostgres } from './postgres.ts'
 
@@ -24,7 +24,7 @@ declare module 'vitest' {
     postgres: PostgresService
     docker: OnDemand
     moto: OnDemand
-    images: OnDemand
+    image: OnDemand
   }
 }
 
@@ -35,21 +35,21 @@ export default async function setup(project: TestProject): Promise<(() => Promis
     const problem = 'services start only with CI=true'
     project.provide('docker', { socket: null, problem })
     project.provide('moto', { socket: null, problem })
-    project.provide('images', { socket: null, problem })
+    project.provide('image', { socket: null, problem })
     project.provide('postgres', { url: null, problem, ready: null })
     return undefined
   }
   const docker = await offer(dockerProblem(), startDocker)
   const moto = await offer(motoProblem(), startMoto)
-  const images = await offer(imageProblem(), buildImages)
-  project.provide('images', images.service)
+  const image = await offer(imageProblem(), buildImage)
+  project.provide('image', image.service)
   project.provide('moto', moto.service)
   project.provide('docker', docker.service)
   const stopPostgres = await setupPostgres(project)
   return async () => {
     await docker.stop()
     await moto.stop()
-    await images.stop()
+    await image.stop()
     await stopPostgres?.()
   }
 }
