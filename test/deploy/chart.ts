@@ -15,11 +15,15 @@ const openRelease = async ({ api, kubeconfig, kubectl, folder, namespace: create
   const helm = (...words) => tool('helm', [...words, `--namespace=${namespace}`], { KUBECONFIG: kubeconfig, HOME: folder })
   onTestFinished(() => helm('uninstall', 'leasehold', '--ignore-not-found'))
   const pods = async () => (await api('GET', `/api/v1/namespaces/${namespace}/pods`)).items.filter((pod) => !pod.metadata.deletionTimestamp)
+  const explain = async ({ stderr }) => {
+    const read = (...words) => kubectl(`--namespace=${namespace}`, ...words).catch(String)
+    throw new Error([stderr, await read('events'), await read('logs', 'deployment/leasehold')].join('\n'))
+  }
   return {
     namespace,
     /** @returns the names of the release's pods */
     async install(values) {
-      await helm('upgrade', '--install', 'leasehold', '--wait', `--timeout=${100 * patience}s`, ...helmValues(values))
+      await helm('upgrade', '--install', 'leasehold', '--wait', `--timeout=${100 * patience}s`, ...helmValues(values)).catch(explain)
       return (await pods()).map((pod) => pod.metadata.name)
     },
     exec: (pod, ...words) => kubectl('exec', `--namespace=${namespace}`, pod, '--', ...words),

@@ -124,7 +124,7 @@ toolSuite('on a real Docker Engine', () => {
         `--env=LEASEHOLD_TOKEN=${token}`,
       ]
       const remote = async (...words) => JSON.parse(await docker('run', '--rm', ...client, leaseholdImage, ...words, '--json'))
-      expect(await remote('status')).toMatchObject({ database: 'postgres' })
+      expect(await remote('status')).toMatchObject({ database: 'postgresql' })
       await remote('warmup', '--slug', 'remote')
       expect(await remote('stop', 'remote')).toMatchObject({ cleanup: { state: 'gone' } })
     })
