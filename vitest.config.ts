@@ -7,7 +7,7 @@ import { patience } from './test/support/until.ts'
 /** Need no service, but are too slow for the quick run. */
 const fullRunOnly = [
   'test/system/{azure-delete-kill,azure-kill,backup,daytona-kill,demo,direct-crowd,direct-kill,install,kill,notifications,oidc,soak,unattended}.test.ts',
-  'test/action/action.test.ts',
+  'test/action/{action,oidc}.test.ts',
 ]
 
 const lag = Boolean(process.env.LEASEHOLD_TEST_LAG)

@@ -9,9 +9,9 @@ import { onTestFinished } from 'vitest'
 import { freePort, leasehold, request, startCoordinator } from './coordinator.ts'
 import { until } from './until.ts'
 
-export const startWorld = async () => {
+export const startWorld = async (env = {}) => {
   const data = realpathSync(mkdtempSync(join(tmpdir(), 'lh-world-')))
-  const coordinator = await startCoordinator({ data, port: await freePort() })
+  const coordinator = await startCoordinator({ data, port: await freePort(), env })
   const api = async (method, path, body) => (await request(coordinator, coordinator.token(), method, path, body)).body
   const cli = (...words) => leasehold(words, { env: { LEASEHOLD_DATA: data }, cwd: data })
   await api('POST', '/v1/backends', { name: 'sim', provider: 'simulated' })
