@@ -12,7 +12,7 @@ const install = (folder: string): string => {
   mkdirSync(folder)
   writeFileSync(join(folder, 'package.json'), '{}')
   const npm = (cwd: string, ...args: string[]) =>
-    execFileSync('npm', [...args, '--loglevel=error'], { cwd, encoding: 'utf8', stdio: 'pipe' })
+    execFileSync('npm', [...args, '--silent'], { cwd, encoding: 'utf8', stdio: 'pipe' })
   npm(folder, 'install', '--no-audit', `./${npm(join(executable, '../..'), 'pack', '--pack-destination', folder).trim()}`)
   return join(folder, 'node_modules/.bin/leasehold')
 }

@@ -160,10 +160,10 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
   })
 
   it('runs what was built in an installed package, on the Node in PATH', async () => {
-    write(path('dist', 'main.js'), program)
+    write(path('dist', 'bundle', 'main.js'), program)
     fakeNode('v24.1.0')
     expect((await run(path('bin', 'leasehold'), ['list'])).stdout).toBe(
-      `${memory} --require ${path('bin', 'cache.cjs')} ${path('dist', 'main.js')} list\n`,
+      `${memory} --require ${path('bin', 'cache.cjs')} ${path('dist', 'bundle', 'main.js')} list\n`,
     )
   })
 
@@ -172,10 +172,10 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     ['v23.0.0', '--disable-warning=ExperimentalWarning'],
     ['v26.0.0', ''],
   ])('accepts Node %s', async (version, flags) => {
-    write(path('dist', 'main.js'), program)
+    write(path('dist', 'bundle', 'main.js'), program)
     fakeNode(version)
     expect((await run(path('bin', 'leasehold'), [])).stdout.trim()).toBe(
-      `${`${memory} ${flags}`.trim()} --require ${path('bin', 'cache.cjs')} ${path('dist', 'main.js')}`,
+      `${`${memory} ${flags}`.trim()} --require ${path('bin', 'cache.cjs')} ${path('dist', 'bundle', 'main.js')}`,
     )
   })
 
@@ -193,7 +193,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
   })
 
   it.each(['v20.0.0', 'v22.12.9', 'v9.9.9', 'nonsense'])('refuses Node %s with one line that says what to do', async (version) => {
-    write(path('dist', 'main.js'), program)
+    write(path('dist', 'bundle', 'main.js'), program)
     fakeNode(version)
     const { code, stdout, stderr } = await run(path('bin', 'leasehold'), ['list'])
     expect({ code, stdout }).toEqual({ code: 1, stdout: '' })
@@ -205,7 +205,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     ['v20.0.0', 'private'],
     ['v22.13.0', memory],
   ])('uses the private Node only if the one in PATH (%s) is too old', async (version, first) => {
-    write(path('dist', 'main.js'), program)
+    write(path('dist', 'bundle', 'main.js'), program)
     write(path('runtime', 'bin', 'node'), '#!/bin/sh\necho private "$PATH"\n')
     chmodSync(path('runtime', 'bin', 'node'), 0o755)
     fakeNode(version)
@@ -216,7 +216,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
 
   it('explains a package that was installed from git without its build', async () => {
     const { code, stderr } = await run(path('bin', 'leasehold'), [])
-    expect([code, stderr]).toEqual([1, expect.stringMatching(/dist\/main\.js was not built: .*scripts enabled.*tarball/)])
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/dist\/bundle\/main\.js was not built: .*scripts enabled.*tarball/)])
   })
 
   it.each([
