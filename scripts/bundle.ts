@@ -35,8 +35,14 @@ await build({
   // In one bundle, a provider package shares its classes and its registry with the program.
   input: { main: join(dist, 'main.js'), provider: join(dist, 'plugin/index.js') },
   platform: 'node',
-  external: (id) => !/^[./]/.test(id) && !inlined.includes(id.split('/')[0] ?? ''),
+  external: (id) => !/^(?:[./]|node:)/.test(id) && !inlined.includes(id.split('/')[0] ?? ''),
   plugins: [
+    {
+      name: 'lazy-built-ins',
+      // An import of a built-in module evaluates all of its lazy exports, such as web streams and Web Crypto.
+      resolveId: (id) => (id.startsWith('node:') ? { id: `\0${id}.cjs`, moduleSideEffects: false } : null),
+      load: (id) => (id.startsWith('\0node:') ? `module.exports = process.getBuiltinModule('${id.slice(1, -'.cjs'.length)}')` : null),
+    },
     {
       name: 'unbundled-locations',
       // Modules find files relative to their unbundled location.

@@ -59,7 +59,7 @@ export interface ApiOptions {
   context: EngineContext
   engine: EngineState
   version: string
-  log: Log
+  log: Log & { isLevelEnabled?: (level: string) => boolean }
   /** What the engine tells of is in here; missing: only what the database shows. */
   metrics?: Metrics
   /** The address that it will listen on; on loopback only its names are answered to. Default 127.0.0.1. */
@@ -171,7 +171,8 @@ const addBodies = (app: Api): void => {
   })
 }
 
-const addLog = (app: Api, log: Log): void => {
+const addLog = (app: Api, log: ApiOptions['log']): void => {
+  if (log.isLevelEnabled?.('debug') === false) return
   app.addHook('onResponse', (request, reply, done) => {
     const facts = {
       requestId: request.id,

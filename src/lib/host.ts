@@ -95,6 +95,15 @@ export const processStat = (pid: number): ProcessStat | null => {
   return text === null ? null : parseStat(text)
 }
 
+const kernelThreadFlag = 0x200000
+
+/** The children of `kthreadd`. Empty inside a PID namespace, where pid 2 is an ordinary process, and where the kernel does not list them. */
+export const kernelThreads = (): Set<number> => {
+  const stat = readPermitted('/proc/2/stat') ?? ''
+  const isKernel = (Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[6]) & kernelThreadFlag) !== 0
+  return new Set(isKernel ? readPermitted('/proc/2/task/2/children')?.match(/\d+/g)?.map(Number) : [])
+}
+
 /** Start time of a process in clock ticks since boot; null when there is no such process. A zombie still has one. */
 export const processStart = (pid: number): string | null => processStat(pid)?.start ?? null
 

@@ -11,8 +11,7 @@ const targets = { list: '3', 'run -- true': '4.5', 'run --direct -- true': '9 wh
 const install = (folder: string): string => {
   mkdirSync(folder)
   writeFileSync(join(folder, 'package.json'), '{}')
-  const npm = (cwd: string, ...args: string[]) =>
-    execFileSync('npm', [...args, '--silent'], { cwd, encoding: 'utf8', stdio: 'pipe' })
+  const npm = (cwd: string, ...args: string[]) => execFileSync('npm', [...args, '--silent'], { cwd, encoding: 'utf8', stdio: 'pipe' })
   npm(folder, 'install', '--no-audit', `./${npm(join(executable, '../..'), 'pack', '--pack-destination', folder).trim()}`)
   return join(folder, 'node_modules/.bin/leasehold')
 }

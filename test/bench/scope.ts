@@ -29,16 +29,16 @@ const statements = (dialect: DialectName, from: number, to: number, at: number, 
       'lh_' || substr(r, 1, 7) || substr(stamp, 8), 'at_' || stamp || substr(r, 1, 20), ${at}, ${at}
     from (${made[dialect](from, to)}) as made`,
   `insert into ledger (ref, project, owner_kind, owner_id, owner_name, parents, issued_at)
-    select ref, project, 'instance', id, name, '{}', created_at from instances where ref not in (select ref from ledger) order by ref`,
+    select ref, project, 'instance', id, name, '{}', created_at from instances where not exists (select 1 from ledger where ledger.ref = instances.ref) order by ref`,
   `insert into attempts (id, ref, instance_id, number, token, project, backend, scope, location, outcome, opened_at, called_at, deadline_at, kind, native_id,
       immutable_id, facts)
     select attempt_id, ref, id, 1, substr(id, 4) || substr(id, 4, 4), project, backend, scope, location, 'bound', created_at, created_at, created_at, 'box',
       ref || '-1', 'seeded:' || ref, '{}'
-    from instances where attempt_id not in (select id from attempts) order by attempt_id`,
+    from instances where not exists (select 1 from attempts where attempts.id = instances.attempt_id) order by attempt_id`,
   `insert into leases (id, slug, project, backend, owner, provider, instance_id, state, keep, ttl_seconds, idle_seconds, labels, created_at, updated_at,
       last_touched_at, expires_at, fixed_id, request_hash, may_exist, due_at)
     select lease_id, name, project, backend, 'admin', provider, id, 'active', 0, 86400, 1800, '{}', created_at, created_at, created_at, ${end}, 0, '', 0, ${end}
-    from instances where lease_id not in (select id from leases) order by lease_id`,
+    from instances where not exists (select 1 from leases where leases.id = instances.lease_id) order by lease_id`,
 ]
 
 /** @param from how many there are already */

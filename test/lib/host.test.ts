@@ -8,6 +8,7 @@ import {
   bootId,
   findMachineId,
   innermostPid,
+  kernelThreads,
   parseStat,
   pidNamespaceInode,
   procIsOwn,
@@ -80,4 +81,10 @@ describe.skipIf(process.platform !== 'linux')('on Linux', () => {
     child.kill('SIGKILL')
     expect(environment.kind === 'read' && environment.values.get('TAG')).toBe('a=b')
   })
+})
+
+it('counts no ordinary process as a kernel thread', () => {
+  const threads = kernelThreads()
+  expect([threads.has(1), threads.has(process.pid)]).toEqual([false, false])
+  expect([...threads].filter((pid) => (processStat(pid)?.parent ?? 2) !== 2)).toEqual([])
 })

@@ -1,7 +1,7 @@
 /** One pass over `/proc`: who lives in which box, and who carries a ref. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { coalesce } from '../../lib/coalesce.ts'
-import { type ProcessStat, isDenial, listPids, pidNamespaceInode, processEnvironment, processStat } from '../../lib/host.ts'
+import { type ProcessStat, isDenial, kernelThreads, listPids, pidNamespaceInode, processEnvironment, processStat } from '../../lib/host.ts'
 import { errorText, tag } from './words.ts'
 
 export interface TableEntry extends ProcessStat {
@@ -30,8 +30,10 @@ const pass = async (): Promise<ProcessTable> => {
   const pids = listPids()
   const entries = new Map<number, TableEntry>()
   if (pids === null) return { entries, denied: 0, incomplete: 'cannot list /proc' }
+  // Kernel threads are in no box, and often most of /proc. They are listed after the pids, so a reused pid hides no process that still runs.
+  const skipped = kernelThreads()
   let denied = 0
-  for (const [index, pid] of pids.entries()) {
+  for (const [index, pid] of pids.filter((one) => !skipped.has(one)).entries()) {
     if (index % batch === batch - 1) await nextTurn()
     try {
       const namespace = pidNamespaceInode(pid)
