@@ -21,6 +21,7 @@ import {
 import { basename, dirname, join } from 'node:path'
 import { hex } from '../lib/ids.ts'
 import { sshKeyPair } from '../lib/ssh-key.ts'
+import { syncPath } from '../lib/sync-path.ts'
 import { checkClaim, sameClaim, type Claim, type ClaimRead } from '../model/direct/claim-file.ts'
 import { isLeaseId } from '../model/ids.ts'
 import { withClaimLock } from './claim-lock.ts'
@@ -114,7 +115,7 @@ export const openClaims = (data: string): ClaimStore => {
   const remove: LockedClaim['remove'] = (expected) => {
     if (!expectUnchanged(expected.leaseID, expected)) return false
     rmSync(fileOf(expected.leaseID))
-    syncFolder(folder)
+    syncPath(folder)
     return true
   }
   const locked: ClaimStore['locked'] = async (leaseID, work, timeoutMs) => {
@@ -238,20 +239,11 @@ const listFolder = (folder: string): ClaimList => {
   return list
 }
 
-const syncFolder = (folder: string): void => {
-  const descriptor = openSync(folder, 'r')
-  try {
-    fsyncSync(descriptor)
-  } finally {
-    closeSync(descriptor)
-  }
-}
-
 export const replaceFile = (file: string, text: string): void => {
   const folder = dirname(file)
   // A folder made just now is only durable once its parent is synced.
   const made = mkdirSync(folder, { recursive: true, mode: 0o700 })
-  if (made !== undefined) for (let at = folder; at.startsWith(dirname(made)) && at !== dirname(at); at = dirname(at)) syncFolder(at)
+  if (made !== undefined) for (let at = folder; at.startsWith(dirname(made)) && at !== dirname(at); at = dirname(at)) syncPath(at)
   const base = file.slice(folder.length + 1)
   // Under the claim's lock nobody else writes this claim: what lies there was left by a writer that died.
   for (const name of namesIn(folder))
@@ -265,5 +257,5 @@ export const replaceFile = (file: string, text: string): void => {
     closeSync(descriptor)
   }
   renameSync(temporary, file)
-  syncFolder(folder)
+  syncPath(folder)
 }

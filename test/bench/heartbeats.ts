@@ -83,17 +83,22 @@ export const heartbeatsApart = async (database: BenchDatabase): Promise<Row[]> =
     (await request(coordinator, coordinator.token(), method, path, body)).body
   const leases = []
   try {
-    while (leases.length < boxes)
+    while (leases.length <= boxes)
       for (const { lease, leaseToken } of await Promise.all(Array.from({ length: 8 }, () => call('POST', '/v1/leases', {}))))
         leases.push({ id: lease.id, token: leaseToken })
-    const pass = async () => (await load(coordinator.url, beatsOf(leases), connections, 'once')).rate
-    await load(coordinator.url, beatsOf(leases), connections, seconds)
+    const [spare, ...beats] = beatsOf(leases)
+    // Load on another lease comes first, so that neither pass starts on an idle process.
+    const pass = async () => {
+      await load(coordinator.url, [spare], connections, seconds)
+      return (await load(coordinator.url, beats.slice(0, boxes), connections, 'once')).rate
+    }
+    await pass()
     const [apart, backToBack] = [[], []]
     for (let round = 0; round < rounds; round++) {
       await sleep(65_000)
       apart.push(await pass())
-      // The same idle start for both passes, once the refreshes have ended.
-      await sleep(3000)
+      // The queued refreshes end meanwhile.
+      await sleep(5000)
       backToBack.push(await pass())
     }
     const figures = {

@@ -1,17 +1,9 @@
 /** Snapshots of a SQLite database, and the swap that puts a restored one in place. */
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, statSync } from 'node:fs'
+import { closeSync, existsSync, mkdirSync, openSync, renameSync, rmSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { waitWhenBusy } from '../../lib/sqlite.ts'
-
-const flush = (path: string): void => {
-  const descriptor = openSync(path, 'r')
-  try {
-    fsyncSync(descriptor)
-  } finally {
-    closeSync(descriptor)
-  }
-}
+import { syncPath } from '../../lib/sync-path.ts'
 
 const using = <T>(file: string, readOnly: boolean, work: (database: DatabaseSync) => T): T => {
   const database = new DatabaseSync(file, { readOnly })
@@ -55,10 +47,10 @@ export const snapshot = async (source: string, target: string, prepare?: (copy: 
       return verified
     })
     await prepare?.(partial)
-    flush(partial)
+    syncPath(partial)
     const { size: bytes } = statSync(partial)
     renameSync(partial, target)
-    flush(dirname(target))
+    syncPath(dirname(target))
     return { ...facts, bytes }
   } finally {
     for (const suffix of ['', '-wal', '-shm']) rmSync(partial + suffix, { force: true })
@@ -88,6 +80,6 @@ export const swapInStaged = (data: string): boolean => {
     renameSync(join(data, name), join(folder, name))
   }
   renameSync(stagedFile(data), databaseFile(data))
-  flush(data)
+  syncPath(data)
   return true
 }
