@@ -1,12 +1,14 @@
 /** `leasehold admin config`: every setting, its value and where it comes from. Secrets are `***`. */
 import { Option, type Command } from 'commander'
+import type { InstallationId } from '../model/ids.ts'
 import { unknownVariables, unknownVariableText } from '../model/settings/environment.ts'
 import { environmentOf, settingNames, shownValue } from '../model/settings/config.ts'
 import { act, type Cli } from './support/cli.ts'
+import { checkDeclared } from './support/declared.ts'
 import { messageOf } from './support/errors.ts'
 import { examples, withAppSet, withConnection, withJson } from './support/options.ts'
 import { readPruneSettings } from './prune/config.ts'
-import { providerNames } from '../providers/registry.ts'
+import { loadProviders, providerNames } from '../providers/registry.ts'
 import { clientFor, findCoordinator, findToken } from './support/session.ts'
 import { whoseSweeps } from './support/sweep-whose.ts'
 import { rateRows, readRateSettings } from './support/rate-config.ts'
@@ -40,6 +42,10 @@ export const define = (command: Command, cli: Cli): void => {
   examples(command, 'admin config', 'admin config --json')
   act(command, async (flags) => {
     const settings = await cli.settings(flags)
+    if (settings.backends.value !== null) {
+      const data = settings.data.value
+      checkDeclared(settings, await loadProviders({ dataFolder: data, boxesFolder: data, installation: '' as InstallationId }))
+    }
     const coordinator = findCoordinator(settings)
     const token = coordinator ? findToken(settings, coordinator) : null
     const rows = settingNames.map((name): Row => {

@@ -61,7 +61,7 @@ export class LeaseholdClient {
     const tokenHint =
       source === null
         ? 'pass the token option or set LEASEHOLD_TOKEN'
-        : `the token is from ${token === undefined ? 'LEASEHOLD_TOKEN' : 'the token option'}`
+        : `the token ${typeof token === 'function' ? 'was requested for this call' : `is from ${token === undefined ? 'LEASEHOLD_TOKEN' : 'the token option'}`}`
     this.url = address.value
     this.#client = createClient({ url: this.url, origin, token: source, tokenHint, environment })
     this.#warn = onWarning ?? ((message) => process.emitWarning(message, 'LeaseholdWarning'))

@@ -31,6 +31,11 @@ it('writes a file that changes nothing, and whose examples pass both the schema 
   }
 })
 
+it.each(['{ provider: simulatd }', '{ provider: simulated, config: { pagesize: 5 } }'])('admin config refuses %s', async (entry) => {
+  writeFileSync(file, `backends:\n  sim: ${entry}\n`)
+  expect(await box.run(['admin', 'config'])).toMatchObject({ status: 2, err: expect.stringContaining('invalid entry "sim"') })
+})
+
 it('never overwrites a configuration', async () => {
   writeFileSync(file, 'port: 1\n')
   expect(await box.run(['init'])).toMatchObject({ status: 2, err: expect.stringContaining('--schema-only') })

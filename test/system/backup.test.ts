@@ -64,6 +64,26 @@ it('restores on a new machine, with a new admin token', async () => {
   expect((await call('GET', '/v1/status')).status.stops).toMatchObject([{ code: 'elsewhere' }])
 })
 
+it.each([
+  ['--fork', 1],
+  ['', 2],
+])('a copy restored with "%s" leaves the original with %i machines in its name', async (flag, expected) => {
+  await call('POST', '/v1/fleets', { name: 'warm', size: 1 })
+  const fleet = async () => (await call('GET', '/v1/fleets')).fleets[0]
+  await until(async () => (await fleet()).ready === 1, 'the fleet is full')
+  const { installation } = await json('backup saved.db')
+  const copy = await json(`restore saved.db --data copy ${flag}`.trim())
+  expect(copy.installation === installation).toBe(flag === '')
+  await start('copy')
+  if (flag !== '') {
+    expect([(await fleet()).state, (await call('GET', '/v1/status')).status.stops]).toEqual(['paused', []])
+    await cli('fleet scale warm --resume')
+  }
+  await until(async () => (await fleet()).ready === 1, 'the copy has a machine of its own')
+  const resources = await json('admin simulate list')
+  expect([resources.length, resources.filter((one) => JSON.stringify(one).includes(installation)).length]).toEqual([2, expected])
+})
+
 it('changes nothing for a bad file, a bad folder or PostgreSQL', async () => {
   const id = await lease()
   await cli('backup good.db')
@@ -80,6 +100,8 @@ it('changes nothing for a bad file, a bad folder or PostgreSQL', async () => {
     ['restore cut.db --yes', /nothing was restored.*malformed/],
     ['restore empty.db --yes', /not a Leasehold database/],
     ['restore newer.db --yes', /upgrade Leasehold/],
+    ['restore data/leasehold.db --yes', /is the database itself/],
+    ['restore good.db --fork', /needs a new data folder/],
     ['restore missing.db --yes', /is not a file/],
     ['backup good.db', /was not overwritten/],
     ['backup --data nowhere', /no database was found/],

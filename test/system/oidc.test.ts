@@ -46,11 +46,14 @@ describe('a coordinator with OIDC issuers', () => {
     expect(leases).toMatchObject([{ owner: 'gitlab:202', state: 'released', cleanup: { state: 'gone' } }])
 
     await coordinator.stop()
-    const LEASEHOLD_OIDC = JSON.stringify({ gitlab: { type: 'gitlab', issuer: issuer.url, rules: [] } })
+    const LEASEHOLD_OIDC = JSON.stringify({
+      gitlab: { type: 'gitlab', issuer: issuer.url, rules: [{ claims: { project_id: 1 }, project: 'typo' }] },
+    })
     const restarted = await startCoordinator({ data, port, env: { LEASEHOLD_OIDC } })
     const refused = await run()
     expect([refused.status === 0, refused.stderr]).toEqual([false, expect.stringContaining('no rule grants this job access')])
     await restarted.stop()
+    expect([coordinator, restarted].map((one) => one.log().includes('names a project that does not exist'))).toEqual([false, true])
     expect(restarted.log()).toContain('"project_id":"202"')
     expect(coordinator.log() + restarted.log() + refused.stderr).not.toContain(token.split('.')[2])
   })

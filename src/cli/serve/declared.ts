@@ -1,12 +1,11 @@
 /** Applies the declared backends and fleets when `serve` starts, and retries those that fail. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { providerNamed } from '../../engine/admin/backends.ts'
 import { createDeclarations } from '../../engine/admin/declared.ts'
 import type { EngineContext } from '../../engine/context.ts'
 import type { AtEnd } from '../../lib/teardown.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import { parseBackends, parseFleets } from '../../model/settings/declared.ts'
-import { messageOf, usageError } from '../support/errors.ts'
+import { checkDeclared } from '../support/declared.ts'
 
 const longestWaitMs = 10_000
 const retryEveryMs = 30_000
@@ -16,15 +15,8 @@ const retryEveryMs = 30_000
  * @throws CliError exit 2
  */
 export const applyDeclared = async (context: EngineContext, settings: Settings, atEnd: AtEnd): Promise<void> => {
-  const backends = parseBackends(settings.backends.value)
-  for (const { name, provider, config = {} } of backends) {
-    try {
-      providerNamed(context, provider).parseConfig(config)
-    } catch (error) {
-      throw usageError(`${settings.backends.origin}: backends has an invalid entry "${name}": ${messageOf(error)}`)
-    }
-  }
-  const apply = createDeclarations(context, backends, parseFleets(settings.fleets.value))
+  checkDeclared(settings, [...context.providers.values()])
+  const apply = createDeclarations(context, parseBackends(settings.backends.value), parseFleets(settings.fleets.value))
   const timer = setInterval(() => void apply(), retryEveryMs)
   atEnd(() => clearInterval(timer))
   await Promise.race([apply(), sleep(longestWaitMs, undefined, { ref: false })])

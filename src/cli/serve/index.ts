@@ -19,7 +19,7 @@ import { createMetrics } from '../../telemetry/metrics.ts'
 import { loadProviders } from '../../providers/registry.ts'
 import { ensureAdminToken } from './admin-token.ts'
 import { applyDeclared } from './declared.ts'
-import { readOidc } from './oidc.ts'
+import { readOidc, warnOfUnknownProjects } from './oidc.ts'
 import { openPrune, startPrune } from './prune.ts'
 import { openReceivers } from './receivers.ts'
 import { packageVersion } from '../support/version.ts'
@@ -172,6 +172,7 @@ const serveOnce = async (
   atEnd(() => engine.stop(stopGraceMs))
   const tokenFile = await ensureAdminToken(engine.context, settings)
   await applyDeclared(engine.context, settings, atEnd)
+  await warnOfUnknownProjects(oidc, engine.context)
   const served = prune === null ? null : await openPrune(prune, engine.context, data, process.env)
   atEnd(() => served?.close(stopGraceMs))
   const outbox = await openOutbox(engine.context, receivers)

@@ -3,8 +3,10 @@ import type { Fetch } from '../../api/oidc/discovery.ts'
 import type { OidcOptions } from '../../api/oidc/index.ts'
 import { proxyFor, type Environment } from '../../client/proxy.ts'
 import { exchange } from '../../client/transport.ts'
+import type { EngineContext } from '../../engine/context.ts'
 import { parseIssuers, type Issuer } from '../../model/oidc/issuers.ts'
 import type { Settings } from '../../model/settings/config.ts'
+import { findProject } from '../../store/projects.ts'
 import { messageOf, usageError } from '../support/errors.ts'
 import { valueOf } from './receivers.ts'
 
@@ -40,4 +42,12 @@ export const readOidc = ({ oidc, publicUrl }: Pick<Settings, 'oidc' | 'publicUrl
     }
   })
   return issuers.length === 0 ? null : { issuers, fetch: fetchWith(environment) }
+}
+
+/** Only a warning, because the project may be created later. */
+export const warnOfUnknownProjects = async (oidc: OidcOptions | null, { store, log }: EngineContext): Promise<void> => {
+  for (const { name: issuer, rules } of oidc?.issuers ?? [])
+    for (const { project } of rules)
+      if (project !== null && !(await store.read((session) => findProject(session, project))))
+        log.warn({ issuer, project }, 'an OIDC rule names a project that does not exist')
 }

@@ -2,16 +2,23 @@
 import { chownSync, existsSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { listFleets, scaleFleet } from '../../engine/admin/fleets.ts'
+import { forkInstallation } from '../../engine/admin/installation.ts'
 import { hashOfToken, makeToken } from '../../engine/admin/tokens.ts'
+import { silentLog } from '../../engine/context.ts'
+import { createEngine } from '../../engine/engine.ts'
+import { installationOf } from '../../engine/installation/index.ts'
 import { systemActor } from '../../engine/record.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
 import { databaseFile, replacedFolder, snapshot, stagedFile, swapInStaged, type Snapshot } from '../../store/sqlite/backup.ts'
 import { openSqliteStore } from '../../store/sqlite/index.ts'
+import type { Store } from '../../store/store.ts'
 import { tokenByHash } from '../../store/tokens.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { confirm } from '../support/confirm.ts'
 import { CliError, messageOf, usageError } from '../support/errors.ts'
 import { readAdminToken } from '../support/session.ts'
+import { packageVersion } from '../support/version.ts'
 
 export interface Restored extends Snapshot {
   /** The folder with the previous database. */
@@ -24,19 +31,23 @@ export interface Restored extends Snapshot {
 const pollMs = 100
 const polls = 600
 
-/** Migrates the copy, which refuses one that is too new. @returns a new admin token, unless the copy accepts the data folder's */
-const ensureAccess = async (copy: string, data: string): Promise<string | null> => {
-  const own = readAdminToken(data)
-  const store = await openSqliteStore(copy)
-  try {
-    return await store.write(async (tx) => {
-      const known = own.kind === 'token' ? await tokenByHash(tx, hashOfToken(own.token)) : undefined
-      if (known?.revoked_at === null && known.expires_at === null) return null
-      return (await makeToken(tx, systemActor, { name: 'admin', role: 'admin', project: null })).secret
-    })
-  } finally {
-    await store.close()
-  }
+/** @returns a new admin token, unless the copy accepts the data folder's */
+const ensureAccess = (store: Store, data: string): Promise<string | null> =>
+  store.write(async (tx) => {
+    const own = readAdminToken(data)
+    const known = own.kind === 'token' ? await tokenByHash(tx, hashOfToken(own.token)) : undefined
+    if (known?.revoked_at === null && known.expires_at === null) return null
+    return (await makeToken(tx, systemActor, { name: 'admin', role: 'admin', project: null })).secret
+  })
+
+/** Done before the copy ever serves, because it would create machines under the original's identity. @returns the new installation */
+const fork = async (store: Store): Promise<string> => {
+  const { context } = await createEngine({ store, providers: [], log: silentLog, version: packageVersion() })
+  const actor = { name: 'system:restore', role: 'admin', project: null, onlyLease: null } as const
+  await forkInstallation(context, actor, { reason: 'restored with --fork', when: 'always' })
+  for (const { name, project, deletedAt } of await listFleets(context, actor))
+    if (deletedAt === null) await scaleFleet(context, actor, name, { paused: true }, project)
+  return (await installationOf(store)).installation_id
 }
 
 /** Root may restore for a coordinator that runs as another user. */
@@ -53,22 +64,33 @@ const waitForSwap = async (data: string): Promise<void> => {
 }
 
 export const restore = async (cli: Cli, flags: Flags, backup: string, data: string): Promise<Restored> => {
-  if (!statSync(backup, { throwIfNoEntry: false })?.isFile())
-    throw usageError(`${backup} is not a file: name one that "leasehold backup" wrote`)
-  const replaces = existsSync(databaseFile(data))
-  if (replaces) await confirm(cli, flags, `this replaces ${databaseFile(data)}, and everything recorded since the backup`, 'restored')
+  const source = statSync(backup, { throwIfNoEntry: false })
+  if (!source?.isFile()) throw usageError(`${backup} is not a file: name one that "leasehold backup" wrote`)
+  const current = statSync(databaseFile(data), { throwIfNoEntry: false })
+  const replaces = current !== undefined
+  if (current?.ino === source.ino && current.dev === source.dev) throw usageError(`${backup} is the database itself: name a backup of it`)
+  if (replaces && flags['fork']) throw usageError(`--fork needs a new data folder, and ${data} has a database: name another with --data`)
   mkdirSync(data, { recursive: true, mode: 0o700 })
   const [lockFile, tokenFile, checked] = [join(data, 'serve.lock'), join(data, 'admin.token'), `${stagedFile(data)}.checked`]
   const release = await tryFileLock(lockFile)
   try {
     giveToOwner(data, lockFile)
-    let token = null as string | null
+    const prepared: { token: string | null; installation?: string } = { token: null }
     const facts = await snapshot(backup, checked, async (copy) => {
-      token = await ensureAccess(copy, data)
+      // Opening migrates the copy, and refuses one that is too new.
+      const store = await openSqliteStore(copy)
+      try {
+        prepared.token = await ensureAccess(store, data)
+        if (flags['fork']) prepared.installation = await fork(store)
+      } finally {
+        await store.close()
+      }
       giveToOwner(data, copy)
     }).catch((error: unknown) => {
       throw usageError(`nothing was restored from ${backup}: ${messageOf(error)}`)
     })
+    const { token, installation = facts.installation } = prepared
+    if (replaces) await confirm(cli, flags, `this replaces ${databaseFile(data)}, and everything recorded since the backup`, 'restored')
     const folder = replacedFolder(data, checked)
     renameSync(checked, stagedFile(data))
     if (release) swapInStaged(data)
@@ -80,11 +102,13 @@ export const restore = async (cli: Cli, flags: Flags, backup: string, data: stri
     }
     return {
       ...facts,
+      installation,
       replaced: replaces ? folder : null,
       adminTokenFile: token === null ? null : tokenFile,
       coordinator: release ? 'stopped' : 'restarted',
     }
   } finally {
+    rmSync(checked, { force: true })
     release?.()
   }
 }

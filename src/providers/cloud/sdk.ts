@@ -17,7 +17,7 @@ export const lazySdk = <T>(cloud: string, packages: readonly string[], load: () 
       loaded = undefined
       if ((error as { code?: string }).code !== 'ERR_MODULE_NOT_FOUND') throw error
       throw new ConfigError(
-        `the ${cloud} SDK is not installed. Run "npm install --global ${packages.join(' ')}" (without --global if Leasehold is installed in a project)`,
+        `the ${cloud} SDK is not installed. Run "npm install --global ${packages.join(' ')}" (without --global if Leasehold is installed in a project), and restart the coordinator if one is running`,
       )
     }))
 }
