@@ -67,7 +67,7 @@ it('restores on a new machine, with a new admin token', async () => {
 it.each([
   ['--fork', 1],
   ['', 2],
-])('a copy restored with "%s" leaves the original with %i machines in its name', async (flag, expected) => {
+])('a copy restored with "%s" leaves %i of 2 machines tagged as the original', async (flag, expected) => {
   await call('POST', '/v1/fleets', { name: 'warm', size: 1 })
   const fleet = async () => (await call('GET', '/v1/fleets')).fleets[0]
   await until(async () => (await fleet()).ready === 1, 'the fleet is full')
@@ -80,7 +80,7 @@ it.each([
     await cli('fleet scale warm --resume')
   }
   await until(async () => (await fleet()).ready === 1, 'the copy has a machine of its own')
-  const resources = await json('admin simulate list')
+  const resources = await json('admin simulate list --path cloud')
   expect([resources.length, resources.filter((one) => JSON.stringify(one).includes(installation)).length]).toEqual([2, expected])
 })
 
