@@ -80,7 +80,7 @@ it.each([
     await cli('fleet scale warm --resume')
   }
   await until(async () => (await fleet()).ready === 1, 'the copy has a machine of its own')
-  const resources = await json('admin simulate list --path cloud')
+  const resources = (await json('admin simulate list --path cloud')).filter(({ kind }) => kind === 'machine')
   expect([resources.length, resources.filter((one) => JSON.stringify(one).includes(installation)).length]).toEqual([2, expected])
 })
 
