@@ -94,6 +94,7 @@ it('changes nothing for a bad file, a bad folder or PostgreSQL', async () => {
   const newer = new DatabaseSync(join(root, 'newer.db'))
   newer.exec('update schema_version set version = 9999, oldest_binary = 9999')
   newer.close()
+  mkdirSync(join(root, 'odd/admin.token'), { recursive: true })
   const files = () => readdirSync(data).filter((name) => !name.includes('.mark'))
   const before = files()
   for (const [line, message, env] of [
@@ -102,6 +103,7 @@ it('changes nothing for a bad file, a bad folder or PostgreSQL', async () => {
     ['restore newer.db --yes', /upgrade Leasehold/],
     ['restore data/leasehold.db --yes', /is the database itself/],
     ['restore good.db --fork', /needs a new data folder/],
+    ['restore good.db --data odd', /nothing was restored.*cannot read/],
     ['restore missing.db --yes', /is not a file/],
     ['backup good.db', /was not overwritten/],
     ['backup --data nowhere', /no database was found/],

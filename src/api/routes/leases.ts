@@ -75,6 +75,7 @@ const settled = async (
   ms: number,
   isSettled: (view: LeaseView) => boolean,
 ): Promise<LeaseView> => {
+  if (ms === 0) return lease
   const [end, gone] = [performance.now() + ms, untilGone(reply, closing)]
   for (let known = lease; ;) {
     const left = end - performance.now()

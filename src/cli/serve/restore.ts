@@ -35,6 +35,7 @@ const polls = 600
 const ensureAccess = (store: Store, data: string): Promise<string | null> =>
   store.write(async (tx) => {
     const own = readAdminToken(data)
+    if (own.kind === 'unreadable') throw new Error(`cannot read ${own.file}: ${own.why}. Run this as the coordinator's user`)
     const known = own.kind === 'token' ? await tokenByHash(tx, hashOfToken(own.token)) : undefined
     if (known?.revoked_at === null && known.expires_at === null) return null
     return (await makeToken(tx, systemActor, { name: 'admin', role: 'admin', project: null })).secret

@@ -1,5 +1,5 @@
 /** The setting `notifications`: where to send events, and which. Errors never repeat a value, because addresses can be secrets. */
-import { isMapping } from '../../lib/mapping.ts'
+import { isMapping, parseMapping } from '../../lib/mapping.ts'
 import { eventCodes, findingCodes } from '../codes.ts'
 import type { EventView } from '../wire/index.ts'
 
@@ -80,13 +80,8 @@ const parseTarget = (name: string, given: unknown): Target => {
 
 /** @param json a mapping of names to targets. @throws Error whose message follows the name of the setting */
 export const parseTargets = (json: string): Target[] => {
-  let given: unknown
-  try {
-    given = JSON.parse(json)
-  } catch {
-    // Reported below, without the parser's excerpt.
-  }
-  if (!isMapping(given)) throw new Error('must be a mapping of names to targets')
+  const given = parseMapping(json)
+  if (given === null) throw new Error('must be a mapping of names to targets')
   return Object.entries(given).map(([name, target]) => parseTarget(name, target))
 }
 

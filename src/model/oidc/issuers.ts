@@ -1,5 +1,5 @@
 /** Parses the setting `oidc`. */
-import { isMapping } from '../../lib/mapping.ts'
+import { isMapping, parseMapping } from '../../lib/mapping.ts'
 import { platforms } from './platforms.ts'
 import { checkKeys, optionalText, parseRule, type IssuerType, type Refuse, type Rule } from './rules.ts'
 import { oidcSchema } from './schema.ts'
@@ -74,13 +74,8 @@ const parseIssuer = (name: string, given: unknown): Issuer => {
 
 /** @param json a mapping of names to issuers. @throws Error whose message follows the name of the setting */
 export const parseIssuers = (json: string): Issuer[] => {
-  let given: unknown
-  try {
-    given = JSON.parse(json)
-  } catch {
-    // Reported below, because the parser's message quotes the input.
-  }
-  if (!isMapping(given)) throw new Error('must be a mapping of names to issuers')
+  const given = parseMapping(json)
+  if (given === null) throw new Error('must be a mapping of names to issuers')
   const issuers = Object.entries(given).map(([name, issuer]) => parseIssuer(name, issuer))
   const urls = issuers.filter(({ type }) => type !== 'dashboard').map(({ url }) => url)
   const repeated = urls.find((url, index) => urls.indexOf(url) !== index)

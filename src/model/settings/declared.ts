@@ -1,6 +1,6 @@
 /** The settings `backends` and `fleets`, and how a declaration differs from what is stored. */
 import { parseDuration } from '../../lib/duration.ts'
-import { isMapping } from '../../lib/mapping.ts'
+import { isMapping, parseMapping } from '../../lib/mapping.ts'
 import { largestFleet } from '../fleet.ts'
 import type { MachineSpec } from '../machine.ts'
 
@@ -54,13 +54,8 @@ const fleetFields: Record<string, Field> = {
 
 /** Errors never repeat a value, because a backend's settings may hold a secret by mistake. */
 const parse = (json: string | null, fields: Record<string, Field>): (Named & Record<string, unknown>)[] => {
-  let given: unknown
-  try {
-    given = JSON.parse(json ?? '{}')
-  } catch {
-    // Reported below, without the parser's excerpt.
-  }
-  if (!isMapping(given)) throw new Error('must be a mapping with one entry for each name')
+  const given = parseMapping(json ?? '{}')
+  if (given === null) throw new Error('must be a mapping with one entry for each name')
   const seen = new Set<string>()
   return Object.entries(given).map(([key, entry]) => {
     const refuse = (problem: string): never => {
