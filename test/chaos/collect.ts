@@ -58,6 +58,19 @@ export const countMoving = async (url: string): Promise<string | null> => {
   }
 }
 
+/** A paused replica can hold the simulated cloud's file lock. Skips the five-minute backoff of the removals that failed on it. */
+export const retryLockedOut = async (url: string): Promise<void> => {
+  const client = await connect(url)
+  try {
+    await client.query(
+      `update removals set due_at = failed_at, retry_at = failed_at
+        where state in ('preparing', 'removing', 'verifying') and lock_owner is null and error like '%database is locked%'`,
+    )
+  } finally {
+    await client.end()
+  }
+}
+
 /** Tokens of all attempts, to compare with those that a provider was ever asked with. */
 const tokensOf = async (url: string): Promise<Set<string>> => {
   const client = await connect(url)

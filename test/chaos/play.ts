@@ -21,7 +21,7 @@ import { until } from '../support/until.ts'
 import type { Before } from './before.ts'
 import { createCaller } from './client.ts'
 import { startCluster, type Cluster } from './cluster.ts'
-import { countMoving, readLeft, readRows } from './collect.ts'
+import { countMoving, readLeft, readRows, retryLockedOut } from './collect.ts'
 import { follow } from './follow.ts'
 import type { History } from './history.ts'
 import { judge } from './judge.ts'
@@ -138,7 +138,7 @@ const answerForAbsences = async (cluster: Cluster): Promise<void> => {
 const settle = async (cluster: Cluster, deadlineMs: number): Promise<void> => {
   const end = performance.now() + deadlineMs
   for (let looks = 1; (await countMoving(cluster.postgres.url)) !== null && performance.now() < end; looks++) {
-    if (looks % 20 === 0) await answerForAbsences(cluster)
+    if (looks % 20 === 0) await Promise.all([answerForAbsences(cluster), retryLockedOut(cluster.postgres.url)])
     await sleep(250)
   }
 }

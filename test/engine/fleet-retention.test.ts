@@ -18,13 +18,13 @@ eachStore('a lease that gave its box back to a fleet', (open) => {
     const { engine } = await started(wipingProvider())
     const { context } = engine
     await fleetOf(engine, 3)
-    const released = async (input: { delete?: boolean }) => {
-      const { lease } = await createLease(context, ann, { fleet: 'ci', ttlSeconds: 3600 })
+    const released = async (slug: string, input: { delete?: boolean }) => {
+      const { lease } = await createLease(context, ann, { slug, fleet: 'ci', ttlSeconds: 3600 })
       await releaseLease(context, ann, lease.id, input)
       if (input.delete === undefined) await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'returned')
       return lease
     }
-    const [plain, held, kept] = [await released({}), await released({}), await released({ delete: false })]
+    const [plain, held, kept] = [await released('plain', {}), await released('held', {}), await released('kept', { delete: false })]
     const hold = await addHold(context, root, { targetType: 'lease', targetID: held.id, reason: 'mine' })
     await engine.stop(0)
     const leftAfter = async (ms: number): Promise<Set<string>> => {

@@ -15,7 +15,8 @@ const invalid = (field, value, why) => refusal(400, 'invalid', `Invalid value fo
 const stale = refusal(412, 'conditionNotMet', 'Supplied fingerprint does not match current fingerprint.')
 const ok = (body) => ({ status: 200, body })
 const last = (url) => url.split('/').at(-1)
-const fingerprint = () => randomBytes(8).toString('base64')
+/** URL-safe, because gcloud decodes a fingerprint and sends it back in that alphabet. */
+const fingerprint = () => randomBytes(9).toString('base64url')
 const badLabel = (labels = {}) =>
   Object.entries(labels).find(([key, value]) => !/^[a-z][a-z0-9_-]{0,62}$/.test(key) || !/^[a-z0-9_-]{0,63}$/.test(value))
 
