@@ -29,7 +29,8 @@ const inodeOf = (file: string): bigint | null => statSync(file, { bigint: true, 
 
 /** Takes the lock, or answers null when somebody has it. It is let go by the function returned, or when this process dies. */
 export const tryFileLock = async (file: string): Promise<(() => void) | null> => {
-  const { DatabaseSync } = await import('node:sqlite')
+  // In the bundle, an import would load the whole engine.
+  const { DatabaseSync } = process.getBuiltinModule('node:sqlite')
   createEmpty(file)
   const before = inodeOf(file)
   const database = new DatabaseSync(file, { timeout: 0 })

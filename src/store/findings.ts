@@ -1,6 +1,6 @@
 /** What needs time or a person: durable, and not repeated while it stands (orphans U6). */
 import { sql, type RawBuilder, type Selectable } from 'kysely'
-import { forUpdate, rowsIn } from './bulk.ts'
+import { among, forUpdate, rowsIn } from './bulk.ts'
 import type { FindingCode } from '../model/codes.ts'
 import type { FindingsTable } from './schema/sweeps.ts'
 import type { AttemptId, ScopeId } from '../model/ids.ts'
@@ -159,8 +159,16 @@ export interface About {
   targetId: string
 }
 
-/** Which of these stand open; in one statement, for most often it is none. */
-export const openAmong = async (session: Session, abouts: readonly About[]): Promise<About[]> => {
+const openCodes = async (session: Session, codes: readonly string[]): Promise<Set<string>> => {
+  const { rows } = await sql<{ code: string }>`with asked(code) as ${among(session, codes)}
+    select code from asked where exists (select 1 from findings where state = 'open' and findings.code = asked.code)`.execute(session.db)
+  return new Set(rows.map((row) => row.code))
+}
+
+/** The findings among these that are open. Most codes have no open finding at all, so their targets are not looked up. */
+export const openAmong = async (session: Session, asked: readonly About[]): Promise<About[]> => {
+  const codes = await openCodes(session, [...new Set(asked.map((one) => one.code))])
+  const abouts = asked.filter((one) => codes.has(one.code))
   if (abouts.length === 0) return []
   const json = JSON.stringify(abouts.map(({ code, targetType, targetId }) => [code, targetType, storable(targetId)]))
   const wanted =

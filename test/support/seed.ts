@@ -97,6 +97,8 @@ export const seedLeases = async (store: Store, seeding: Seeding): Promise<LeaseI
           error: null,
           absent_since: null,
           absent_count: 0,
+          // A real attempt is priced within seconds of its create.
+          price_due_at: null,
         })),
       )
       await insertEach(

@@ -97,6 +97,13 @@ describe.each(['git', 'tarball'])('the package installed from %s', (source) => {
     })
   })
 
+  it('loads the engine only for a run in direct mode', async () => {
+    const { settings } = await serve('lean-data')
+    const loaded = (flag: string) => sh(project(), `NODE_DEBUG=esm node_modules/.bin/leasehold run ${flag} -- true 2>&1`, settings)
+    expect(await loaded('')).not.toContain('/bundle/engine-')
+    expect(await loaded('--direct')).toContain('/bundle/engine-')
+  })
+
   it('has a client that type-checks in a strict TypeScript project and leases a box', async () => {
     const program = `import { ApiError, LeaseholdClient, type LeaseView } from 'leasehold'
       const client = new LeaseholdClient()
