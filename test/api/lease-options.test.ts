@@ -1,9 +1,15 @@
 /** The options that save a caller requests or bytes. */
 import { afterEach, expect, test } from 'vitest'
+import { preferredWaitMs } from '../../src/api/prefer.ts'
 import { gate } from '../support/scripted-provider.ts'
 import { eachStore } from '../support/stores.ts'
 import { until } from '../support/until.ts'
 import { makeBench } from './support.ts'
+
+test('Prefer: wait takes whole seconds only', () => {
+  expect(['wait=30', 'wait="30"', 'respond-async, Wait = 30; x'].map(preferredWaitMs)).toEqual([30_000, 30_000, 30_000])
+  expect(['wait=1m', 'wait=1.5', 'wait=-1', 'await=3', undefined].map(preferredWaitMs)).toEqual([0, 0, 0, 0, 0])
+})
 
 eachStore('lease requests', (open) => {
   let bench

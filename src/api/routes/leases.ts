@@ -20,6 +20,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isCleaningUp } from '../../model/removal/index.ts'
 import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
+import { preferredWaitMs, wantsNoWait } from '../prefer.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
 import {
   answer,
@@ -84,14 +85,6 @@ const settled = async (
   }
 }
 
-const preferences = (request: FastifyRequest): string => [request.headers['prefer'] ?? ''].flat().join(',')
-
-/** From `Prefer: wait=SECONDS`; 0 without it. */
-const preferredWaitMs = (request: FastifyRequest): number =>
-  Math.min(waitMs, Number(/(?:^|[,\s])wait\s*=\s*(\d+)/i.exec(preferences(request))?.[1] ?? 0) * 1000)
-
-const wantsNoWait = (request: FastifyRequest): boolean => /(^|[,\s])respond-async($|[,;\s])/i.test(preferences(request))
-
 /** A create whose lease has ended meanwhile: the lease comes with the error. */
 const refuseEnded = (lease: LeaseView, replayed: boolean): never => {
   if (lease.state === 'failed')
@@ -115,7 +108,7 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
   const answerCreate = async (request: FastifyRequest, reply: FastifyReply, made: Created): Promise<LeaseAnswer> => {
     // A repeated request does not wait, because its sender polls.
     const lease =
-      made.replayed || wantsNoWait(request)
+      made.replayed || wantsNoWait(request.headers['prefer'])
         ? made.lease
         : await settled(wiring, reply, made.lease, waitMs, ({ state }) => state !== 'provisioning')
     if (lease.state !== 'active' && lease.state !== 'provisioning') refuseEnded(lease, made.replayed)
@@ -238,7 +231,8 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
     async (request, reply) => {
       const released = await releaseLease(context, request.actor, request.params.id, withoutNulls(request.body))
       const warning = await postponeForRetention(context, released)
-      const lease = await settled(wiring, reply, released, preferredWaitMs(request), ({ cleanup }) => !isCleaningUp(cleanup.state))
+      const ms = Math.min(waitMs, preferredWaitMs(request.headers['prefer']))
+      const lease = await settled(wiring, reply, released, ms, ({ cleanup }) => !isCleaningUp(cleanup.state))
       return { lease, ...(warning === null ? {} : { warnings: [warning] }) }
     },
   )
