@@ -162,7 +162,7 @@ describe('roles and routes', () => {
   })
 
   test("a lease of another project is 404 for everybody of this one, and 403 for none: ids don't leak (decisions, Roles)", async () => {
-    const theirs = await bench().lease({ project: 'other' })
+    const theirs = await bench().lease({ project: 'other', slug: 'theirs' })
     for (const who of everybody) {
       const token = tokens.get(who) as string
       for (const [method, path] of [

@@ -251,7 +251,7 @@ eachStore('a box of a fleet that is given back', (open) => {
   const leased = async (provider = wipingProvider(), { live = false, ...input }: { keep?: boolean; live?: boolean } = {}) => {
     const { engine } = await started(provider, { live })
     await fleetOf(engine, 1)
-    const { lease, leaseToken } = await createLease(engine.context, ann, { fleet: 'ci', ...input })
+    const { lease, leaseToken } = await createLease(engine.context, ann, { slug: 'first', fleet: 'ci', ...input })
     provider.contents.set(lease.cloudID as string, ['process 4711', 'home/secret.txt'])
     return { engine, provider, lease, leaseToken }
   }
