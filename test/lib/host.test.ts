@@ -75,8 +75,9 @@ describe.skipIf(process.platform !== 'linux')('on Linux', () => {
     expect(processEnvironment(parent.pid as number)).toEqual({ kind: 'gone' })
   })
   it('reads the environment that a process was started with', async () => {
-    const child = spawn('sleep', ['600'], { env: { PATH: process.env['PATH'], TAG: 'a=b' }, stdio: 'ignore' })
-    await once(child, 'spawn')
+    // The environment is still empty in the middle of an exec, so wait until the program runs.
+    const child = spawn('sh', ['-c', 'echo; read line'], { env: { PATH: process.env['PATH'], TAG: 'a=b' } })
+    await once(child.stdout, 'data')
     const environment = processEnvironment(child.pid as number)
     child.kill('SIGKILL')
     expect(environment.kind === 'read' && environment.values.get('TAG')).toBe('a=b')
