@@ -6,6 +6,7 @@ import { silentLog } from '../../src/engine/context.ts'
 import { firstStart } from '../../src/engine/admin/index.ts'
 import { enrol } from '../../src/store/cleanups.ts'
 import { openStore } from '../../src/store/open.ts'
+import { openPostgresStore } from '../../src/store/postgres/index.ts'
 import { scriptedProvider, testScope } from '../support/scripted-provider.ts'
 import { seedScope } from './scope.ts'
 import type { BenchDatabase, Row } from './shared.ts'
@@ -14,7 +15,10 @@ const run = promisify(execFile)
 
 /** @param already so many are there */
 export const sweepOver = async (database: Omit<BenchDatabase, 'drop'>, count: number, already: number): Promise<Row> => {
-  const store = await openStore(database.target)
+  // One seeding statement can take minutes.
+  const store = await (database.name === 'sqlite'
+    ? openStore(database.target)
+    : openPostgresStore(database.target, { statementMs: 900_000 }))
   const engine = await createEngine({ store, providers: [scriptedProvider('process')], log: silentLog, version: 'bench' })
   await firstStart(engine.context)
   await seedScope(store, { scope: testScope, createdAgoMs: 7_200_000, endsInMs: 3_600_000 }, already, count)
