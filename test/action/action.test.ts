@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { executable } from '../support/coordinator.ts'
 import { isCreate, startGateway, startWorld } from '../support/gateway.ts'
@@ -82,9 +83,10 @@ describe('commands', () => {
     await main.printed('started')
     main.signal('SIGINT')
     await main.printed('ignored')
-    // Repeated, because the CLI counts signals that arrive together as one.
-    const terminating = setInterval(() => main.signal('SIGTERM'), 100)
-    expect(await main.ended.finally(() => clearInterval(terminating))).toMatchObject({ status: 130 })
+    // The CLI counts signals within 200 ms as one.
+    await sleep(250)
+    main.signal('SIGTERM')
+    expect(await main.ended).toMatchObject({ status: 130 })
     await succeeds(job.post())
     await nothingIsLeft(job)
   })

@@ -1,6 +1,7 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import type { Claim } from '../../src/model/direct/claim-file.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
@@ -270,11 +271,9 @@ describe('signals to run', () => {
     onTestFinished(() => void process.kill(pid, 'SIGKILL'))
     run.child.kill('SIGINT')
     await until(() => run.out().includes('caught'), 'the first is passed on')
-    // The same wish twice within 200 ms counts as one, so it is repeated until it counts.
-    const again = setInterval(() => releases().length === 0 && run.child.kill('SIGINT'), 100)
-    onTestFinished(() => clearInterval(again))
-    await until(() => releases().length > 0, 'it is released')
-    clearInterval(again)
+    // The CLI counts signals within 200 ms as one.
+    await sleep(250)
+    run.child.kill('SIGINT')
     expect(await run.exit).toBe(130)
     expect(releases()).toEqual([{}])
   })

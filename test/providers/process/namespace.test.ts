@@ -241,7 +241,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     const { request, resource, folder } = await boxes.make()
     const init = initOf(folder)
     const victim = boxes.outside(['sleep', uniqueSleep()], { LEASEHOLD_REF: request.ref, LEASEHOLD_ATTEMPT: request.attemptToken })
-    await once(victim, 'spawn')
+    await until('it runs', () => running('sleep', victim.spawnargs[1]).length === 1)
     const start = processStart(victim.pid as number) as string
     writeFileSync(join(folder, 'init'), `${init.boot} ${pidNamespaceInode(victim.pid as number)} ${victim.pid} ${start}\n`)
     const found = await boxes.provider.find(request.ref, {}, context())
