@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { firstStart, needsAdminToken } from '../../engine/admin/index.ts'
 import type { EngineContext } from '../../engine/context.ts'
 import { secret } from '../../lib/ids.ts'
+import { LeaseholdError } from '../../model/errors.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import { messageOf, usageError } from '../support/errors.ts'
 
@@ -16,10 +17,14 @@ export const ensureAdminToken = async (context: EngineContext, settings: Setting
   const start = (token?: string): ReturnType<typeof firstStart> => firstStart(context, token, localBackend.value ? 'with-local' : 'empty')
   if (!(await needsAdminToken(context))) return start().then(() => null)
   if (named.value !== null) {
+    let token: string | undefined
     try {
-      await start(readFileSync(named.value, 'utf8').trim())
+      token = readFileSync(named.value, 'utf8').trim()
+      await start(token)
       return null
     } catch (error) {
+      // A database failure is not the file's fault.
+      if (token !== undefined && !(error instanceof LeaseholdError && error.code === 'bad_request')) throw error
       throw usageError(`${named.origin}: cannot use adminTokenFile: ${messageOf(error)}. Write "lhx_$(openssl rand -hex 32)" to the file`)
     }
   }
