@@ -24,9 +24,20 @@ export const inHaste = async <T>(work: () => Promise<T>): Promise<T> => {
   }
 }
 
-/** After a stretch of long work: one turn for the others, more while somebody waits for an answer, and a rest while a crowd does. */
+const isBusy = (): boolean => waitedFor >= crowd || performance.now() - crowdedAt < restMs
+
+/** Yields between steps of background work: for one turn when idle, several while a request is pending, and `restMs` under heavy load. */
 export const giveWay = async (): Promise<void> => {
-  if (waitedFor >= crowd || performance.now() - crowdedAt < restMs) return new Promise((resolve) => setTimeout(resolve, restMs))
+  if (isBusy()) return new Promise((resolve) => setTimeout(resolve, restMs))
   await nextTurn()
   for (let turn = 1; turn < mostTurns && waitedFor > 0; turn++) await nextTurn()
+}
+
+/** @returns a `giveWay` that also pauses until heavy load ends, for at most `ms` over all its calls */
+export const yieldToBursts = (ms: number): (() => Promise<void>) => {
+  let rests = ms / restMs
+  return async () => {
+    do await giveWay()
+    while (isBusy() && --rests > 0)
+  }
 }

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { giveWay, inHaste } from '../../src/lib/turns.ts'
+import { giveWay, inHaste, yieldToBursts } from '../../src/lib/turns.ts'
 
 /** Turns of the loop that pass while `work` is under way. */
 const turnsOf = async (work: Promise<unknown>): Promise<number> => {
@@ -49,6 +49,28 @@ describe('long work that gives way', () => {
     end.resolve()
     await Promise.all(asked)
     expect(await turnsOf(giveWay())).toBeLessThanOrEqual(2)
+  })
+
+  it('pauses under heavy load until its allowance is used or the load ends', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const end = Promise.withResolvers<void>()
+    const requests = Array.from({ length: 64 }, () => inHaste(() => end.promise))
+    const resumed = []
+    const [short, long] = [yieldToBursts(1000), yieldToBursts(60_000)]
+    void short()
+      .then(() => resumed.push('short'))
+      .then(short)
+      .then(() => resumed.push('short again'))
+    void long().then(() => resumed.push('long'))
+    await vi.advanceTimersByTimeAsync(975)
+    expect(resumed).toEqual([])
+    await vi.advanceTimersByTimeAsync(50)
+    expect(resumed).toEqual(['short', 'short again'])
+    end.resolve()
+    await Promise.all(requests)
+    await vi.advanceTimersByTimeAsync(25)
+    expect(resumed).toEqual(['short', 'short again', 'long'])
   })
 
   it('does not wait for one whose asking failed', async () => {

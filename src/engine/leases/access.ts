@@ -4,7 +4,7 @@
  */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import { giveWay } from '../../lib/turns.ts'
+import { yieldToBursts } from '../../lib/turns.ts'
 import { isOverRemoval } from '../../model/removal/index.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { identityOf, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
@@ -19,6 +19,8 @@ import { remoteAccess } from '../remote-access.ts'
 /** A holder that beats faster than this asks no more of the provider. */
 const everyMs = 60_000
 const atOnce = 16
+/** How long the queue pauses for a burst of heartbeats. Under longer load it continues slowly. */
+const burstMs = 2000
 const remembered = 150_000
 
 export const storedAccess = (attempt: AttemptRow): Access | undefined =>
@@ -85,6 +87,7 @@ export const createAccessRefresh = (context: EngineContext): AccessRefresh => {
 
   const drain = async (): Promise<void> => {
     isDraining = true
+    const giveWay = yieldToBursts(burstMs)
     for (const [id, [lease, attempt]] of queue) {
       queue.delete(id)
       lastAsked.delete(id)
