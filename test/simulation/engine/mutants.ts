@@ -94,13 +94,13 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I3',
     who: 'does not compare the fence',
-    seed: 285,
+    seed: 80,
     mutant: { store: between(withoutFence) },
   },
   {
     breaks: 'I3',
     who: 'stood still, and takes its lock for its own all the same, without asking once more before a call',
-    seed: 69,
+    seed: 601,
     mutant: {
       monotonic: 'stands',
       // It asks in vain, and its renewals tell it nothing; what is written at the end is still compared.
