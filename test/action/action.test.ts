@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { executable } from '../support/coordinator.ts'
 import { isCreate, startGateway, startWorld } from '../support/gateway.ts'
-import { until } from '../support/until.ts'
+import { patience, until } from '../support/until.ts'
 import { checkout, manifest, startJob } from './runner.ts'
 
 let world
@@ -94,7 +94,7 @@ describe('commands', () => {
 
 describe('a cloud machine', () => {
   it('outlives its idle timeout while the job lives, and is deleted by the post step', async () => {
-    const job = await jobWith({ backend: 'sim', idle: '5s' })
+    const job = await jobWith({ backend: 'sim', idle: `${5 * patience}s` })
     // The shell ends with the step, so it must not be taken for the runner.
     await succeeds(job.main(['sh', '-c', '"$@"; exit $?', 'sh']).ended)
     await job.user.revoke()
@@ -106,7 +106,7 @@ describe('a cloud machine', () => {
   })
 
   it('expires after kill -9 of everything', async () => {
-    const job = await jobWith({ backend: 'sim', idle: '5s' })
+    const job = await jobWith({ backend: 'sim', idle: `${5 * patience}s` })
     await succeeds(job.main().ended)
     expect(job.processes()).toHaveLength(1)
     await job.killAll()

@@ -50,11 +50,11 @@ it('falls back over types and locations, also after a failed action, and deletes
   fake.actionError = (command, { server_type }) =>
     command === 'create_server' && server_type.name === 'cx23' ? { code: 'resource_unavailable', message: 'no host' } : null
   expect(await warmup()).toMatchObject({ status: 0 })
-  await expect.poll(fake.left, { timeout: 20_000 }).toEqual([1, 1, 1])
+  await expect.poll(fake.left).toEqual([1, 1, 1])
   expect([...fake.servers.values()]).toMatchObject([{ server_type: { name: 'cpx22' }, location: { name: 'fsn1' } }])
   for (const ip of fake.primary_ips.values()) ip.auto_delete = false
   expect(await cli(`stop ${id}`)).toMatchObject({ status: 0 })
-  await expect.poll(fake.left, { timeout: 20_000 }).toEqual([0, 0, 0])
+  await expect.poll(fake.left).toEqual([0, 0, 0])
 })
 
 it('gives one error for an exhausted limit, and leaves nothing', async () => {
@@ -73,6 +73,6 @@ it('refuses a fleet, reports a copy without deleting it, and deletes a renamed s
   await expect.poll(async () => (await cli('sweep --backend hetzner')).out).toMatch(/copy|clone/)
   original.name = 'renamed'
   expect(await cli(`stop ${id}`)).toMatchObject({ status: 0 })
-  await expect.poll(fake.left, { timeout: 20_000 }).toEqual([1, 0, 0])
+  await expect.poll(fake.left).toEqual([1, 0, 0])
   expect([...fake.servers.keys()]).toEqual([copy.id])
 })

@@ -10,7 +10,7 @@ import { sshKeyMissing } from '../../src/model/machine.ts'
 import { boxAt } from '../cli/boxes/box.ts'
 import { executable } from '../support/coordinator.ts'
 import { isCreate, startGateway, startWorld } from '../support/gateway.ts'
-import { until } from '../support/until.ts'
+import { patience, until } from '../support/until.ts'
 
 let world
 beforeAll(async () => void (world = await startWorld()))
@@ -43,10 +43,10 @@ describe('a lease handle', () => {
 
   it('outlives its idle timeout and the token that created it; a detached one expires', async () => {
     const { client, user, warnings } = await connect()
-    await using held = await client.lease({ ...sim, idleTimeoutSeconds: 3 })
+    await using held = await client.lease({ ...sim, idleTimeoutSeconds: 3 * patience })
     let detached
     {
-      await using lease = await client.lease({ ...sim, idleTimeoutSeconds: 3 })
+      await using lease = await client.lease({ ...sim, idleTimeoutSeconds: 3 * patience })
       lease.detach()
       detached = lease.id
     }
@@ -61,7 +61,7 @@ describe('a lease handle', () => {
 
   it('aborts its signal when the lease is released elsewhere', async () => {
     const { client, url } = await connect()
-    const { lease, leaseToken } = await client.create({ ...sim, idleTimeoutSeconds: 3 })
+    const { lease, leaseToken } = await client.create({ ...sim, idleTimeoutSeconds: 3 * patience })
     await using attached = await new LeaseholdClient({ url, environment: {} }).attach(lease.id, leaseToken)
     const aborted = once(attached.signal, 'abort')
     await client.release(lease.slug)
@@ -157,7 +157,7 @@ describe('the client', () => {
 it('"leasehold run" renews, releases and verifies the deletion after its token was revoked', async () => {
   const [user, { url, seen }] = [await world.newToken(), await startGateway(world.url)]
   const box = boxAt(world.data, null, { LEASEHOLD_URL: url, LEASEHOLD_TOKEN: user.token, LEASEHOLD_DATA: join(world.data, 'holder') })
-  const { child, ended, printed } = box.start([executable, 'run', '--idle', '3s', '--', 'sh', '-c', 'echo ready; read line'])
+  const { child, ended, printed } = box.start([executable, 'run', '--idle', `${3 * patience}s`, '--', 'sh', '-c', 'echo ready; read line'])
   await printed('ready')
   await user.revoke()
   const before = seen.length
