@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { ensureAdminToken } from '../../src/cli/serve/admin-token.ts'
@@ -7,12 +6,13 @@ import { createEngine } from '../../src/engine/engine.ts'
 import { needsAdminToken } from '../../src/engine/admin/index.ts'
 import { silentLog } from '../../src/engine/context.ts'
 import { secret } from '../../src/lib/ids.ts'
+import { scratchFolder } from '../support/git.ts'
 import { eachStore } from '../support/stores.ts'
 
 eachStore('adminTokenFile at the first start', (open) => {
   it('is blamed for a missing or invalid token, but not for a database failure', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'leasehold-token-'))
-    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const { folder, remove } = scratchFolder()
+    onTestFinished(remove)
     const file = join(folder, 'token')
     const store = await open()
     const { context } = await createEngine({ store, providers: [], log: silentLog, version: 'test' })
