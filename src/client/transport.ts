@@ -1,8 +1,8 @@
 /** One HTTP exchange, directly or through a proxy. It uses `node:http`, which loads faster than `fetch`, and loads TLS only when needed. */
 import { once } from 'node:events'
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http'
-import { isIP, type Socket } from 'node:net'
-import { bareHost, portOf, type Proxy } from './proxy.ts'
+import type { Socket } from 'node:net'
+import { portOf, tlsNames, type Proxy } from '../lib/proxy.ts'
 
 export interface Request {
   method: string
@@ -28,12 +28,6 @@ export type Exchange =
 /** Shorter than the idle timeout of common servers, so that they do not close a connection just as it is reused. */
 const keepAliveMs = 4000
 const agents = new Map<string, Agent>()
-
-/** An address is not a valid TLS server name. */
-const tlsNames = (url: URL): { host: string; servername: string } => {
-  const host = bareHost(url.hostname)
-  return { host, servername: isIP(host) === 0 ? host : '' }
-}
 
 /** Never uses the global agent, because NODE_USE_ENV_PROXY would make it apply a second proxy. */
 const open = (url: URL, options: RequestOptions): ClientRequest => {

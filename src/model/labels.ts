@@ -17,7 +17,7 @@ export const labelValue = (text: string): string => {
 /** A time as labels hold it: unix seconds. */
 export const labelTime = (ms: number): string => String(Math.floor(ms / 1000))
 
-const isReserved = (key: string): boolean => {
+export const isReserved = (key: string): boolean => {
   const plain = key
     .trim()
     .toLowerCase()

@@ -7,6 +7,7 @@ import { context } from '../../src/plugin/conformance/request.ts'
 import { createAwsProvider } from '../../src/providers/aws/index.ts'
 import { createAzureProvider } from '../../src/providers/azure/index.ts'
 import { createHetznerProvider } from '../../src/providers/hetzner/index.ts'
+import { useForwardProxy } from '../support/forward-proxy.ts'
 
 let server, url, answer, status, requests
 const identity =
@@ -25,6 +26,8 @@ beforeEach(async () => {
   url = `http://127.0.0.1:${server.address().port}`
   const dummies = { T_ACCESS_KEY_ID: 'dummy', T_SECRET_ACCESS_KEY: 'dummy', HCLOUD_TOKEN: 'dummy', AWS_EC2_METADATA_DISABLED: 'true' }
   for (const [name, value] of Object.entries(dummies)) vi.stubEnv(name, value)
+  // The proxy refuses any request that is not for this server.
+  await useForwardProxy()
   const real = fetch
   vi.stubGlobal('fetch', (to, options) => (to.origin === url ? real(to, options) : Promise.reject(new Error(`not local: ${to}`))))
 })

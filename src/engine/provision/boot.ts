@@ -3,7 +3,7 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { redact } from '../../lib/redact.ts'
 import { defaultBootDeadlineSeconds, judgeBoot, type BootRead } from '../../model/boot.ts'
 import { nextPlacement } from '../../model/machine.ts'
-import type { CallContext, FoundResource, Provider, ReadOutcome, ResourceIdentity } from '../../providers/contract.ts'
+import type { CallContext, FoundResource, OperationOutcome, Provider, ReadOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { identityOf, recordMembers, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { appendEvents } from '../../store/events.ts'
 import { undefinedUnlessWaiting } from '../budget/waits.ts'
@@ -14,18 +14,27 @@ import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
 import { reload, type ProvisionWork } from './load.ts'
 import { placementsOf, rejectedPlacements } from './place.ts'
+import { showReason } from './prepare.ts'
 
 export const bootRead = (provider: Provider, found: FoundResource): BootRead => {
-  if (found.existence !== 'exists') return { kind: 'failed', why: `its state is ${found.providerState}` }
-  if (found.readiness === 'failed') return { kind: 'failed', why: found.readinessReason ?? `its state is ${found.providerState}` }
-  return { kind: found.readiness === 'starting' || (isRemote(provider) && found.address === undefined) ? 'starting' : 'ready' }
+  const { readiness, readinessReason: why, readinessCode: code, readinessRetry: retry } = found
+  const said = { ...(why ? { why } : {}), ...(code ? { code } : {}), ...(retry ? { retry } : {}) }
+  if (found.existence !== 'exists' || readiness === 'failed') return { kind: 'failed', why: `its state is ${found.providerState}`, ...said }
+  return readiness === 'starting' || (isRemote(provider) && found.address === undefined) ? { kind: 'starting', ...said } : { kind: 'ready' }
 }
 
 const readAs = (provider: Provider, read: ReadOutcome | undefined): BootRead => {
   if (read?.kind === 'present') return bootRead(provider, read.found)
   if (read?.kind === 'replaced') return { kind: 'failed', why: read.why }
   if (read?.kind !== 'absent') return { kind: 'unknown' }
-  return read.terminated ? { kind: 'failed', why: read.terminated.reason ?? 'it was terminated' } : { kind: 'not-found' }
+  if (!read.terminated) return { kind: 'not-found' }
+  return { kind: 'failed', why: read.terminated.reason ?? 'it was terminated', ...read.terminated.boot }
+}
+
+/** Null if the operation is over, or unknown: a read then decides. */
+const operationAs = (operation: OperationOutcome | undefined): BootRead | null => {
+  if (operation?.kind !== 'failed') return operation?.kind === 'running' ? { kind: 'starting' } : null
+  return operation.tryElsewhere ? { ...operation, code: operation.tryElsewhere, retry: 'elsewhere' } : operation
 }
 
 type Ask = <T>(call: (context: CallContext) => Promise<T> | undefined) => Promise<T | undefined>
@@ -55,9 +64,10 @@ export const pollBoot = async (context: EngineContext, held: Held, work: Provisi
   const ageMs = (await context.store.now()) - (attempt.called_at ?? attempt.opened_at)
   const { operation: handle } = attempt
   const operation = handle === null ? undefined : await ask((call) => provider.poll?.(identity, handle, config, call))
-  const pending: BootRead | null = operation?.kind === 'failed' ? operation : operation?.kind === 'running' ? { kind: 'starting' } : null
+  const pending = operationAs(operation)
   const read = pending === null ? await ask((call) => provider.read(identity, config, call)) : undefined
-  const verdict = judgeBoot(pending ?? readAs(provider, read), ageMs, {
+  const seen = pending ?? readAs(provider, read)
+  const verdict = judgeBoot(seen, ageMs, {
     visibleAfterMs: attempt.deadline_at - (attempt.called_at ?? attempt.opened_at) + provider.visibilitySeconds * 1000,
     bootDeadlineMs: (provider.bootDeadlineSeconds ?? defaultBootDeadlineSeconds) * 1000,
   })
@@ -69,15 +79,17 @@ export const pollBoot = async (context: EngineContext, held: Held, work: Provisi
     const current = { ...fresh, attempt: fresh.attempt }
     if (verdict.kind === 'failed' && fresh.wanted.kind === 'wanted') {
       const error = redact(`${identity.kind} ${identity.nativeId} failed to boot: ${verdict.why}`)
-      const rejection = (operation?.kind === 'failed' ? operation.tryElsewhere : null) ?? null
+      const { code = 'boot_failed', retry } = verdict
+      const rejection = retry === 'elsewhere' ? code : null
       await updateAttempt(tx, attempt.id, { error, ...(rejection === null ? {} : { rejection, ended_at: tx.now }) })
       await appendEvents(tx, [attemptEvent(tx, current, 'attempt.failed', { number: attempt.number, error })])
-      const code = (read?.kind === 'present' ? read.found.readinessCode : undefined) ?? 'boot_failed'
-      if (rejection === null) return replaceBox(tx, current, true, code, error)
+      if (rejection === null) return replaceBox(tx, current, retry !== 'never', code, error)
       const rejected = { ...current, attempts: current.attempts.map((one) => (one.id === attempt.id ? { ...one, rejection } : one)) }
       const next = nextPlacement(await placementsOf(tx, provider, rejected, attempt), rejectedPlacements(rejected), [])
       return replaceBox(tx, rejected, next !== undefined, rejection, error)
     }
+    if (seen.kind === 'starting')
+      await showReason(tx, fresh, seen.why ? `waiting for ${identity.kind} ${identity.nativeId}: ${seen.why}` : null)
     if (operation?.kind === 'done') await updateAttempt(tx, attempt.id, { operation: null })
     if (ready?.address)
       await updateAttempt(tx, attempt.id, { access: JSON.stringify(remoteAccess(context, provider.name, attempt, ready.address)) })

@@ -1,6 +1,6 @@
 /** Runs a provider's `prepare` before an attempt's first call, and shows its progress on the lease. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { errorText } from '../../lib/redact.ts'
+import { errorText, redact } from '../../lib/redact.ts'
 import type { PrepareOutcome, Provider } from '../../providers/contract.ts'
 import { machineOf } from '../../store/instances.ts'
 import type { Tx } from '../../store/store.ts'
@@ -16,6 +16,10 @@ const reportMs = 500
 export const showProgress = async ({ db }: Tx, { lease }: ProvisionWork, progress: string | null): Promise<void> => {
   if (lease !== null && lease.progress !== progress) await db.updateTable('leases').set({ progress }).where('id', '=', lease.id).execute()
 }
+
+/** Like `showProgress`, for a text that a client prints whole. Without a terminal it prints only the part before the first ": ". */
+export const showReason = (tx: Tx, work: ProvisionWork, reason: string | null): Promise<void> =>
+  showProgress(tx, work, reason && redact(reason).replaceAll(': ', ' - '))
 
 /** @returns whether to call `create` now. Otherwise the row has been unlocked. */
 export const prepareBox = async ({ store }: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<boolean> => {

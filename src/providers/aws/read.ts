@@ -6,6 +6,7 @@ import type { CallContext, FoundResource, InspectRequest, ListedResource, Listin
 import type { Account, Ec2 } from './client.ts'
 import { byId, byTag, byToken, describePages, eventually } from './lookup.ts'
 import { isKind, kinds, type Described, type Kind } from './resources.ts'
+import { bootFailureOf } from './state-reason.ts'
 
 export const idPrefixes: Record<Kind, string> = {
   instance: 'i',
@@ -42,12 +43,12 @@ export const readResource = async (account: Account, resource: ResourceIdentity,
   if (item?.instance && item.found.fixedAttemptToken !== null) clientTokens.set(tokenKey(resource), item.instance.ClientToken)
   if (!item) return { kind: 'absent', proof: `EC2 has no ${kind} ${resource.immutableId} in ${ec2.region}`, contradictions: [] }
   if (item.found.existence !== 'gone') return { kind: 'present', found: item.found, contradictions: [] }
-  const { Code = '', Message = Code } = item.instance?.StateReason ?? {}
+  const boot = item.instance && bootFailureOf(item.instance)
   return {
     kind: 'absent',
     proof: `EC2 reports ${kind} ${resource.immutableId} as ${item.found.providerState}`,
     contradictions: [],
-    terminated: { reason: Code.startsWith('Server.') ? Message : null },
+    terminated: { reason: item.found.endReason ?? null, ...(boot ? { boot } : {}) },
   }
 }
 

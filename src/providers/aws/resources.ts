@@ -3,11 +3,13 @@ import type * as Sdk from '@aws-sdk/client-ec2'
 import type { GuardState } from '../../model/direct/guard-files.ts'
 import { isDirect } from '../../model/direct/labels.ts'
 import type { Topology } from '../../model/removal/topology.ts'
+import { failedReadiness } from '../cloud/errors.ts'
 import type { Page } from '../cloud/pages.ts'
 import { labelsOf, ownershipOf, type Tags } from '../cloud/tags.ts'
 import { workFolder } from '../cloud/user-data.ts'
 import type { CallContext, FoundResource, ListedResource, ResourceIdentity } from '../contract.ts'
 import type { Action, Ec2 } from './client.ts'
+import { bootFailureOf, endReasonOf } from './state-reason.ts'
 
 export const kinds = ['instance', 'spot-request', 'network-interface', 'elastic-ip', 'key-pair', 'volume', 'dedicated-host'] as const
 export type Kind = (typeof kinds)[number]
@@ -98,6 +100,7 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
   const kept = attached.find(({ cascades }) => cascades === false)
   const host = privateAddress ? instance.PrivateIpAddress : instance.PublicIpAddress
   const readiness = state === 'running' ? (host ? 'ready' : 'starting') : state === 'pending' ? 'starting' : 'failed'
+  const endReason = readiness === 'failed' ? endReasonOf(instance) : null
   const { found } = describe(ec2, 'instance', {
     id: instance.InstanceId,
     tags: instance.Tags,
@@ -108,7 +111,8 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
     takesAlong: ids(...attached.map(({ id, cascades }) => (cascades ? id : undefined)), instance.SpotInstanceRequestId),
     reportOnly: kept ? `${kept.id} is attached to it and is not set to be deleted on termination` : null,
     readiness,
-    ...(readiness === 'failed' ? { readinessReason: instance.StateReason?.Message ?? `the instance is ${state}` } : {}),
+    ...(readiness === 'failed' ? failedReadiness(bootFailureOf(instance) ?? { why: `the instance is ${state}` }) : {}),
+    ...(endReason === null ? {} : { endReason }),
     ...(host ? { address: { host, port: 22, ...login } } : {}),
     ...(isDirect(tagMap(instance.Tags)) ? { guard: guardOf(instance, state) } : {}),
   })

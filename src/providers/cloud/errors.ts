@@ -1,6 +1,6 @@
 /** The failure of a request to a cloud, and the outcome that it becomes. */
 import { errorText } from '../../lib/redact.ts'
-import type { Coverage, CreateOutcome, Rated, RemoveOutcome } from '../contract.ts'
+import type { BootFailure, Coverage, CreateOutcome, FoundResource, Rated, RemoveOutcome } from '../contract.ts'
 
 /** Only after `failed` may the request have had an effect. */
 export type Failure = 'throttled' | 'denied' | 'credentials' | 'capacity' | 'quota' | 'refused' | 'failed'
@@ -52,6 +52,25 @@ export const rejection = (error: unknown): CreateOutcome => {
   const code = rejectionCodes[error.code] ?? rejectionCodes[error.failure] ?? error.code
   return { kind: 'rejected', code, message: error.message, ...(elsewhere ? { tryElsewhere: true } : {}), ...rated(error) }
 }
+
+/** For a create that failed after it was accepted. A refusal will repeat; only a server error or throttling is worth the same request. */
+export const bootFailure = (error: CloudError): BootFailure => {
+  if (error.failure === 'failed' || error.failure === 'throttled') return { why: error.message }
+  const retry = error.failure === 'capacity' || error.failure === 'quota' ? 'elsewhere' : 'never'
+  return { why: error.message, code: rejectionCodes[error.code] ?? rejectionCodes[error.failure] ?? 'boot_failed', retry }
+}
+
+/** The fields with which a read reports a failed boot. */
+export const failedReadiness = ({
+  why,
+  code,
+  retry,
+}: BootFailure): Pick<FoundResource, 'readiness' | 'readinessReason' | 'readinessCode' | 'readinessRetry'> => ({
+  readiness: 'failed',
+  readinessReason: why,
+  ...(code ? { readinessCode: code } : {}),
+  ...(retry ? { readinessRetry: retry } : {}),
+})
 
 export const removalFailure = (error: unknown): RemoveOutcome => {
   if (isFailure(error, 'throttled')) return { kind: 'retryLater', why: error.message, afterSeconds: null, ...rated(error) }

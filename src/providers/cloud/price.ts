@@ -1,6 +1,6 @@
 /** What the lookups of list prices share. */
-import { errorText } from '../../lib/redact.ts'
 import type { ListPrice } from '../contract.ts'
+import { connectionProblem, outboundFetch } from './outbound.ts'
 
 /** Null unless all candidates agree: choosing among different prices would be a guess. */
 export const onlyPrice = (candidates: readonly (string | number | undefined)[], currency: string): ListPrice | null => {
@@ -9,10 +9,9 @@ export const onlyPrice = (candidates: readonly (string | number | undefined)[], 
 }
 
 export const fetchPrices = async <T>(url: URL, options: RequestInit): Promise<T> => {
-  const response = await fetch(url, { ...options, redirect: 'error' }).catch((error: unknown) => {
-    throw new Error(`the price request got no answer from ${url.host}: ${errorText((error as Error).cause ?? error)}`)
+  const response = await outboundFetch(url, options).catch((error: unknown) => {
+    throw new Error(`the price request got no answer from ${url.host}: ${connectionProblem(error)}`)
   })
   if (response.ok) return (await response.json()) as T
-  await response.body?.cancel()
   throw new Error(`${url.host} answered the price request with HTTP ${response.status}`)
 }

@@ -1,4 +1,5 @@
 /** Validates the settings of a cloud backend. Each reader throws a `ConfigError` that names the key. */
+import { isMapping } from '../../lib/mapping.ts'
 import { ConfigError, engineConfigKeys, type Timing } from '../contract.ts'
 
 /** A pattern, and how an error describes it. */
@@ -12,6 +13,8 @@ export interface SettingsReader {
   list(key: string, format: Format): string[] | null
   integer(key: string, minimum: number, maximum: number): number | null
   flag(key: string): boolean | null
+  /** Accepts a mapping of strings, or a string such as `a=1,b=2`. */
+  mapping(key: string): Record<string, string> | null
   timing(defaults: Required<Timing>): Required<Timing>
   /** Rejects any key that was not read. */
   done(): void
@@ -49,6 +52,13 @@ export const readSettings = (provider: string, config: unknown): SettingsReader 
         return entries.every((entry) => matching(entry, pattern)) ? [...new Set(entries)] : undefined
       }),
     flag: (key) => take(key, 'true or false', (value) => (typeof value === 'boolean' ? value : undefined)),
+    mapping: (key) =>
+      take(key, 'a mapping of strings, or KEY=VALUE pairs separated by commas', (value) => {
+        const pairs = (text: string): unknown[][] => text.split(',').map((pair) => /^\s*([^=]+?)\s*=(.*)$/.exec(pair)?.slice(1) ?? [])
+        const entries = typeof value === 'string' ? pairs(value) : isMapping(value) ? Object.entries(value) : [[]]
+        const isValid = entries.every(([, entry]) => ['string', 'number', 'boolean'].includes(typeof entry))
+        return isValid ? Object.fromEntries(entries.map(([name, entry]) => [String(name), String(entry)])) : undefined
+      }),
     timing: (defaults) =>
       Object.fromEntries(
         Object.entries(defaults).map(([key, fallback]) => [key, integer(key, key.includes('Deadline') ? 1 : 0, 86_400) ?? fallback]),

@@ -1,7 +1,7 @@
 /** Creating a box. */
 import type { InstallationId, LeaseId, Ref } from '../../model/ids.ts'
 import type { MachineSpec } from '../../model/machine.ts'
-import type { CallContext, Config, Rated, ResourceIdentity } from './resource.ts'
+import type { BootFailure, CallContext, Config, Rated, ResourceIdentity } from './resource.ts'
 
 export interface CreateRequest {
   /** Write `ref`, `installation`, `attemptToken` and `mac` as tags on every resource, in the request that creates it. */
@@ -75,9 +75,13 @@ export type CreateOutcome = Rated &
     | { kind: 'uncertain'; message: string; resource: ResourceIdentity | null }
   )
 
-/** The state of a long-running create or delete. After a create that failed with `tryElsewhere`, the next placement is tried. */
+/** The state of a long-running create or delete. `tryElsewhere` is short for that `code` with `retry: 'elsewhere'`. */
 export type OperationOutcome = Rated &
-  ({ kind: 'running' | 'done' } | { kind: 'failed'; why: string; tryElsewhere?: 'capacity' | 'quota' } | { kind: 'unknown'; error: string })
+  (
+    | { kind: 'running' | 'done' }
+    | ({ kind: 'failed'; tryElsewhere?: 'capacity' | 'quota' } & BootFailure)
+    | { kind: 'unknown'; error: string }
+  )
 
 /** For machines that run only on a host that was allocated beforehand. A host is created, read and removed like any other resource. */
 export interface DedicatedHosts {

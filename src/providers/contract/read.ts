@@ -1,6 +1,6 @@
 /** Reading and listing. A failed or partial read is always reported as such, never as an empty result. */
 import type { Ref, ScopeId } from '../../model/ids.ts'
-import type { Contradiction, FoundResource, Rated, ResourceIdentity } from './resource.ts'
+import type { BootFailure, Contradiction, FoundResource, Rated, ResourceIdentity } from './resource.ts'
 
 export type ScopeOutcome = Rated &
   (
@@ -24,8 +24,11 @@ export type ReadOutcome = Rated &
         kind: 'absent'
         proof: string
         contradictions: Contradiction[]
-        /** The service still lists the resource as terminated. `reason` is set only if the service itself ended it, as with spot. */
-        terminated?: { reason: string | null }
+        /**
+         * The service still lists the resource as terminated. `reason` is set only if the service itself ended it, as with spot.
+         * `boot` applies if the box never became ready.
+         */
+        terminated?: { reason: string | null; boot?: BootFailure }
       }
     /** The name now belongs to a different resource. */
     | { kind: 'replaced'; why: string }

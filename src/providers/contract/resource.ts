@@ -1,7 +1,10 @@
 /** How a provider describes a resource, and what every call has in common. */
+import type { BootFailure } from '../../model/boot.ts'
 import type { OperationClass, RateReport } from '../../model/budget.ts'
 import type { GuardState } from '../../model/direct/guard-files.ts'
 import type { ScopeId } from '../../model/ids.ts'
+
+export type { BootFailure }
 
 /** A backend's configuration, as `parseConfig` returned it. */
 export type Config = Record<string, unknown>
@@ -88,10 +91,14 @@ export interface FoundResource {
   existence: 'exists' | 'going' | 'gone'
   /** Of a machine: whether it can be used yet. Default: `ready` as soon as it exists. */
   readiness?: 'starting' | 'ready' | 'failed'
-  /** Why the boot failed. */
+  /** Why the boot failed or, while `starting`, what blocks it. The waiting user sees it at once. */
   readinessReason?: string
   /** The lease's failure code if the last attempt fails this way. Default: `boot_failed`. */
   readinessCode?: string
+  /** What follows the failure or, while `starting`, the boot deadline. */
+  readinessRetry?: NonNullable<BootFailure['retry']>
+  /** Of a machine that is stopping, stopped or `going`: the reason, only if the service itself ended it, as with spot. */
+  endReason?: string
   /** Of a machine of an `ssh` or `exec` provider, which is not ready without one. */
   address?: Address
   /** Of a dedicated host: why it is not free, such as an instance on it. */
