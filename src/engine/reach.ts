@@ -8,7 +8,7 @@ import { otherAccount } from '../model/account.ts'
 import { tellAccount, type OfBackend } from './account.ts'
 import { passWaits } from './budget/waits.ts'
 import type { EngineContext } from './context.ts'
-import type { Provider, ScopeOutcome } from '../providers/contract.ts'
+import type { CallContext, Provider, ScopeOutcome } from '../providers/contract.ts'
 
 const rememberMs = 60_000
 /** How soon a row that is out of reach is offered again, and how long another account is remembered. */
@@ -36,7 +36,7 @@ export type Reach = (behind: Behind, scope: string, signal: AbortSignal, as?: 'r
 const elsewhere = (reached: string, scope: string): Unreached | null =>
   reached === scope ? null : { why: otherAccount(reached, scope), reached }
 
-export const createReach = (context: Pick<EngineContext, 'store' | 'log'>): Reach => {
+export const createReach = (context: Pick<EngineContext, 'store' | 'log'>, contextOf = (signal: AbortSignal): CallContext => ({ signal })): Reach => {
   const known = new Map<string, { scope: string; until: number }>()
   const told = new Map<string, { scope: string; until: number }>()
   /** Once a minute, and whenever it is another one. */
@@ -65,7 +65,7 @@ export const createReach = (context: Pick<EngineContext, 'store' | 'log'>): Reac
       `reading the account of ${provider.name}`,
       provider.callDeadlineSeconds * 1000,
       signal,
-      (inner) => provider.scope(config, { signal: inner }),
+      (inner) => provider.scope(config, contextOf(inner)),
     ).catch((error: unknown) => {
       passWaits(error)
       return { kind: 'unknown', error: errorText(error) } as const

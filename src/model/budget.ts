@@ -1,10 +1,15 @@
 /**
  * How many calls an account gets: a bucket for the whole of it, where a setting limits it, and one for each class of operations that its provider has
- * throttled. A throttled answer halves the class's rate, quiet gives it back bit by bit. Creates keep a share of the whole that nothing else can use up.
+ * throttled. A throttled answer halves the class's rate, quiet gives it back bit by bit. Creates and removals each have a guaranteed share of the whole.
  */
 export const operationClasses = ['create', 'read', 'delete'] as const
 /** `read` is every call that neither makes nor removes anything. */
 export type OperationClass = (typeof operationClasses)[number]
+
+/** What a call is granted for. A removal's read counts as a `read`, but like a delete it may use the share of removals. */
+export const demands = [...operationClasses, 'removalRead'] as const
+export type Demand = (typeof demands)[number]
+export const classOf = (demand: Demand): OperationClass => (demand === 'removalRead' ? 'read' : demand)
 
 /** What an answer says of the account's rate: a refusal, or what its headers tell. */
 export interface RateReport {
@@ -33,6 +38,8 @@ export interface Bucket {
   throttles: number
   /** The rate at which it was throttled. */
   peak: number | null
+  /** Of the account's bucket: the calls that removals may make even when `tokens` is used up. Default: as many as can be saved up. */
+  removalTokens?: number
 }
 /** `all` is that of the whole account. */
 export type BucketName = OperationClass | 'all'
@@ -41,6 +48,10 @@ export type Budget = Readonly<Partial<Record<BucketName, Bucket>>>
 
 /** Of everything but creates, this share of the account's bucket is out of reach. */
 export const createShare = 0.25
+/** Removals get this share of the account's rate however many other calls wait. They borrow the calls, and the others repay them. */
+const removalShare = 1 - createShare
+/** Removals cannot borrow from a service whose own bucket is empty, so other calls leave this many requests in it. */
+const leftForRemovals = 10
 /** A bucket saves up what this time gives, and goes into debt no further. */
 const burstSeconds = 2
 const smallestBurst = 2
@@ -82,10 +93,14 @@ export const refilled = (bucket: Bucket, now: number, burst?: number): Bucket =>
   return { ...bucket, rate: grown, tokens, at: Math.max(now, bucket.at) }
 }
 
-const refilledAll = (budget: Budget, limit: number | null, now: number, burst: number): Record<BucketName, Bucket> => {
+type Buckets = Record<BucketName, Bucket> & { all: { removalTokens: number } }
+
+const refilledAll = (budget: Budget, limit: number | null, now: number, burst: number): Buckets => {
   const of = (name: BucketName): Bucket => refilled(budget[name] ?? free(now), now)
   const whole = budget.all ?? { ...free(now), tokens: burst }
-  const all = refilled({ ...whole, rate: limit, peak: null }, now, burst)
+  const earned = (Math.max(0, now - whole.at) / 1000) * (limit ?? 0) * removalShare
+  const removalTokens = Math.min(burst * removalShare, (whole.removalTokens ?? Infinity) + earned)
+  const all = { ...refilled({ ...whole, rate: limit, peak: null }, now, burst), removalTokens }
   return { all, create: of('create'), read: of('read'), delete: of('delete') }
 }
 
@@ -94,7 +109,9 @@ const capacityOf = (limit: number | null, accountBurst = 0): number => Math.max(
 /** Lowers the account's bucket to what the service has left, since other clients draw on it too. */
 export const withRemaining = (budget: Budget, remaining: number, limit: number, now: number, accountBurst?: number): Budget => {
   const { all } = refilledAll(budget, limit, now, capacityOf(limit, accountBurst))
-  return { ...budget, all: { ...all, tokens: Math.min(all.tokens, remaining) } }
+  const removalTokens = Math.min(all.removalTokens, remaining)
+  const left = Math.max(0, Math.min(leftForRemovals, removalTokens))
+  return { ...budget, all: { ...all, tokens: Math.min(all.tokens, remaining - left), removalTokens } }
 }
 
 /** Does anything stand between a call of this class and its provider? @param limit the setting: calls a second of the whole account */
@@ -113,12 +130,12 @@ export interface Reserved {
 }
 
 /**
- * Up to `most` calls of a class, at once.
+ * Grants up to `most` calls at once.
  * @param returned calls that were granted before and not made; below 0: made without having been granted
  */
 export const reserve = (
   budget: Budget,
-  operation: OperationClass,
+  demand: Demand,
   most: number,
   limit: number | null,
   now: number,
@@ -127,23 +144,29 @@ export const reserve = (
 ): Reserved => {
   const capacity = capacityOf(limit, accountBurst)
   const buckets = refilledAll(budget, limit, now, capacity)
-  const both = [buckets.all, buckets[operation]]
-  for (const bucket of both)
-    if (bucket.rate !== null) {
-      const burst = bucket === buckets.all ? capacity : burstOf(bucket.rate)
-      bucket.tokens = Math.max(-burst, Math.min(burst, bucket.tokens + returned))
-    }
-  const blocked = Math.max(...both.map((one) => one.blockedUntil ?? 0))
+  const { all, [classOf(demand)]: own } = buckets
+  const isRemoval = demand === 'delete' || demand === 'removalRead'
+  const add = (calls: number): void => {
+    const added = (tokens: number, burst: number): number => Math.max(-burst, Math.min(burst, tokens + calls))
+    if (own.rate !== null) own.tokens = added(own.tokens, burstOf(own.rate))
+    if (limit === null) return
+    all.tokens = added(all.tokens, capacity)
+    if (isRemoval) all.removalTokens = added(all.removalTokens, capacity * removalShare)
+  }
+  add(returned)
+  const blocked = Math.max(all.blockedUntil ?? 0, own.blockedUntil ?? 0)
   if (blocked > now) return { budget: buckets, granted: 0, until: blocked }
-  const kept = operation === 'create' ? 0 : capacity * createShare
-  const within = (bucket: Bucket): number => (bucket.rate === null ? most : bucket.tokens - (bucket === buckets.all ? kept : 0))
-  const granted = Math.max(0, Math.floor(Math.min(most, ...both.map(within)) + 1e-9))
+  const common = all.tokens - (demand === 'create' ? 0 : capacity * createShare)
+  const guaranteed = isRemoval ? all.removalTokens : -Infinity
+  const available = Math.min(most, own.rate === null ? most : own.tokens, limit === null ? most : Math.max(common, guaranteed))
+  const granted = Math.max(0, Math.floor(available + 1e-9))
   if (granted > 0) {
-    for (const bucket of both) if (bucket.rate !== null) bucket.tokens -= granted
+    add(-granted)
     return { budget: buckets, granted, until: null }
   }
-  const waits = both.map((bucket) => (bucket.rate === null ? 0 : ((1 - within(bucket)) / bucket.rate) * 1000))
-  return { budget: buckets, granted: 0, until: now + Math.max(1, Math.ceil(Math.max(...waits))) }
+  const ownSeconds = own.rate === null ? 0 : (1 - own.tokens) / own.rate
+  const accountSeconds = limit === null ? 0 : Math.min(1 - common, (1 - guaranteed) / removalShare) / limit
+  return { budget: buckets, granted: 0, until: now + Math.max(1, Math.ceil(Math.max(ownSeconds, accountSeconds) * 1000)) }
 }
 
 /** How long a throttled account is left alone, in ms. */

@@ -19,6 +19,7 @@ export const bucketOf = (row: BudgetRow): Bucket => ({
   throttledAt: row.throttled_at,
   throttles: row.throttles,
   peak: whole(row.peak),
+  ...(row.removal_tokens === null ? {} : { removalTokens: whole(row.removal_tokens) }),
 })
 
 const budgetOf = (rows: readonly BudgetRow[]): Budget => Object.fromEntries(rows.map((row) => [row.class, bucketOf(row)]))
@@ -39,7 +40,7 @@ export const lockBudget = async (tx: Tx, provider: string, scope: string): Promi
   // The row of the whole account is there for the lock, also where no setting limits it.
   await tx.db
     .insertInto('budgets')
-    .values({ ...row, blocked_until: null, throttled_at: null, peak: null })
+    .values({ ...row, blocked_until: null, throttled_at: null, peak: null, removal_tokens: null })
     .onConflict((conflict) => conflict.doNothing())
     .execute()
   const all = rowsOf(tx, provider, scope)
@@ -56,6 +57,7 @@ const cells = (bucket: Bucket) => ({
   throttled_at: bucket.throttledAt,
   throttles: bucket.throttles,
   peak: thousandths(bucket.peak),
+  removal_tokens: thousandths(bucket.removalTokens ?? null),
 })
 
 /** What limits nothing is let go of. @param budget as `lockBudget` answered in this transaction, and changed */

@@ -8,7 +8,7 @@ mock.timers.enable({ apis: ['setTimeout', 'setInterval', 'Date'], now: origin })
 syncBuiltinESMExports()
 performance.now = () => Date.now() - origin
 
-export const virtual = { stepMs: 20 }
+export const virtual = { stepMs: 20, isBusy: () => false }
 
 /** The clock moves only while no callback or file operation is pending. */
 export const inVirtualTime = async <T>(work: Promise<T>): Promise<T> => {
@@ -17,6 +17,6 @@ export const inVirtualTime = async <T>(work: Promise<T>): Promise<T> => {
   for (;;) {
     await turn()
     if (done) return finished
-    if (!process.getActiveResourcesInfo().some((kind) => /^(Immediate|FSReq)/.test(kind))) mock.timers.tick(virtual.stepMs)
+    if (!virtual.isBusy() && !process.getActiveResourcesInfo().some((kind) => /^(Immediate|FSReq)/.test(kind))) mock.timers.tick(virtual.stepMs)
   }
 }

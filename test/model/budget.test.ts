@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import {
   burstOf,
   createShare,
+  demands,
   isLimited,
   learn,
   refilled,
@@ -63,14 +64,31 @@ describe('a budget', () => {
   })
 
   it('keeps a share for creates that deletes and reads can not use up', () => {
-    const afterDeletes = spend({}, 'delete', 10, t0, 30_000).budget
-    const { budget } = spend(afterDeletes, 'read', 10, t0 + 30_000, 30_000)
+    const afterReads = spend({}, 'read', 10, t0, 30_000).budget
+    const { budget } = spend(afterReads, 'delete', 10, t0 + 30_000, 30_000)
     const at = t0 + 59_995
     expect(reserve(budget, 'delete', 1, 10, at).granted).toBe(0)
     expect(reserve(budget, 'create', 100, 10, at).granted).toBeGreaterThanOrEqual(Math.floor(burstOf(10) * createShare))
     // The twin: creates may use up all of it.
     const byCreates = spend({}, 'create', 10, t0, 60_000).budget
     expect(reserve(byCreates, 'create', 1, 10, at).granted).toBe(0)
+  })
+
+  it.each([
+    ['delete', 0.75],
+    ['removalRead', 0.75],
+    ['read', 0],
+  ])('gives %s a share of %d while creates take every free call', (demand, share) => {
+    let budget: Budget = {}
+    const granted = { create: 0, [demand]: 0 }
+    for (let at = t0; at < t0 + 200_000; at += 50)
+      for (const one of ['create', demand]) {
+        const answer = reserve(budget, one, 100, 4, at)
+        budget = answer.budget
+        granted[one] += answer.granted
+      }
+    expect(granted[demand] / 800).toBeCloseTo(share, 1)
+    expect(granted.create / 800).toBeCloseTo(1 - share, 1)
   })
 
   it('halves the rate when it is throttled, and gives it back bit by bit until nothing limits it', () => {
@@ -124,7 +142,7 @@ describe('a budget', () => {
       fc.property(
         fc.array(
           fc.record({
-            operation: fc.constantFrom('create' as const, 'read' as const, 'delete' as const),
+            operation: fc.constantFrom(...demands),
             most: fc.integer({ min: 1, max: 50 }),
             afterMs: fc.integer({ min: 0, max: 500 }),
           }),
@@ -141,7 +159,8 @@ describe('a budget', () => {
             budget = answer.budget
             granted += answer.granted
             expect(answer.until === null).toBe(answer.granted > 0)
-            expect(granted).toBeLessThanOrEqual(burstOf(limit) + ((now - t0) / 1000) * limit + 1e-6)
+            const borrowed = burstOf(limit) * (1 - createShare)
+            expect(granted).toBeLessThanOrEqual(burstOf(limit) + borrowed + ((now - t0) / 1000) * limit + 1e-6)
           }
         },
       ),
@@ -152,7 +171,7 @@ describe('a budget', () => {
 it('saves up an account burst, keeps a quarter for creates, and never assumes more than the service has left', () => {
   const granted = (budget, operation, now = 0) => reserve(budget, operation, 1000, 1, now, 0, 200).granted
   expect([granted({}, 'delete'), granted({}, 'create')]).toEqual([150, 200])
-  const low = withRemaining({}, 10, 1, 0, 200)
-  expect([granted(low, 'delete'), granted(low, 'create'), granted(low, 'delete', 60_000)]).toEqual([0, 10, 20])
-  expect(granted(withRemaining(low, 100, 1, 0, 200), 'create')).toBe(10)
+  const low = withRemaining({}, 30, 1, 0, 200)
+  expect([granted(low, 'delete'), granted(low, 'create'), granted(low, 'read'), granted(low, 'read', 60_000)]).toEqual([30, 20, 0, 30])
+  expect(granted(withRemaining(low, 100, 1, 0, 200), 'create')).toBe(20)
 })

@@ -1,7 +1,10 @@
 /** Which rate budget a call counts against, and the admission of a step that will call. */
-import type { OperationClass } from '../../model/budget.ts'
-import type { Provider } from '../../providers/contract.ts'
+import { setTimeout as pause } from 'node:timers/promises'
+import { classOf, type Demand } from '../../model/budget.ts'
+import type { CallContext, Provider } from '../../providers/contract.ts'
+import type { Store } from '../../store/store.ts'
 import type { Account, Budgets } from './budgets.ts'
+import { WaitsForBudget } from './waits.ts'
 
 type Counted = Pick<Provider, 'name' | 'countsRequests' | 'accountBurst'>
 
@@ -25,7 +28,29 @@ export const admit = async (
   { budgets }: { budgets: Budgets },
   provider: Counted,
   where: Where,
-  operation: OperationClass,
+  demand: Demand,
 ): Promise<void> => {
-  if (!provider.countsRequests || operation !== 'read') await budgets.admit(accountOf(provider, where), operation)
+  if (!provider.countsRequests || classOf(demand) !== 'read') await budgets.admit(accountOf(provider, where), demand)
 }
+
+const longestWaitInPlaceMs = 2_000
+
+/**
+ * Admits a delete whose reads were just made. It sits out a short wait, because a step that is put off must repeat those reads.
+ * @throws WaitsForBudget
+ */
+export const admitDelete = async (context: { budgets: Budgets; store: Store }, provider: Counted, where: Where): Promise<void> => {
+  try {
+    await admit(context, provider, where, 'delete')
+  } catch (error) {
+    const waitMs = error instanceof WaitsForBudget ? error.until - (await context.store.now()) : Infinity
+    if (waitMs > longestWaitInPlaceMs) throw error
+    await pause(Math.max(0, waitMs) + 1)
+    await admit(context, provider, where, 'delete')
+  }
+}
+
+/** The context of a removal's call, whose reads may use the share of removals. */
+export const forRemoval = (signal: AbortSignal): CallContext & { isRemoval: true } => ({ signal, isRemoval: true })
+
+export const demandOf = (demand: Demand, context: CallContext): Demand => (demand === 'read' && 'isRemoval' in context ? 'removalRead' : demand)

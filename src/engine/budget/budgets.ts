@@ -4,12 +4,14 @@
  */
 import {
   burstOf,
+  classOf,
+  demands,
   isLimited,
   learn,
-  operationClasses,
   reserve,
   withRemaining,
   type Budget,
+  type Demand,
   type OperationClass,
   type RateReport,
 } from '../../model/budget.ts'
@@ -41,27 +43,26 @@ export interface Budgets {
    * Asked before a step that will call: it takes one call of the class.
    * @throws WaitsForBudget
    */
-  admit(account: Account, operation: OperationClass): Promise<void>
+  admit(account: Account, demand: Demand): Promise<void>
   /**
    * A call that is made now, by a step that was let in: beyond what it took, on credit.
    * @throws WaitsForBudget while the provider wants to be left alone
    */
-  charge(account: Account, operation: OperationClass): void
+  charge(account: Account, demand: Demand): void
   /**
    * Counts one more request of a step that continues in any case.
    * @param isAdmitted the request may use a call that `admit` took
    * @returns ms to pause before it; 0: it is within its rate
    */
-  pace(account: Account, operation: OperationClass, isAdmitted?: boolean): Promise<number>
+  pace(account: Account, demand: Demand, isAdmitted?: boolean): Promise<number>
   /** @returns the database's time in ms when calls of this class go on; null: they go on now */
   heard(account: Account, operation: OperationClass, report: RateReport): Promise<number | null>
   /** Takes note of how many requests the service has left for the account. */
   remaining(account: Account, requests: number): Promise<void>
 }
 
-type PerClass<T> = Record<OperationClass, T>
-const perClass = <T>(make: () => T): PerClass<T> =>
-  Object.fromEntries(operationClasses.map((operation) => [operation, make()])) as PerClass<T>
+type PerDemand<T> = Record<Demand, T>
+const perDemand = <T>(make: () => T): PerDemand<T> => Object.fromEntries(demands.map((demand) => [demand, make()])) as PerDemand<T>
 
 interface Local {
   budget: Budget
@@ -70,15 +71,15 @@ interface Local {
   /** What the database's clock read then. */
   now: number
   /** Granted and not made yet; below 0: made on credit. */
-  left: PerClass<number>
-  leftSince: PerClass<number>
+  left: PerDemand<number>
+  leftSince: PerDemand<number>
   /** Taken by steps that were let in, and not made yet. */
-  taken: PerClass<number>
+  taken: PerDemand<number>
   /** The database's time. */
-  waitsUntil: PerClass<number>
+  waitsUntil: PerDemand<number>
   /** When the next step that is turned away should come back, in the database's time. */
-  nextSlot: PerClass<number>
-  made: PerClass<number[]>
+  nextSlot: PerDemand<number>
+  made: PerDemand<number[]>
   turn: Promise<unknown>
 }
 
@@ -86,12 +87,12 @@ const newLocal = (): Local => ({
   budget: {},
   readAt: Number.NEGATIVE_INFINITY,
   now: 0,
-  left: perClass(() => 0),
-  leftSince: perClass(() => 0),
-  taken: perClass(() => 0),
-  waitsUntil: perClass(() => 0),
-  nextSlot: perClass(() => 0),
-  made: perClass(() => []),
+  left: perDemand(() => 0),
+  leftSince: perDemand(() => 0),
+  taken: perDemand(() => 0),
+  waitsUntil: perDemand(() => 0),
+  nextSlot: perDemand(() => 0),
+  made: perDemand(() => []),
   turn: Promise.resolve(),
 })
 
@@ -116,40 +117,40 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
     local.readAt = performance.now()
     local.now = now
   }
-  const limits = (local: Local, account: Account, operation: OperationClass): boolean =>
-    isLimited(local.budget, operation, limitOf(account.provider), local.now)
+  const limits = (local: Local, account: Account, demand: Demand): boolean =>
+    isLimited(local.budget, classOf(demand), limitOf(account.provider), local.now)
 
   /**
    * @param most the most calls to reserve ahead, which other classes then cannot use
    * @returns true: a call was taken; false: nothing limits it
    */
-  const take = async (local: Local, account: Account, operation: OperationClass, most = Infinity): Promise<boolean> => {
+  const take = async (local: Local, account: Account, demand: Demand, most = Infinity): Promise<boolean> => {
     if (!isFresh(local)) keep(local, await store.read((session) => readBudget(session, account.provider, account.scope)), await store.now())
-    if (!limits(local, account, operation)) return false
-    const kept = performance.now() - local.leftSince[operation] < keepMs
-    if (kept && local.left[operation] >= 1) {
-      local.left[operation]--
+    if (!limits(local, account, demand)) return false
+    const kept = performance.now() - local.leftSince[demand] < keepMs
+    if (kept && local.left[demand] >= 1) {
+      local.left[demand]--
       return true
     }
     const now = await store.now()
-    if (local.waitsUntil[operation] > now) throw new WaitsForBudget(local.waitsUntil[operation])
-    const returned = local.left[operation]
+    if (local.waitsUntil[demand] > now) throw new WaitsForBudget(local.waitsUntil[demand])
+    const returned = local.left[demand]
     const limit = limitOf(account.provider)
     const answer = await store.write(async (tx) => {
       const before = await lockBudget(tx, account.provider, account.scope)
-      const rate = before[operation]?.rate ?? limit ?? 1
-      const reserved = reserve(before, operation, Math.max(1, Math.ceil(Math.min(rate, most))), limit, tx.now, returned, account.burst)
+      const rate = before[classOf(demand)]?.rate ?? limit ?? 1
+      const reserved = reserve(before, demand, Math.max(1, Math.ceil(Math.min(rate, most))), limit, tx.now, returned, account.burst)
       await saveBudget(tx, account.provider, account.scope, reserved.budget)
       return { ...reserved, now: tx.now }
     })
     keep(local, answer.budget, answer.now)
-    local.left[operation] = answer.granted
-    local.leftSince[operation] = performance.now()
+    local.left[demand] = answer.granted
+    local.leftSince[demand] = performance.now()
     if (answer.until !== null) {
-      local.waitsUntil[operation] = answer.until
+      local.waitsUntil[demand] = answer.until
       throw new WaitsForBudget(answer.until + Math.floor(Math.random() * Math.min(spreadMs, answer.until - answer.now)))
     }
-    local.left[operation]--
+    local.left[demand]--
     return true
   }
 
@@ -157,68 +158,68 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
    * Spaces waiting steps at the current rate. Otherwise all of them would come back for each free call. With a large
    * burst, deletes resume in groups of a quarter of it: each must read its resources again, and a group shares those requests.
    */
-  const queued = (local: Local, account: Account, operation: OperationClass, until: number): WaitsForBudget => {
-    const rate = Math.min(local.budget[operation]?.rate ?? Infinity, limitOf(account.provider) ?? Infinity)
-    const groupSize = operation === 'delete' ? (account.burst ?? 0) / 4 : 0
+  const queued = (local: Local, account: Account, demand: Demand, until: number): WaitsForBudget => {
+    const rate = Math.min(local.budget[classOf(demand)]?.rate ?? Infinity, limitOf(account.provider) ?? Infinity)
+    const groupSize = demand === 'delete' ? (account.burst ?? 0) / 4 : 0
     const slotMs = (groupSize > 0 ? 1000 * requestsPerRemoval : 1000) / rate
     const groupMs = groupSize * slotMs
-    const slot = Math.min(Math.max(until, local.nextSlot[operation]), until + (groupMs > 0 ? longestGroupedQueueMs : longestQueueMs))
-    local.nextSlot[operation] = slot + slotMs
+    const slot = Math.min(Math.max(until, local.nextSlot[demand]), until + (groupMs > 0 ? longestGroupedQueueMs : longestQueueMs))
+    local.nextSlot[demand] = slot + slotMs
     return new WaitsForBudget(Math.ceil(groupMs > 0 ? Math.ceil(slot / groupMs) * groupMs : slot))
   }
 
-  const observed = (local: Local, operation: OperationClass): number => {
+  const observed = (local: Local, demand: Demand): number => {
     const since = performance.now() - observedSeconds * 1000
-    local.made[operation] = local.made[operation].filter((at) => at > since)
-    const made = local.made[operation]
+    local.made[classOf(demand)] = local.made[classOf(demand)].filter((at) => at > since)
+    const made = local.made[classOf(demand)]
     const span = Math.max(1, (performance.now() - (made[0] ?? performance.now())) / 1000)
     return made.length / span
   }
 
-  const count = (local: Local, operation: OperationClass): void => {
-    const made = local.made[operation]
+  const count = (local: Local, demand: Demand): void => {
+    const made = local.made[classOf(demand)]
     // The newer half shows the rate as well.
     if (made.length >= mostCounted) made.splice(0, mostCounted / 2)
     made.push(performance.now())
   }
 
   return {
-    async admit(account, operation) {
+    async admit(account, demand) {
       const local = localOf(account)
-      if (isFresh(local) && !limits(local, account, operation)) return
-      const taken = await inTurn(local, () => take(local, account, operation)).catch((error: unknown) => {
-        throw error instanceof WaitsForBudget ? queued(local, account, operation, error.until) : error
+      if (isFresh(local) && !limits(local, account, demand)) return
+      const taken = await inTurn(local, () => take(local, account, demand)).catch((error: unknown) => {
+        throw error instanceof WaitsForBudget ? queued(local, account, demand, error.until) : error
       })
       // A step that was let in may find that it has nothing to call: what it took is the next one's, within bounds.
-      const rate = local.budget[operation]?.rate ?? limitOf(account.provider)
-      if (taken) local.taken[operation] = Math.min(burstOf(rate ?? 0), local.taken[operation] + 1)
+      const rate = local.budget[classOf(demand)]?.rate ?? limitOf(account.provider)
+      if (taken) local.taken[demand] = Math.min(burstOf(rate ?? 0), local.taken[demand] + 1)
     },
-    charge(account, operation) {
+    charge(account, demand) {
       const local = localOf(account)
-      count(local, operation)
-      if (local.taken[operation] >= 1) {
-        local.taken[operation]--
+      count(local, demand)
+      if (local.taken[demand] >= 1) {
+        local.taken[demand]--
         return
       }
-      const blocked = local.budget[operation]?.blockedUntil ?? 0
+      const blocked = local.budget[classOf(demand)]?.blockedUntil ?? 0
       // By the database's clock as it was read, moved on by the monotonic one.
       if (blocked > local.now + (performance.now() - local.readAt)) throw new WaitsForBudget(blocked)
-      if (limits(local, account, operation)) local.left[operation]--
+      if (limits(local, account, demand)) local.left[demand]--
     },
-    async pace(account, operation, isAdmitted = false) {
+    async pace(account, demand, isAdmitted = false) {
       const local = localOf(account)
-      count(local, operation)
-      if (local.taken[operation] >= 1 && isAdmitted) {
-        local.taken[operation]--
+      count(local, demand)
+      if (local.taken[demand] >= 1 && isAdmitted) {
+        local.taken[demand]--
         return 0
       }
-      if (isFresh(local) && !limits(local, account, operation)) return 0
+      if (isFresh(local) && !limits(local, account, demand)) return 0
       try {
-        await inTurn(local, () => take(local, account, operation, observed(local, operation)))
+        await inTurn(local, () => take(local, account, demand, observed(local, demand)))
         return 0
       } catch (error) {
         if (!(error instanceof WaitsForBudget)) throw error
-        local.left[operation]--
+        local.left[demand]--
         return Math.max(0, error.until - (await store.now()))
       }
     },
@@ -245,9 +246,9 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
           return { budget, now: tx.now }
         })
         keep(local, answer.budget, answer.now)
-        if (report.throttled) {
-          local.left[operation] = Math.min(0, local.left[operation])
-          local.taken[operation] = 0
+        for (const demand of demands.filter((one) => report.throttled && classOf(one) === operation)) {
+          local.left[demand] = Math.min(0, local.left[demand])
+          local.taken[demand] = 0
         }
         const until = answer.budget[operation]?.blockedUntil ?? 0
         return until > answer.now ? until : null

@@ -1,9 +1,9 @@
 /** Wraps a provider so that every call is measured and counted against its account's budget, and a throttled read waits instead of failing. */
 import { setTimeout as pause } from 'node:timers/promises'
-import type { OperationClass } from '../../model/budget.ts'
+import { classOf, type Demand, type OperationClass } from '../../model/budget.ts'
 import type { CallContext, Config, ListingItem, Provider, Rated, ResourceIdentity, Wipe } from '../../providers/contract.ts'
 import { measured, type Meter } from '../meter.ts'
-import { accountOf } from './admit.ts'
+import { accountOf, demandOf } from './admit.ts'
 import type { Account, Budgets } from './budgets.ts'
 import { WaitsForBudget } from './waits.ts'
 
@@ -36,9 +36,9 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
     const [known, { rate }] = [account(target), (answer ?? {}) as Rated]
     return known === null || rate === undefined ? null : budgets.heard(known, operation, rate)
   }
-  const pace = async (target: Target, operation: OperationClass, signal: AbortSignal | undefined): Promise<void> => {
+  const pace = async (target: Target, demand: Demand, signal: AbortSignal | undefined): Promise<void> => {
     const known = account(target)
-    const ahead = known === null ? 0 : await budgets.pace(known, operation, operation !== 'read')
+    const ahead = known === null ? 0 : await budgets.pace(known, demand, classOf(demand) !== 'read')
     if (ahead > 0) await pause(Math.min(longestPaceMs, ahead), undefined, { signal })
   }
   /** The pause ignores the caller's signal, because other callers may share the request. */
@@ -47,7 +47,7 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
     const known = account({ scope })
     return {
       ...context,
-      charge: (operation, location) => pace({ scope, location }, operation, undefined),
+      charge: (operation, location) => pace({ scope, location }, demandOf(operation, context), undefined),
       remaining: async (requests) => (known === null ? undefined : budgets.remaining(known, requests)),
     }
   }
@@ -61,7 +61,7 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
     work: (context: C) => Promise<T>,
   ): Promise<{ answer: T; until: number | null }> => {
     const known = provider.countsRequests ? null : account(target)
-    if (known !== null) budgets.charge(known, operation)
+    if (known !== null) budgets.charge(known, demandOf(operation, context))
     const record = (outcome: string, seconds: number): void => meter.called(provider.name, name, outcome, seconds)
     const answer = await measured(record, outcomeOf, () => work(charging(target, context)))
     return { answer, until: await hear(target, operation, answer) }

@@ -3,6 +3,7 @@ import { adoptedFrom } from '../../store/attempts.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import type { InspectOutcome, Precondition, Provider, ReadOutcome, RemoveOutcome, ResourceIdentity } from '../../providers/contract.ts'
+import { forRemoval } from '../budget/admit.ts'
 import { passWaits, undefinedUnlessWaiting } from '../budget/waits.ts'
 import type { Keyring } from '../keyring.ts'
 import type { Held } from '../pipeline.ts'
@@ -23,7 +24,7 @@ export const readMember = async (
   let answer: ReadOutcome
   try {
     answer = await withDeadline(`reading ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      provider.read(identity, work.config, { signal: inner }),
+      provider.read(identity, work.config, forRemoval(inner)),
     )
   } catch (error) {
     passWaits(error)
@@ -47,7 +48,7 @@ export const callRemove = async (
 ): Promise<RemoveOutcome> => {
   try {
     return await withDeadline(`removing ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, held.signal, (inner) =>
-      provider.remove(identity, work.config, { signal: inner }, precondition),
+      provider.remove(identity, work.config, forRemoval(inner), precondition),
     )
   } catch (error) {
     passWaits(error)
@@ -65,7 +66,7 @@ export const inspectGroup = async (
   const { removal, attempt, config } = work
   try {
     return await withDeadline(`inspecting the group of ${removal.ref}`, provider.callDeadlineSeconds * 1000, signal, async (inner) =>
-      provider.inspect?.({ ref: removal.ref, location: removal.location, attemptToken: attempt.token, known }, config, { signal: inner }),
+      provider.inspect?.({ ref: removal.ref, location: removal.location, attemptToken: attempt.token, known }, config, forRemoval(inner)),
     )
   } catch (error) {
     passWaits(error)
@@ -86,7 +87,7 @@ export const operationFailure = async (
     `polling the deletion of ${identity.nativeId}`,
     provider.callDeadlineSeconds * 1000,
     held.signal,
-    async (signal) => provider.poll?.(identity, operation, config, { signal }),
+    async (signal) => provider.poll?.(identity, operation, config, forRemoval(signal)),
   ).catch(undefinedUnlessWaiting)
   return outcome?.kind === 'failed' ? outcome.why : null
 }

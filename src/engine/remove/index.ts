@@ -13,7 +13,7 @@ import { keyMismatch, type RemovalKey } from '../../model/removal/key.ts'
 import type { Seen } from '../../model/removal/stopped.ts'
 import { companionsOf, identityColumns, identityOf, updateAttempt } from '../../store/attempts.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { admit } from '../budget/admit.ts'
+import { admit, forRemoval } from '../budget/admit.ts'
 import { passWaits } from '../budget/waits.ts'
 import { missingProvider, type EngineContext } from '../context.ts'
 import { batch, type Held, type PipelineSpec } from '../pipeline.ts'
@@ -63,7 +63,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     const { location, token } = work.attempt
     try {
       const found = await withDeadline('looking up the create attempt', provider.callDeadlineSeconds * 1000, signal, (inner) =>
-        provider.find(work.removal.ref, work.config, { signal: inner }, { location, attemptToken: token, known: [] }),
+        provider.find(work.removal.ref, work.config, forRemoval(inner), { location, attemptToken: token, known: [] }),
       )
       if (found.kind === 'incomplete') return { error: found.why, final: false }
       // Not found in another account is not found nowhere.
@@ -199,7 +199,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     })
     if (mismatch !== null) return store.write((tx) => needsPerson(tx, held, work, `nothing was deleted: ${mismatch}`))
     // A provider that counts its requests is admitted just before its delete, because most passes over a group send none.
-    await admit(context, provider, work.removal, work.removal.state === 'verifying' || provider.countsRequests ? 'read' : 'delete')
+    await admit(context, provider, work.removal, work.removal.state === 'verifying' || provider.countsRequests ? 'removalRead' : 'delete')
     const members = identitiesOf(work.removal)
     // All of it is gone by its progress: what else its attempt recorded is no member, and is not taken for one.
     if (members.length > 1 || (members.length === 1 && currentMember(work.removal) === undefined))

@@ -5,7 +5,7 @@ import { hostReleaseBlockedBy } from '../../model/host.ts'
 import { isFound, resourceKey } from '../../model/removal/index.ts'
 import type { Precondition, Provider, RemoveOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { heldNow } from '../../store/due.ts'
-import { admit } from '../budget/admit.ts'
+import { admitDelete, forRemoval } from '../budget/admit.ts'
 import type { EngineContext } from '../context.ts'
 import { hostPolicy } from '../hosts/policy.ts'
 import { batch, stillStands, type Held } from '../pipeline.ts'
@@ -77,7 +77,7 @@ const stoppedByHostPolicy = (context: EngineContext, { removal }: RemovalWork, i
 
 export const createTools = (context: EngineContext): RemovalTools => {
   const { store, log, signals } = context
-  const askReach = createReach(context)
+  const askReach = createReach(context, forRemoval)
   const installation = context.installation.installation_id
   // While the server writes one batch, this process can make the next.
   const many = { largest: batch, concurrent: store.dialect === 'postgresql' ? 2 : 1 }
@@ -151,7 +151,7 @@ export const createTools = (context: EngineContext): RemovalTools => {
       judged.protectedBy ?? stoppedByMode(context, work) ?? stoppedByHostPolicy(context, work, identity.kind === provider.hosts?.kind)
     if (protectedBy !== null) return giveBack(store.write((tx) => applyHeld(tx, held, work, protectedBy)))
     if (changed !== null) return giveBack(store.write((tx) => applyDropped(tx, held, work, changed)))
-    if (provider.countsRequests) await admit(context, provider, removal, 'delete')
+    if (provider.countsRequests) await admitDelete(context, provider, removal)
     const intent = await intend({ held, work, identity, fingerprint: judged.fingerprint })
     if (intent.kind === 'held') return giveBack(store.write((tx) => applyHeld(tx, held, work, intent.by)))
     // The fence was not ours any more: somebody else works on it, and nothing destructive is called (I3). Asked once more, because the commit of the intent may

@@ -31,6 +31,7 @@ import { sessions } from './0026-sessions.ts'
 import { outbox } from './0027-outbox.ts'
 import { prices } from './0028-prices.ts'
 import { oidc } from './0029-oidc.ts'
+import { removalShare } from './0030-removal-share.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -63,4 +64,5 @@ export const migrations: readonly Migration[] = [
   outbox,
   prices,
   oidc,
+  removalShare,
 ]

@@ -70,6 +70,7 @@ export interface BudgetsTable {
   throttled_at: number | null
   throttles: number
   peak: number | null
+  removal_tokens: number | null
 }
 /** What a sweep, or a person, would take back; it begins when somebody approves it by its id. */
 export interface PlansTable {
