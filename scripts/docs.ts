@@ -104,6 +104,10 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     flag: null,
     text: 'The address at which browsers reach the coordinator, such as that of a TLS proxy. Links to the dashboard use it.',
   },
+  trustedProxies: {
+    flag: null,
+    text: 'A list of the IP addresses or CIDR blocks of your reverse proxies. Failed sign-ins are then limited by the client address in `X-Forwarded-For`.',
+  },
   notifications: { flag: null, text: 'A mapping of names to [notification targets](../guide/notifications.md); as JSON in the variable.' },
   oidc: { flag: null, text: 'A mapping of names to [OIDC issuers](../guide/oidc.md) for CI and sign-in; as JSON in the variable.' },
   abandon: {

@@ -8,6 +8,8 @@ services:
     environment:
       LEASEHOLD_DATABASE_URL: postgres://leasehold:${POSTGRES_PASSWORD:?set POSTGRES_PASSWORD to the output of openssl rand -hex 32}@postgres/leasehold
       LEASEHOLD_PUBLIC_URL: https://${DOMAIN:?set DOMAIN to the name at which clients reach this machine}
+      # Only Caddy can reach the coordinator, from one of Docker's private networks.
+      LEASEHOLD_TRUSTED_PROXIES: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
     # Cloud credentials.
     env_file:
       - { path: leasehold.env, required: false }

@@ -66,6 +66,8 @@ export interface ApiOptions {
   host?: string
   /** The address at which browsers reach it, such as that of a proxy. */
   publicUrl?: string | null
+  /** As in the setting. */
+  trustedProxies?: string | null
   /** Default: one without targets. */
   outbox?: Outbox
   /** For the doctor to look at. */
@@ -117,9 +119,9 @@ const addSignIn = (app: Api, authenticator: Authenticator): Pick<Wiring, 'forget
   const refuse = (request: FastifyRequest, error: unknown): unknown => {
     if (!(error instanceof LeaseholdError) || error.code !== 'unauthorized') return error
     const retryAfterSeconds = failures.count(request.ip)
-    return retryAfterSeconds === 0
-      ? error
-      : new LeaseholdError('rate_limited', 'too many failed sign-ins from this address; valid tokens still work', { retryAfterSeconds })
+    if (retryAfterSeconds === 0) return error
+    const message = `${error.message} (too many failed sign-ins from this address; valid tokens still work)`
+    return new LeaseholdError('rate_limited', message, { retryAfterSeconds, reason: error.code })
   }
   const admitLater = async (request: FastifyRequest, actor: Promise<Actor>, done: (error?: Error) => void): Promise<void> => {
     let problem: unknown
@@ -193,6 +195,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
   const server = fastify({
     genReqId: () => `rq_${hex(10)}`,
     bodyLimit: largestBody,
+    trustProxy: options.trustedProxies ?? false,
     return503OnClosing: false,
     routerOptions: { maxParamLength: 500 },
     frameworkErrors: (error, request, reply) => handleError(error, request, reply),

@@ -2,6 +2,7 @@
 import { accessSync, constants, statSync } from 'node:fs'
 import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
+import { isLinux } from '../lib/host.ts'
 import type { Settings } from '../model/settings/config.ts'
 import { unknownVariables, unknownVariableText } from '../model/settings/environment.ts'
 import type { DoctorCheck } from '../model/wire/index.ts'
@@ -10,7 +11,7 @@ import { act, type Cli } from './support/cli.ts'
 import { asCliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { ApiError } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { providerNames } from '../providers/registry.ts'
+import { isCloud, providerNames } from '../providers/registry.ts'
 import { connect, findCoordinator, readAdminToken } from './support/session.ts'
 import { stateStyle } from './support/text.ts'
 
@@ -111,10 +112,18 @@ const hasCoordinator = (settings: Settings): boolean => {
   }
 }
 
+const platformCheck: DoctorCheck = {
+  name: 'platform',
+  level: 'warning',
+  message: `the default provider, process, needs Linux; this platform is ${process.platform}`,
+  remedy: `pass --provider to run and doctor: ${providerNames.filter((name) => name === 'docker' || isCloud(name)).join(', ')}`,
+}
+
 const directChecks = async (cli: Cli, settings: Settings, provider: string | undefined): Promise<DoctorCheck[]> => {
   try {
     const { direct } = await cli.direct(settings)
-    return [good('coordinator', 'none (direct mode)'), ...(await direct.doctor(provider))]
+    const platform = isLinux || provider !== undefined ? [] : [platformCheck]
+    return [good('coordinator', 'none (direct mode)'), ...platform, ...(await direct.doctor(provider))]
   } catch (error) {
     if (error instanceof ApiError && error.status === 400) throw error
     const remedy = `check that your user can read and write ${settings.data.value} and that its database is not corrupt`

@@ -36,7 +36,10 @@ export type Reach = (behind: Behind, scope: string, signal: AbortSignal, as?: 'r
 const elsewhere = (reached: string, scope: string): Unreached | null =>
   reached === scope ? null : { why: otherAccount(reached, scope), reached }
 
-export const createReach = (context: Pick<EngineContext, 'store' | 'log'>, contextOf = (signal: AbortSignal): CallContext => ({ signal })): Reach => {
+export const createReach = (
+  context: Pick<EngineContext, 'store' | 'log'>,
+  contextOf = (signal: AbortSignal): CallContext => ({ signal }),
+): Reach => {
   const known = new Map<string, { scope: string; until: number }>()
   const told = new Map<string, { scope: string; until: number }>()
   /** Once a minute, and whenever it is another one. */

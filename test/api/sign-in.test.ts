@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import { revokeToken, listTokens } from '../../src/engine/admin/index.ts'
 import { createSignInFailures } from '../../src/api/sign-in-failures.ts'
+import { readNetworks } from '../../src/model/settings/readers.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
 import { makeBench, root, type Bench } from './support.ts'
 
@@ -106,11 +107,31 @@ eachStore('signing in', (open) => {
     expect(statuses.slice(0, 20).every((status) => status === 401)).toBe(true)
     const refused = await bench.call('GET', '/v1/leases', undefined, bad)
     expect({ status: refused.status, error: refused.body['error'] }).toEqual({ status: 429, error: 'rate_limited' })
+    expect(refused.body).toMatchObject({ reason: 'unauthorized', message: expect.stringMatching(/^the token is not valid/) })
     expect(Number(refused.headers['retry-after'])).toBeGreaterThan(0)
     const fresh = await bench.token('user', 'default')
     for (const token of [bench.admin, fresh]) expect((await bench.call('GET', '/v1/leases', undefined, { token })).status).toBe(200)
   })
+
+  test.each([
+    ['127.0.0.0/8,::1', 401],
+    ['10.0.0.1', 429],
+    [null, 429],
+  ])('with the trusted proxies %s, another forwarded address gets %d', async (trustedProxies, status) => {
+    bench = await makeBench(await open(), { start: false, trustedProxies })
+    const from = async (addresses) =>
+      (await bench.call('GET', '/v1/leases', undefined, { token: 'short', headers: { 'x-forwarded-for': addresses } })).status
+    for (let i = 0; i < 20; i++) await from('192.0.2.1')
+    expect([await from('192.0.2.9, 192.0.2.1'), await from('192.0.2.2')]).toEqual([429, status])
+  })
 })
+
+test.each(['proxy.example', '10.0.0', '10.0.0.0/33', '0.0.0.0/0', '010.0.0.1', 'fd00:::1', '10.0.0.1,'])(
+  '%s is no trusted proxy',
+  (value) => {
+    expect([readNetworks(value).ok, readNetworks('10.0.0.0/8, fd00::/8').value]).toEqual([false, '10.0.0.0/8,fd00::/8'])
+  },
+)
 
 describe('the count of failed sign-ins', () => {
   test('20 at once pass, then 10 a minute, for each address by itself', () => {

@@ -135,6 +135,7 @@ export const makeBench = async (store: Store, options: BenchOptions = {}): Promi
     prune: options.prune ?? null,
     publicUrl: options.publicUrl ?? null,
     oidc: options.oidc ?? null,
+    trustedProxies: options.trustedProxies ?? null,
   })
   await api.ready()
   const admin = adminToken as string

@@ -17,6 +17,7 @@ export const inVirtualTime = async <T>(work: Promise<T>): Promise<T> => {
   for (;;) {
     await turn()
     if (done) return finished
-    if (!virtual.isBusy() && !process.getActiveResourcesInfo().some((kind) => /^(Immediate|FSReq)/.test(kind))) mock.timers.tick(virtual.stepMs)
+    if (!virtual.isBusy() && !process.getActiveResourcesInfo().some((kind) => /^(Immediate|FSReq)/.test(kind)))
+      mock.timers.tick(virtual.stepMs)
   }
 }

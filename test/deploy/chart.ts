@@ -88,9 +88,11 @@ export const installsChart = (cluster) => {
     const release = await openRelease(cluster())
     const config = { backends: { sim: { provider: 'simulated' } } }
 
-    const [before] = await release.install({ config })
+    // As OpenShift assigns them.
+    const podSecurityContext = { runAsUser: 1_000_680_000, runAsGroup: 0, fsGroup: 1_000_680_000 }
+    const [before] = await release.install({ config, podSecurityContext })
     await release.exec(before, 'leasehold', 'warmup', '--slug', 'older')
-    const [after] = await release.install({ config: { ...config, logLevel: 'debug' } })
+    const [after] = await release.install({ config: { ...config, logLevel: 'debug' }, podSecurityContext })
     expect(after).not.toBe(before)
     expect(JSON.parse(await release.exec(after, 'leasehold', 'stop', 'older', '--json'))).toMatchObject({ cleanup: { state: 'gone' } })
   })

@@ -12,8 +12,8 @@ import { serviceOr } from '../support/services/skip.ts'
 
 toolSuite('the chart', () => {
   const postgres = { database: { existingSecret: 'database' }, adminToken: { existingSecret: 'admin' } }
-  const render = async (values) => {
-    const text = await tool('helm', ['template', 'leasehold', '--namespace=tools', ...helmValues(values)])
+  const render = async (values, ...more) => {
+    const text = await tool('helm', ['template', 'leasehold', '--namespace=tools', ...helmValues(values), ...more])
     return Object.fromEntries(parseAllDocuments(text).map((document) => [document.get('kind'), document.toJS()]))
   }
 
@@ -34,6 +34,17 @@ toolSuite('the chart', () => {
     expect(objects.PersistentVolumeClaim.metadata.annotations).toEqual({ 'helm.sh/resource-policy': 'keep' })
     const template = { spec: { automountServiceAccountToken: false } }
     expect(objects.Deployment.spec).toMatchObject({ replicas: 1, strategy: { type: 'Recreate' }, template })
+  })
+
+  it('leaves the user and group ids to OpenShift, unless they were changed', async () => {
+    const idsOf = async (...given) => {
+      const { runAsNonRoot, runAsUser, runAsGroup, fsGroup } = (await render(...given)).Deployment.spec.template.spec.securityContext
+      return [runAsNonRoot, runAsUser, runAsGroup, fsGroup]
+    }
+    const openShift = '--api-versions=security.openshift.io/v1'
+    expect(await idsOf({})).toEqual([true, 10_001, 10_001, 10_001])
+    expect(await idsOf({}, openShift)).toEqual([true, undefined, undefined, undefined])
+    expect(await idsOf({ podSecurityContext: { fsGroup: 1_000_680_000 } }, openShift)).toEqual([true, undefined, undefined, 1_000_680_000])
   })
 
   it('passes the configuration through, derives publicUrl from the Ingress, and restarts pods when it changes', async () => {
@@ -71,6 +82,10 @@ systemdSuite('the systemd unit', () => {
 
   it('passes systemd-analyze verify', () => {
     expect(verify(unit)).toMatchObject({ status: 0, stderr: '' })
+  })
+
+  it('has no start limit', () => {
+    expect(unit.split('[Service]')[0]).toContain('\nStartLimitIntervalSec=0\n')
   })
 
   it('would fail it with a misspelled key', () => {

@@ -3,7 +3,7 @@ import { Ajv } from 'ajv'
 import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { parseIssuers } from '../../src/model/oidc/issuers.ts'
-import { matchJob, matchPerson } from '../../src/model/oidc/match.ts'
+import { matchJob, matchPerson, relevantClaims } from '../../src/model/oidc/match.ts'
 import { oidcSchema } from '../../src/model/oidc/schema.ts'
 
 const url = 'https://id.example'
@@ -99,6 +99,15 @@ describe('matching', () => {
     const issuer = issuerOf('github', ids, {}, { audience: 'https://lh.example' })
     const kinds = ['lh', 'https://lh.example/', ['x', 'https://lh.example'], undefined].map((aud) => matchJob(issuer, { ...job, aud }).kind)
     expect(kinds).toEqual(['wrong-audience', 'matched', 'matched', 'wrong-audience'])
+  })
+
+  it('signs in with Microsoft Entra, which has no scope groups and verifies no address', () => {
+    const iss = 'https://login.microsoftonline.com/9188040d-0000-4000-8000-000000000001/v2.0'
+    const entra = issuerOf('dashboard', { oid: 'o1' }, { issuer: iss, scopes: ['groups'] })
+    expect(entra.scopes).toEqual(['openid', 'email', 'profile'])
+    expect(issuerOf('dashboard', { oid: 'o1' }, { scopes: ['groups'] }).scopes).toEqual(['openid', 'email', 'groups'])
+    const claims = relevantClaims(entra, { iss, sub: 'AAA', oid: 'o1', email: 'ann@example.com', preferred_username: 'ann@example.com' })
+    expect(matchPerson(entra, claims).identity).toMatchObject({ name: 'x:ann@example.com (AAA)', owner: 'x:AAA' })
   })
 
   it('trusts an email address only if it is verified, and keeps the owner when it changes', () => {

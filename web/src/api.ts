@@ -60,9 +60,9 @@ export const call = async <T>(method: string, path: string, body?: object, signa
   }
   online.set(true)
   if (response.ok) return answer as T
-  const { error, message } = answer as { error: string; message: string }
+  const { error, message, reason = error } = answer as { error: string; message: string; reason?: string }
   const isSignIn = method === 'POST' && path === '/session'
-  if (error === 'unauthorized' && !isSignIn && secret.get() === bearer) setSecret(null)
+  if (reason === 'unauthorized' && !isSignIn && secret.get() === bearer) setSecret(null)
   throw new ApiError(error, message)
 }
 

@@ -54,6 +54,16 @@ ingress:
   tlsSecret: ''
   annotations: {}
 
+# On OpenShift, ids that are left at 10001 are omitted, so that the cluster assigns them. Null removes a field.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  # Otherwise every start would make the data folder's private files readable by the group.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+
 resources:
   requests: { cpu: 100m, memory: 256Mi }
 podAnnotations: {}

@@ -9,7 +9,7 @@ import type { EngineContext, Log } from '../../engine/context.ts'
 import { secret as newSecret } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import type { DashboardIssuer } from '../../model/oidc/issuers.ts'
+import { isEntra, type DashboardIssuer } from '../../model/oidc/issuers.ts'
 import { matchPerson, relevantClaims, type Claims } from '../../model/oidc/match.ts'
 import { timeoutMs, unavailable, withMetadata, type Fetch } from './discovery.ts'
 
@@ -53,7 +53,10 @@ const claimsOf = async (
   idToken: client.IDToken,
   access: string,
 ): Promise<Claims> => {
-  const isComplete = Object.values(relevantClaims(issuer, idToken)).every((value) => value !== undefined)
+  // Entra never sends `email_verified`, and its userinfo endpoint adds nothing to the ID token.
+  const isComplete =
+    isEntra(issuer.url) ||
+    Object.entries(relevantClaims(issuer, idToken)).every(([name, value]) => value !== undefined || name === 'preferred_username')
   if (isComplete || !config.serverMetadata().userinfo_endpoint) return idToken
   const info = await client.fetchUserInfo(config, access, idToken.sub)
   const { email, email_verified } = idToken['email_verified'] === undefined ? info : idToken
@@ -110,7 +113,7 @@ export const createSignInFlow = (context: EngineContext, issuer: DashboardClient
       const match = matchPerson(issuer, claims)
       if (match.kind !== 'matched') {
         log.warn({ issuer: issuer.name, claims, reasons: match.reasons }, 'OIDC sign-in refused')
-        const who = typeof claims['email'] === 'string' ? claims['email'] : String(claims['sub'])
+        const who = [claims['email'], claims['preferred_username'], claims['sub']].find((one) => typeof one === 'string')
         throw new LeaseholdError(
           'forbidden',
           `you signed in with ${issuer.label} as ${who}, but this account has no access to Leasehold. Ask an admin to add a rule for you`,

@@ -187,6 +187,7 @@ const serveOnce = async (
     dataFolder: data,
     host: settings.host.value,
     publicUrl: settings.publicUrl.value,
+    trustedProxies: settings.trustedProxies.value,
     outbox,
     oidc,
     prune: served?.prune ?? null,

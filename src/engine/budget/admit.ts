@@ -24,12 +24,7 @@ export const accountOf = ({ name, countsRequests, accountBurst }: Counted, { sco
  * Reads of a provider that counts its requests need no admission: many of them share one request, which is paced when it is sent.
  * @throws WaitsForBudget
  */
-export const admit = async (
-  { budgets }: { budgets: Budgets },
-  provider: Counted,
-  where: Where,
-  demand: Demand,
-): Promise<void> => {
+export const admit = async ({ budgets }: { budgets: Budgets }, provider: Counted, where: Where, demand: Demand): Promise<void> => {
   if (!provider.countsRequests || classOf(demand) !== 'read') await budgets.admit(accountOf(provider, where), demand)
 }
 
@@ -53,4 +48,5 @@ export const admitDelete = async (context: { budgets: Budgets; store: Store }, p
 /** The context of a removal's call, whose reads may use the share of removals. */
 export const forRemoval = (signal: AbortSignal): CallContext & { isRemoval: true } => ({ signal, isRemoval: true })
 
-export const demandOf = (demand: Demand, context: CallContext): Demand => (demand === 'read' && 'isRemoval' in context ? 'removalRead' : demand)
+export const demandOf = (demand: Demand, context: CallContext): Demand =>
+  demand === 'read' && 'isRemoval' in context ? 'removalRead' : demand

@@ -1,4 +1,5 @@
 /** Where direct boxes can be, and which are there. Naming a provider is enough: it gets a backend with its default configuration. */
+import { isLinux } from '../../lib/host.ts'
 import { errorText } from '../../lib/redact.ts'
 import { isDirect } from '../../model/direct/labels.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -40,7 +41,8 @@ export const unloadedBackends = async (door: Door, only: string | undefined): Pr
 
 /** Every backend whose provider is loaded, or one provider's. A provider without one is looked at with its default configuration. */
 export const placesOf = async (door: Door, only: string | undefined): Promise<DirectPlace[]> => {
-  const rows = await backendsOf(door, only)
+  // The default backend exists on every platform, but it can have boxes only on Linux.
+  const rows = (await backendsOf(door, only)).filter(({ provider }) => isLinux || provider !== 'process')
   if (rows.length > 0 || only === undefined) return rows.filter(({ provider }) => door.context.providers.has(provider))
   const provider = providerNamed(door.context, only)
   const place = { name: only, provider: only }

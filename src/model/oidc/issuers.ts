@@ -34,6 +34,8 @@ export const isSecureUrl = (address: unknown): address is string => {
 const { properties } = oidcSchema.additionalProperties
 const dashboardKeys = ['clientId', 'clientSecretEnv', 'clientSecretFile', 'scopes', 'label']
 
+export const isEntra = (issuer: unknown): boolean => /^https:\/\/login\.(?:partner\.)?microsoftonline\.\w+\//.test(String(issuer))
+
 const parseClient = (name: string, given: Record<string, unknown>, refuse: Refuse): Omit<DashboardIssuer, keyof Common> => {
   const [variable, file] = [optionalText(given, 'clientSecretEnv', refuse), optionalText(given, 'clientSecretFile', refuse)]
   if (variable !== null && file !== null) refuse('set clientSecretEnv or clientSecretFile, not both')
@@ -42,11 +44,13 @@ const parseClient = (name: string, given: Record<string, unknown>, refuse: Refus
   if (file !== null && !file.startsWith('/')) refuse('clientSecretFile must be an absolute path')
   const scopes = [given['scopes'] ?? []].flat()
   if (!scopes.every((scope): scope is string => typeof scope === 'string' && /^\S+$/.test(scope))) refuse('scopes must be a list of names')
+  // Entra refuses the scope `groups`, and sends `oid` and `preferred_username` only for `profile`, which other providers may refuse.
+  const more = isEntra(given['issuer']) ? ['profile', ...scopes.filter((scope) => scope !== 'groups')] : scopes
   return {
     type: 'dashboard',
     clientId: optionalText(given, 'clientId', refuse) ?? refuse('it needs clientId'),
     secret: variable === null ? (file === null ? null : { from: 'file', text: file }) : { from: 'env', text: variable },
-    scopes: [...new Set(['openid', 'email', ...scopes])],
+    scopes: [...new Set(['openid', 'email', ...more])],
     label: optionalText(given, 'label', refuse) ?? name,
   }
 }

@@ -79,12 +79,14 @@ export const matchJob = (issuer: CiIssuer, claims: Claims): Match => {
   return match.kind === 'unmatched' && isForOthers ? { ...match, kind: 'wrong-audience' } : match
 }
 
-/** An email address counts only if the provider has verified it. */
+/** An email address counts only if the provider has verified it. A user name can be chosen or reassigned, so it is shown only beside `sub`. */
 export const matchPerson = (issuer: DashboardIssuer, claims: Claims): Match => {
   const sub = printable(claims['sub'])
   if (sub === null || claims['iss'] !== issuer.url) return { kind: 'unmatched', reasons: ['sub or iss is invalid'] }
   const email = valuesOf(claims['email_verified']).includes('true') ? printable(claims['email'])?.toLowerCase() : undefined
-  const names = { name: `${issuer.name}:${email ?? sub}`, owner: `${issuer.name}:${sub}` }
+  const username = printable(claims['preferred_username'])
+  const shown = email ?? (username === null ? sub : `${username} (${sub})`)
+  const names = { name: `${issuer.name}:${shown}`, owner: `${issuer.name}:${sub}` }
   return firstMatch(issuer.rules, (rule) => claimMismatch(rule, { ...claims, email }), names)
 }
 
@@ -93,7 +95,7 @@ export const relevantClaims = (issuer: Issuer, claims: Claims): Claims => {
   const platform = issuer.type === 'dashboard' ? null : platforms[issuer.type]
   const identifying = platform
     ? ['aud', platform.repository, platform.repositoryId, platform.ownerId, platform.event, platform.run.claim]
-    : ['email', 'email_verified']
+    : ['email', 'email_verified', 'preferred_username']
   const names = ['iss', 'sub', ...identifying, ...issuer.rules.flatMap((rule) => Object.keys(rule.claims))]
   return Object.fromEntries(names.map((name) => [name, claims[name]]))
 }

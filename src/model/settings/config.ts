@@ -19,6 +19,7 @@ import {
   readEngines,
   readInterval,
   readLogLevel,
+  readNetworks,
   readPort,
   readSeconds,
   readSwitch,
@@ -131,6 +132,7 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
     read: (value) => (/^https?:/.test(value) ? readUrl(value) : bad('must be an http:// or https:// address')),
     fallback: () => null,
   },
+  trustedProxies: { environment: 'LEASEHOLD_TRUSTED_PROXIES', flag: null, list: true, read: readNetworks, fallback: () => null },
   token: {
     environment: 'LEASEHOLD_TOKEN',
     flag: null,

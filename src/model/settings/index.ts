@@ -19,6 +19,8 @@ export interface Settings {
   url: Setting<string | null>
   /** The address at which browsers reach the coordinator. */
   publicUrl: Setting<string | null>
+  /** Addresses and CIDR blocks, separated by commas, whose `X-Forwarded-For` is believed. */
+  trustedProxies: Setting<string | null>
   token: Setting<string | null>
   /** null: SQLite in the data folder. */
   databaseUrl: Setting<string | null>

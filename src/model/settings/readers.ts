@@ -30,6 +30,17 @@ export const readUrl = (value: string): Read<string> => {
   return good(`${url.origin}${url.pathname}`.replace(/\/+$/, ''))
 }
 
+const isNetwork = (entry: string): boolean => {
+  const [, address = '', bits = '1'] = /^([\d.]+|[\da-f:]+)(?:\/([1-9]\d*))?$/i.exec(entry) ?? []
+  if (address.includes(':')) return URL.canParse(`http://[${address}]`) && Number(bits) <= 128
+  return URL.parse(`http://${address}`)?.hostname === address && Number(bits) <= 32
+}
+
+export const readNetworks = (value: string): Read<string> => {
+  const entries = value.split(',').map((entry) => entry.trim())
+  return entries.every(isNetwork) ? good(entries.join()) : bad('must be a list of IP addresses or CIDR blocks, such as 10.0.0.0/8')
+}
+
 export const readDatabaseUrl = (value: string): Read<string> =>
   parsePostgresUrl(value) !== null ? good(value) : bad('must be a postgres:// or postgresql:// address')
 

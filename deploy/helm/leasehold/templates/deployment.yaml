@@ -9,6 +9,12 @@
 {{- $repository := required "image.repository is required: build the Dockerfile and push the image to your registry" .Values.image.repository }}
 {{- /* toJson prints a numeric tag without an exponent. */}}
 {{- $tag := required "image.tag is required" .Values.image.tag | toJson | trimAll "\"" }}
+{{- $security := deepCopy (.Values.podSecurityContext | default dict) }}
+{{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
+{{- range $key := list "runAsUser" "runAsGroup" "fsGroup" }}
+{{- if eq (int (get $security $key)) 10001 }}{{ $_ := unset $security $key }}{{ end }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata: {{- include "leasehold.metadata" . | nindent 2 }}
@@ -41,14 +47,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- include "leasehold.selector" . | nindent 14 }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        # Otherwise every start would make the data folder's private files readable by the group.
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
+      securityContext: {{ toJson $security }}
       containers:
         - name: leasehold
           image: {{ printf "%s:%s" $repository $tag | quote }}
@@ -58,6 +57,8 @@ spec:
           env:
             # A subfolder, because the volume's root belongs to root and the data folder must be private.
             - { name: LEASEHOLD_DATA, value: /var/lib/leasehold/data }
+            # The configuration is found through the home folder, which a user id other than the image's does not have.
+            - { name: HOME, value: /home/leasehold }
             # Keeps commands in the pod from falling back to direct mode.
             - { name: LEASEHOLD_URL, value: "http://127.0.0.1:7400" }
             {{- if $postgres }}
