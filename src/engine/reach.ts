@@ -20,6 +20,8 @@ export interface Unreached {
   reached: string | null
   /** The provider's failure code, if the account does not exist. */
   missing?: string | undefined
+  /** `why` ends with a next step from the provider. */
+  hasAdvice?: boolean
 }
 export interface Behind extends OfBackend {
   provider: Provider
@@ -33,14 +35,16 @@ export interface Behind extends OfBackend {
  */
 export type Reach = (behind: Behind, scope: string, signal: AbortSignal, as?: 'remembered' | 'now') => Promise<Unreached | null>
 
-const elsewhere = (reached: string, scope: string): Unreached | null =>
-  reached === scope ? null : { why: otherAccount(reached, scope), reached }
+type Reached = ScopeOutcome & { kind: 'known' }
+
+const elsewhere = ({ scope: reached, advice }: Reached, scope: string): Unreached | null =>
+  reached === scope ? null : { why: otherAccount(reached, scope) + (advice ? `: ${advice}` : ''), reached, hasAdvice: advice !== undefined }
 
 export const createReach = (
   context: Pick<EngineContext, 'store' | 'log'>,
   contextOf = (signal: AbortSignal): CallContext => ({ signal }),
 ): Reach => {
-  const known = new Map<string, { scope: string; until: number }>()
+  const known = new Map<string, Reached & { until: number }>()
   const told = new Map<string, { scope: string; until: number }>()
   /** Once a minute, and whenever it is another one. */
   const tell = async ({ project, backend }: OfBackend, reached: string, scope: string): Promise<void> => {
@@ -62,7 +66,7 @@ export const createReach = (
     const remembered = known.get(key)
     if (as === 'remembered' && remembered && remembered.until > performance.now()) {
       if (behind.backendMissing !== true) await tell(behind, remembered.scope, scope)
-      return elsewhere(remembered.scope, scope)
+      return elsewhere(remembered, scope)
     }
     const answer: ScopeOutcome = await withDeadline(
       `reading the account of ${provider.name}`,
@@ -76,8 +80,8 @@ export const createReach = (
     if (answer.kind === 'unknown')
       return { why: `could not read the account: ${answer.error}`, reached: null, ...(answer.missing ? { missing: answer.missing } : {}) }
     // Credentials that come back are noticed soon.
-    known.set(key, { scope: answer.scope, until: performance.now() + (answer.scope === scope ? rememberMs : outOfReachMs) })
+    known.set(key, { ...answer, until: performance.now() + (answer.scope === scope ? rememberMs : outOfReachMs) })
     if (behind.backendMissing !== true) await tell(behind, answer.scope, scope)
-    return elsewhere(answer.scope, scope)
+    return elsewhere(answer, scope)
   }
 }

@@ -101,8 +101,8 @@ export interface Provider extends Timing {
   locationsOf?(config: Config): readonly string[]
   /** Asks the service which account the credentials belong to. If it has no account id, create a marker, but only for a new backend. */
   scope(config: Config, context: CallContext & { isNewBackend?: true }): Promise<ScopeOutcome>
-  /** Checks the configuration and permissions without side effects. */
-  doctor(config: Config, context: CallContext): Promise<DoctorCheck[]>
+  /** Checks the configuration and permissions without side effects. `scope` is that of an existing backend. */
+  doctor(config: Config, context: CallContext & { scope?: string }): Promise<DoctorCheck[]>
   /** The least permissions that this backend needs, in the service's own format: `report` for listing only, and `full`. No request is made. */
   policy?(config: Config): AccessPolicy[]
 

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe } from 'vitest'
 import { installsChart } from '../deploy/chart.ts'
 import { runsCommands } from '../providers/kubernetes/commands.ts'
+import { meetsCompanyRules } from '../providers/kubernetes/company.ts'
 import { conforms } from '../providers/kubernetes/conformance.ts'
 import { hasOutcomes } from '../providers/kubernetes/outcomes.ts'
 import { buildDeadlineMs, imageArchives } from '../support/deploy/suite.ts'
@@ -17,6 +18,9 @@ kubernetesSuite('on a real cluster', () => {
   })
   describe('outcomes', () => {
     hasOutcomes(() => cluster)
+  })
+  describe('company rules', () => {
+    meetsCompanyRules(() => cluster)
   })
   describe('commands', () => {
     runsCommands(() => cluster)

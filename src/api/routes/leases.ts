@@ -275,10 +275,11 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
         params: leaseKey,
         querystring: closed({
           refresh: may(flag({ description: "Asks the provider first, which updates the address and the lease's `accessWarning`." })),
+          renew: may(flag({ description: "Also replaces the box's access token, if it has one. Use it after a refused login." })),
         }),
         response: answers({ 200: answer('The connection details.', { access: ref(Access), holder: may(Holder) }) }),
       },
     },
-    async (request) => accessTo(context, request.actor, request.params.id, request.query.refresh),
+    async (request) => accessTo(context, request.actor, request.params.id, request.query.refresh, request.query.renew),
   )
 }

@@ -56,7 +56,7 @@ const cannotProve = (provider: Provider): DoctorCheck[] =>
       ]
     : []
 
-type Backend = Pick<BackendRow, 'project' | 'name' | 'provider' | 'config'>
+type Backend = Pick<BackendRow, 'project' | 'name' | 'provider' | 'config'> & Partial<Pick<BackendRow, 'scope'>>
 
 /** @param backends at least one, all configured alike */
 export const checkProvider = async (context: EngineContext, backends: readonly Backend[]): Promise<DoctorCheck[]> => {
@@ -71,7 +71,7 @@ export const checkProvider = async (context: EngineContext, backends: readonly B
   try {
     const config = JSON.parse(first.config) as Record<string, unknown>
     const checks = await withDeadline(`the ${first.provider} provider check`, deadlineMs, new AbortController().signal, (signal) =>
-      provider.doctor(config, { signal }),
+      provider.doctor(config, { signal, ...(first.scope ? { scope: first.scope } : {}) }),
     )
     return [...checks, ...cannotProve(provider)].map((check) => ({ ...check, message: `backend ${names}: ${check.message}` }))
   } catch (error) {

@@ -62,11 +62,20 @@ const merge = (context: EngineContext, lease: LeaseRow, warning: string | null):
       .execute()
   })
 
+/** `renew` also replaces the box's access token, after a login with it was refused. */
+export type Refresh = 'check' | 'renew'
+
 /** Asks the provider now, and stores the box's address and any warning. @returns the access that is stored afterwards */
-export const refreshAccess = async (context: EngineContext, lease: LeaseRow, attempt: AttemptRow): Promise<Access | undefined> => {
+export const refreshAccess = async (
+  context: EngineContext,
+  lease: LeaseRow,
+  attempt: AttemptRow,
+  how: Refresh = 'check',
+): Promise<Access | undefined> => {
   const identity = identityOf(attempt)
   const current = storedAccess(attempt)
-  const answer = identity && !isSkipped(context, lease) && (await ask(context, lease, identity, current))
+  const held = how === 'renew' && current?.kind === 'exec' ? { ...current, expiresAt: new Date(0).toISOString() } : current
+  const answer = identity && !isSkipped(context, lease) && (await ask(context, lease, identity, held))
   if (!answer) return current
   const renewed = answer.address && remoteAccess(context, lease.provider, attempt, answer.address)
   const access = renewed ? JSON.stringify(renewed) : attempt.access

@@ -169,7 +169,13 @@ const renewEarlyMs = 120_000
  * How the holder connects to the box. A box that was created without its lease's token gets it from the holder.
  * @throws LeaseholdError not_found, forbidden, lease_not_ready
  */
-export const accessTo = async (context: EngineContext, actor: Actor, key: string, refresh = false): Promise<AccessAnswer> => {
+export const accessTo = async (
+  context: EngineContext,
+  actor: Actor,
+  key: string,
+  refresh = false,
+  renew = false,
+): Promise<AccessAnswer> => {
   const now = await context.store.now()
   const { lease, attempt, config, ofFleet } = await context.store.read(async (session) => {
     const row = await resolveLease(session, actor, key, now)
@@ -193,7 +199,10 @@ export const accessTo = async (context: EngineContext, actor: Actor, key: string
     )
   const known = storedAccess(attempt)
   const expiring = known?.kind === 'exec' && Date.parse(known.expiresAt ?? '') < now + renewEarlyMs
-  const stored = expiring || (refresh && lease.state === 'active') ? await refreshAccess(context, lease, attempt) : known
+  const stored =
+    expiring || renew || (refresh && lease.state === 'active')
+      ? await refreshAccess(context, lease, attempt, renew ? 'renew' : 'check')
+      : known
   const provider = providerOf(context, lease.provider)
   const access = provider.access?.(identity, config) ?? stored
   if (access === undefined)

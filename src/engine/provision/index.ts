@@ -214,7 +214,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
       await store.write(async (tx) => {
         if (isNew && missing !== undefined)
           return applyRejected(tx, held, work, provider, { kind: 'rejected', code: missing, message: why })
-        if (isNew && unreached.reached === null) await showProgress(tx, work, redact(`retrying: ${why}`))
+        if (isNew && (unreached.reached === null || unreached.hasAdvice)) await showProgress(tx, work, redact(`retrying: ${why}`))
         return applyOutOfReach(tx, held, work, why)
       })
       if (work.lease) signals.changed(work.lease.id)

@@ -15,6 +15,8 @@ export interface SettingsReader {
   flag(key: string): boolean | null
   /** Accepts a mapping of strings, or a string such as `a=1,b=2`. */
   mapping(key: string): Record<string, string> | null
+  /** Reads any other shape. @param parse returns undefined for an invalid value */
+  take<T>(key: string, expected: string, parse: (value: unknown) => T | undefined): T | null
   timing(defaults: Required<Timing>): Required<Timing>
   /** Rejects any key that was not read. */
   done(): void
@@ -39,6 +41,7 @@ export const readSettings = (provider: string, config: unknown): SettingsReader 
       typeof value === 'number' && Number.isInteger(value) && value >= minimum && value <= maximum ? value : undefined,
     )
   return {
+    take,
     integer,
     text: (key, [pattern, description]) =>
       take(key, description, (value) => {
@@ -71,4 +74,10 @@ export const readSettings = (provider: string, config: unknown): SettingsReader 
       throw new ConfigError(`unknown key '${unknown}'. ${hint}Valid keys for provider ${provider}: ${valid.join(', ')}`)
     },
   }
+}
+
+/** The settings to store. Those that older versions reject are left out while they have these defaults, so that a rolling upgrade works. */
+export const withoutDefaults = (config: object, defaults: Record<string, unknown> = {}): Record<string, unknown> => {
+  const omitted: Record<string, unknown> = { tags: {}, ownerTag: true, ...defaults }
+  return Object.fromEntries(Object.entries(config).filter(([key, value]) => JSON.stringify(value) !== JSON.stringify(omitted[key])))
 }

@@ -3,8 +3,9 @@ import type { Ref, ScopeId } from '../../model/ids.ts'
 import type { BootFailure, Contradiction, FoundResource, Rated, ResourceIdentity } from './resource.ts'
 
 export type ScopeOutcome = Rated &
+  /** `advice` is added to the error if this is not the account of the backend. */
   (
-    | { kind: 'known'; scope: ScopeId; description: string }
+    | { kind: 'known'; scope: ScopeId; description: string; advice?: string }
     /** Set `missing` to a failure code if the service says that the account does not exist. New leases then fail instead of waiting. */
     | { kind: 'unknown'; error: string; missing?: string }
   )

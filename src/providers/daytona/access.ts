@@ -24,12 +24,10 @@ const issue = async (daytona: Daytona, id: string): Promise<ExecAddress> => {
   return { target: { id, host, port, hostKeys }, token: issued.token, expiresAt: new Date(issued.expiresAt).toISOString(), folder }
 }
 
-const isUsable = async ({ config, send }: Daytona, { token, expiresAt = '', target }: ExecAddress): Promise<boolean> => {
+/** Only Daytona's gateway may check a token, so a revoked one is noticed when a login is refused. The engine then passes it as expired. */
+const isUsable = ({ config }: Daytona, { token, expiresAt = '', target }: ExecAddress): boolean => {
   if (token === undefined || !(Date.parse(expiresAt) - Date.now() > config.accessMinutes * 30_000)) return false
-  if (config.sshHostKeys.length > 0 && target['hostKeys'] !== config.sshHostKeys.join(',')) return false
-  // Daytona may reserve this check for its gateway. Without an answer, the token is kept.
-  const check = await send('read', ({ sandboxes }) => sandboxes.validateSshAccess(token)).catch(() => ({ valid: true }))
-  return check.valid
+  return config.sshHostKeys.length === 0 || target['hostKeys'] === config.sshHostKeys.join(',')
 }
 
 /** Long enough for the engine to store a token. */
@@ -45,7 +43,7 @@ export const createRefresh = (): Refresh => {
     if (!('sandbox' in seen)) return { warning: seen.kind === 'replaced' ? seen.why : `sandbox ${resource.nativeId} no longer exists` }
     const warning = whyDown(seen.sandbox)
     const held = current?.kind === 'exec' ? current : undefined
-    if (warning !== null || (held && (await isUsable(daytona, held)))) return { warning }
+    if (warning !== null || (held && isUsable(daytona, held))) return { warning }
     const key = `${resource.immutableId} ${held?.token}`
     let address = recent.get(key)
     if (!address) {

@@ -5,6 +5,8 @@ import { redact } from '../../lib/redact.ts'
 import type { OperationClass } from '../../model/budget.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { CloudError } from '../cloud/errors.ts'
+import { connectionProblem, outboundAgent } from '../cloud/outbound.ts'
+import { retryRead } from '../cloud/retry.ts'
 import { lazySdk } from '../cloud/sdk.ts'
 import type { CallContext } from '../contract.ts'
 import { fallbackRegion, type DaytonaConfig } from './config.ts'
@@ -49,7 +51,8 @@ const readKey = async ({ apiKeyFile, apiKeyVariable }: DaytonaConfig): Promise<s
 const sender = async (config: DaytonaConfig, key: string, { signal, charge }: CallContext): Promise<Send> => {
   const sdk = await loadSdk()
   const basePath = (config.endpoint ?? (process.env['DAYTONA_API_URL'] || 'https://app.daytona.io/api')).replace(/\/$/, '')
-  const baseOptions = { signal, maxRedirects: 0, validateStatus: null }
+  const agents = { proxy: false, httpAgent: outboundAgent('http:'), httpsAgent: outboundAgent('https:') }
+  const baseOptions = { signal, maxRedirects: 0, validateStatus: null, ...agents }
   const settings = new sdk.Configuration({ basePath, accessToken: key, baseOptions })
   const apis: Apis = {
     sandboxes: new sdk.SandboxApi(settings),
@@ -58,12 +61,11 @@ const sender = async (config: DaytonaConfig, key: string, { signal, charge }: Ca
     service: new sdk.ConfigApi(settings),
   }
   const clean = (text: unknown): string => redact(String(text).replaceAll(key, '[redacted]'))
-  return async (operation, request) => {
+  const once: Send = async (operation, request) => {
     await charge?.(operation === 'write' ? 'read' : operation, config.regions[0] ?? fallbackRegion)
     const { status, headers, data } = await request(apis).catch((error: unknown) => {
-      const { message, code } = error as NodeJS.ErrnoException
-      const said = clean(`no answer from ${basePath}: ${message || code}`)
-      throw new CloudError('failed', 'Unreachable', `${said}. Check the network and the backend's endpoint`)
+      const why = connectionProblem(error, "Check the network and the backend's endpoint")
+      throw new CloudError('failed', 'Unreachable', clean(`no answer from ${basePath}: ${why}`))
     })
     const body = typeof data === 'object' ? (data as { statusCode?: number; message?: unknown } | null) : null
     if (status < 300 && body) return data
@@ -76,6 +78,7 @@ const sender = async (config: DaytonaConfig, key: string, { signal, charge }: Ca
     const wait = Object.entries(headers).find(([name]) => name.startsWith('retry-after'))
     throw daytonaError(status, clean(body?.message ?? 'no reason given'), permissions[operation], 1000 * Number(wait?.[1]) || null)
   }
+  return (operation, request) => (operation === 'read' ? retryRead(signal, () => once(operation, request)) : once(operation, request))
 }
 
 export const describeKey = (send: Send): Promise<ApiKeyList> => send('read', ({ keys }) => keys.getCurrentApiKey())

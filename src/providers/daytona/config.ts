@@ -1,4 +1,5 @@
 /** The settings of a `daytona` backend. `docs/guide/daytona.md` describes each. */
+import { readTagSettings, type TagRules, type TagSettings } from '../cloud/backend-tags.ts'
 import { readSettings, urlFormat, type Format } from '../cloud/settings.ts'
 import { ConfigError, type Timing } from '../contract.ts'
 
@@ -13,7 +14,7 @@ export const defaultTiming: Required<Timing> = {
 
 export const fallbackRegion = 'us'
 
-export interface DaytonaConfig extends Required<Timing> {
+export interface DaytonaConfig extends Required<Timing>, TagSettings {
   apiKeyVariable: string
   apiKeyFile: string | null
   regions: string[]
@@ -37,6 +38,12 @@ const reference = /^\w[\w./:@-]{0,254}$/
 export const imageFormat: Format = [reference, 'a container image such as ubuntu:24.04']
 const typeFormat: Format = [reference, 'a snapshot such as daytona-small, or a size such as 2cpu-4gb']
 export const hostKeyFormat: Format = [/^[a-z][\w@.-]+ [A-Za-z0-9+/]+=*$/, 'a public key without a comment, such as "ssh-ed25519 AAAA..."']
+
+const tagRules: TagRules = {
+  key: [/^\P{C}{1,255}$/u, 'up to 255 printable characters'],
+  value: [/^\P{C}{0,255}$/u, 'up to 255 printable characters'],
+  most: 50,
+}
 
 /** Null if the type is a snapshot, which has its own size and image. */
 export const sizeOf = (type: string): { cpu: number; memory: number } | null => {
@@ -63,6 +70,7 @@ export const parseDaytonaConfig = (given: unknown): DaytonaConfig => {
     sshHostKeys: read.list('sshHostKeys', hostKeyFormat) ?? [],
     endpoint: read.text('endpoint', urlFormat),
     pageSize: read.integer('pageSize', 1, 200) ?? 200,
+    ...readTagSettings(read, tagRules),
     ...read.timing(defaultTiming),
   }
   read.done()

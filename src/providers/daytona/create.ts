@@ -2,6 +2,7 @@
 import type { CreateSandbox } from '@daytona/api-client'
 import { errorText } from '../../lib/redact.ts'
 import type { MachineChoices, MachineSpec, Placement } from '../../model/machine.ts'
+import { withBackendTags } from '../cloud/backend-tags.ts'
 import { CloudError, hasCode, isFailure, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { placementsIn } from '../cloud/machines.ts'
 import { attemptTags } from '../cloud/tags.ts'
@@ -45,7 +46,7 @@ const sandboxOf = (config: DaytonaConfig, request: CreateRequest): CreateSandbox
     ...machineOf(config, request),
     name: nameOf(request.attemptToken),
     target: location,
-    labels: { ...attemptTags(request), [nameLabel]: request.name },
+    labels: withBackendTags(config, { ...attemptTags(request), [nameLabel]: request.name }),
     public: false,
     // By default Daytona stops or pauses a sandbox that looks idle, even while a command runs in the background.
     autoStopInterval: 0,
@@ -61,6 +62,8 @@ const send = async (daytona: Daytona, body: CreateSandbox, name: string): Promis
   } catch (error) {
     if (!(error instanceof CloudError) || !wasRefused(error)) throw error
     if (isFailure(error, 'throttled') || isFailure(error, 'credentials')) return error
+    // GPU snapshots and some regions allow only sandboxes that are deleted when they stop.
+    if (/ephemeral/i.test(errorText(error)) && body.autoDeleteInterval !== 0) return send(daytona, { ...body, autoDeleteInterval: 0 }, name)
     // Quotas are checked before the name, so any refusal may hide the sandbox of an earlier call.
     const earlier = await get(daytona, name)
     if (!earlier && hasCode(error, /^Conflict$/)) throw error

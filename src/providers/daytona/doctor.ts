@@ -1,5 +1,6 @@
 /** Checks the key, the snapshots and the gateway's host key. No request here can change anything. */
 import type { DoctorCheck } from '../../model/wire/index.ts'
+import { tagWarnings } from '../cloud/backend-tags.ts'
 import { checksOf } from '../cloud/checks.ts'
 import { gatewayKeys } from './access.ts'
 import { describeKey, type Daytona } from './client.ts'
@@ -7,7 +8,8 @@ import { sizeOf } from './config.ts'
 import { keyAdvice } from './errors.ts'
 import { listing } from './read.ts'
 
-const { ok, problem, failed } = checksOf('daytona')
+const checks = checksOf('daytona')
+const { ok, problem, failed } = checks
 
 const checkKey = async ({ send, scope }: Daytona): Promise<DoctorCheck> => {
   const { permissions } = await describeKey(send)
@@ -40,10 +42,11 @@ export const checkBackend = async (open: () => Promise<Daytona>): Promise<Doctor
     return [failed('key', error)]
   }
   const named = (name: string, check: Promise<DoctorCheck>): Promise<DoctorCheck> => check.catch((error: unknown) => failed(name, error))
-  return Promise.all([
+  const results = await Promise.all([
     named('key', checkKey(daytona)),
     named('listing', checkListing(daytona)),
     ...daytona.config.types.filter((type) => sizeOf(type) === null).map((type) => named('type', checkSnapshot(daytona, type))),
     named('gateway', checkGateway(daytona)),
   ])
+  return [...results, ...tagWarnings(checks, daytona.config)]
 }

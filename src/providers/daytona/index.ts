@@ -1,6 +1,7 @@
 /** Daytona sandboxes. Importing this module loads no SDK and contacts nothing; the first call for a backend does. */
 import { oneMember } from '../../model/removal/topology.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
+import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
 import { createRefresh } from './access.ts'
 import { connect, type Daytona } from './client.ts'
@@ -29,7 +30,7 @@ export const createDaytonaProvider = (): Provider => {
     writesLabels: true,
     countsRequests: true,
 
-    parseConfig: (given) => ({ ...configOf(given) }),
+    parseConfig: (given) => withoutDefaults(configOf(given)),
     locationsOf: (given) => configOf(given).regions,
     async scope(given, context) {
       const { scope } = await open(given, context)

@@ -73,6 +73,8 @@ export const describe = ({ config }: Daytona, sandbox: Described): ListedResourc
     reportOnly: null,
     readiness: down !== null ? 'failed' : state === 'started' ? 'ready' : 'starting',
     ...(down === null ? {} : { readinessReason: down }),
+    // The same image would fail to build again.
+    ...(state === 'build_failed' ? { readinessCode: 'image_pull_failed', readinessRetry: 'never' } : {}),
     // A new token revokes the previous one, so only `refreshAccess` asks for one.
     address: { target: { id }, expiresAt: new Date(0).toISOString(), folder: config.folder },
     ...(isDirect(labels) ? { guard: guardOf(sandbox, labels) } : {}),

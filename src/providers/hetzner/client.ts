@@ -1,8 +1,10 @@
-/** Sends requests to the Hetzner Cloud API with one token, without retries. */
+/** Sends requests to the Hetzner Cloud API with one token. Only reads are retried. */
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../../lib/redact.ts'
 import { CloudError, hasCode } from '../cloud/errors.ts'
+import { connectionProblem } from '../cloud/outbound.ts'
+import { retryRead } from '../cloud/retry.ts'
 import type { CallContext } from '../contract.ts'
 import type { HetznerConfig } from './config.ts'
 import { hetznerError, tokenAdvice, type ErrorBody } from './errors.ts'
@@ -59,31 +61,32 @@ const probing = (send: Api['send']): Api['send'] => {
   }
 }
 
+const retryingReads =
+  (send: Api['send']): Api['send'] =>
+  <T>(request: Request, context: CallContext): Promise<T> =>
+    request.method === undefined ? retryRead(context.signal, () => send<T>(request, context)) : send<T>(request, context)
+
 export const connect = (config: HetznerConfig, token: string, transport: Transport): Api => {
   const endpoint = (config.endpoint ?? (process.env['HCLOUD_ENDPOINT'] || 'https://api.hetzner.cloud/v1')).replace(/\/$/, '')
-  const api: Api = {
-    config,
-    remaining: null,
-    send: probing(async <T>({ method, path, query = {}, body }: Request, { signal, charge, remaining }: CallContext): Promise<T> => {
-      const request = `${method ?? 'GET'} /${path}`
-      const url = new URL(`${endpoint}/${path}`)
-      for (const [key, values] of Object.entries(query)) for (const value of [values].flat()) url.searchParams.append(key, value)
-      if ((api.remaining ?? 0) <= plenty) await charge?.(operations[method ?? 'GET'], '')
-      const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json', 'user-agent': 'leasehold' }
-      const options = { method: method ?? 'GET', headers, signal, redirect: 'error', body: body ? JSON.stringify(body) : null } as const
-      const response = await transport(url, options).catch((error: unknown) => {
-        const cause = errorText((error as Error).cause ?? error)
-        throw new CloudError('failed', 'Unreachable', `${request} got no answer from ${url.host}: ${cause}`, request)
-      })
-      const answer = (response.status === 204 ? {} : await response.json().catch(() => null)) as { error?: Partial<ErrorBody> } | null
-      const left = response.headers.get('ratelimit-remaining') ?? ''
-      if (/^\d+$/.test(left)) await remaining?.((api.remaining = Number(left)))
-      if (response.ok && answer) return answer as T
-      const { code, message } = answer?.error ?? {}
-      if (typeof code !== 'string' || typeof message !== 'string') throw invalidResponse(`${request} (HTTP ${response.status})`)
-      throw hetznerError(response.status, { ...answer?.error, code, message: message.replaceAll(token, '[token]') }, request)
-    }),
+  const send = async <T>({ method, path, query = {}, body }: Request, { signal, charge, remaining }: CallContext): Promise<T> => {
+    const request = `${method ?? 'GET'} /${path}`
+    const url = new URL(`${endpoint}/${path}`)
+    for (const [key, values] of Object.entries(query)) for (const value of [values].flat()) url.searchParams.append(key, value)
+    if ((api.remaining ?? 0) <= plenty) await charge?.(operations[method ?? 'GET'], '')
+    const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json', 'user-agent': 'leasehold' }
+    const options = { method: method ?? 'GET', headers, signal, body: body ? JSON.stringify(body) : null }
+    const response = await transport(url, options).catch((error: unknown) => {
+      throw new CloudError('failed', 'Unreachable', `${request} got no answer from ${url.host}: ${connectionProblem(error)}`, request)
+    })
+    const answer = (response.status === 204 ? {} : await response.json().catch(() => null)) as { error?: Partial<ErrorBody> } | null
+    const left = response.headers.get('ratelimit-remaining') ?? ''
+    if (/^\d+$/.test(left)) await remaining?.((api.remaining = Number(left)))
+    if (response.ok && answer) return answer as T
+    const { code, message } = answer?.error ?? {}
+    if (typeof code !== 'string' || typeof message !== 'string') throw invalidResponse(`${request} (HTTP ${response.status})`)
+    throw hetznerError(response.status, { ...answer?.error, code, message: message.replaceAll(token, '[token]') }, request)
   }
+  const api: Api = { config, remaining: null, send: retryingReads(probing(send)) }
   return api
 }
 

@@ -1,6 +1,8 @@
 /** The settings of a `hetzner` backend. `docs/guide/hetzner.md` describes each. */
+import { readTagSettings, type TagRules, type TagSettings } from '../cloud/backend-tags.ts'
 import { readMachineSettings, type MachineSettings } from '../cloud/machines.ts'
 import { readSettings, urlFormat, type Format } from '../cloud/settings.ts'
+import type { Tags } from '../cloud/tags.ts'
 import { ConfigError, type Timing } from '../contract.ts'
 
 export const defaultTiming: Required<Timing> = {
@@ -14,7 +16,7 @@ export const defaultTiming: Required<Timing> = {
 
 export const defaultRegions = ['nbg1', 'fsn1', 'hel1']
 
-export interface HetznerConfig extends Required<Timing>, MachineSettings {
+export interface HetznerConfig extends Required<Timing>, MachineSettings, TagSettings {
   tokenVariable: string
   tokenFile: string | null
   regions: string[]
@@ -26,6 +28,19 @@ export interface HetznerConfig extends Required<Timing>, MachineSettings {
 const region: Format = [/^[a-z]{3}\d?$/, 'a location such as nbg1']
 const type: Format = [/^[a-z]+\d+$/, 'a server type such as cx23']
 const image: Format = [/^[a-z0-9][a-z0-9.-]*$/, 'an image name such as ubuntu-24.04, or the id of a snapshot']
+
+const word = String.raw`[a-zA-Z0-9](?:[\w.-]{0,61}[a-zA-Z0-9])?`
+const labelRule = 'up to 63 letters, digits, "_", "." and "-", with a letter or digit at each end'
+const tagRules: TagRules = {
+  key: [new RegExp(String.raw`^(?!hetzner\.cloud/)(?:[a-z0-9.-]+/)?${word}$`), labelRule],
+  value: [new RegExp(`^(?:${word})?$`), labelRule],
+  most: 30,
+}
+
+export const labelProblem = (labels: Readonly<Tags>): string | null => {
+  const [invalid] = Object.entries(labels).find(([key, value]) => !tagRules.key[0].test(key) || !tagRules.value[0].test(value)) ?? []
+  return invalid === undefined ? null : `Hetzner does not allow the label "${invalid}"; use ${labelRule}`
+}
 
 export const parseHetznerConfig = (given: unknown): HetznerConfig => {
   const read = readSettings('hetzner', given)
@@ -41,6 +56,7 @@ export const parseHetznerConfig = (given: unknown): HetznerConfig => {
     endpoint: read.text('endpoint', urlFormat),
     priceEndpoint: read.text('priceEndpoint', urlFormat),
     batchMilliseconds: read.integer('batchMilliseconds', 0, 10_000) ?? 3000,
+    ...readTagSettings(read, tagRules),
     ...read.timing(defaultTiming),
   }
   read.done()

@@ -4,9 +4,10 @@ import { errorText } from '../../lib/redact.ts'
 import { sshKeyPair } from '../../lib/ssh-key.ts'
 import { labelValue } from '../../model/labels.ts'
 import type { MachineSpec, Placement } from '../../model/machine.ts'
-import { rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
+import { withBackendTags } from '../cloud/backend-tags.ts'
+import { hasCode, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { placementsIn } from '../cloud/machines.ts'
-import { attemptTags, type Tags } from '../cloud/tags.ts'
+import { attemptTags } from '../cloud/tags.ts'
 import { cloudInit } from '../cloud/user-data.ts'
 import type { CreateContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import { creating, ensure } from './client.ts'
@@ -17,29 +18,18 @@ import { describe, locationLabel, nameLabel, nameOf, pathOf, type Action, type I
 export const placementsOf = (machine: MachineSpec, config: HetznerConfig): Placement[] =>
   placementsIn(machine, { ...config, spot: false }, () => [])
 
-const labelText = /^[a-z0-9](?:[\w.-]{0,61}[a-z0-9])?$/i
-
-export const labelProblem = (labels: Readonly<Tags>): string | null => {
-  const isValid = (key: string, value: string): boolean =>
-    labelText.test(key.replace(/^(?!hetzner\.cloud\/)[a-z0-9.-]+\//, '')) && (value === '' || labelText.test(value))
-  const [key] = Object.entries(labels).find((label) => !isValid(...label)) ?? []
-  return key === undefined
-    ? null
-    : `Hetzner does not allow the label "${key}"; use up to 63 letters, digits, "_", "." and "-", with a letter or digit at each end`
-}
-
 export const createServer = async (open: OpenProject, request: CreateRequest, given: CreateContext): Promise<CreateOutcome> => {
   const context = creating(given)
   const { location, machine } = request
   let isSent = false
   try {
-    const project = await open(context)
+    const project = await open(context, 'label')
     const { api } = project
     const { config } = api
     requireRegion(location, config.regions)
     const userData = cloudInit(request, { user: config.user })
     const firewalls = [markerOf(project), await sshFirewall(api, context)].map((firewall) => ({ firewall }))
-    const labels = { ...attemptTags(request), [nameLabel]: labelValue(request.name), [locationLabel]: location }
+    const labels = withBackendTags(config, { ...attemptTags(request), [nameLabel]: labelValue(request.name), [locationLabel]: location })
     const common = { name: nameOf(request.attemptToken), labels }
     const companion = async (kind: Kind, body: object): Promise<number> => {
       const { item } = await ensure<Item>(api, pathOf(kind), { ...common, ...body }, context)
@@ -62,7 +52,13 @@ export const createServer = async (open: OpenProject, request: CreateRequest, gi
       public_net: { enable_ipv4: true, enable_ipv6: false, ipv4 },
       user_data: userData,
     }
-    const { item, answer } = await ensure<Item, { action: Action; next_actions: Action[] }>(api, 'servers', body, context)
+    const { item, answer } = await ensure<Item, { action: Action; next_actions: Action[] }>(api, 'servers', body, context).catch(
+      async (error: unknown) => {
+        // The marker may have been deleted since it was last read.
+        if (hasCode(error, /^not_found$/)) markerOf(await open(context, 'fresh').catch(() => project))
+        throw error
+      },
+    )
     const operation = answer ? { operation: [answer.action, ...answer.next_actions].map(({ id }) => id).join() } : {}
     return { kind: 'created', resource: describe(project, 'server', item).resource, ready: false, ...operation }
   } catch (error) {

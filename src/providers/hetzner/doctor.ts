@@ -1,13 +1,15 @@
 /** Checks the token and the backend's choices. No request here changes anything. */
 import type { DoctorCheck } from '../../model/wire/index.ts'
+import { tagWarnings } from '../cloud/backend-tags.ts'
 import { checksOf } from '../cloud/checks.ts'
 import { allPages } from '../cloud/pages.ts'
 import type { CallContext } from '../contract.ts'
 import { byName, pagesOf, type Api } from './client.ts'
 import { accountBurst } from './lookup.ts'
-import { markerName, type OpenProject } from './project.ts'
+import { markerName, missingMarker, type OpenProject } from './project.ts'
 
-const { ok, problem, failed, openSsh } = checksOf('hetzner')
+const checks = checksOf('hetzner')
+const { ok, problem, failed, openSsh } = checks
 
 export const checkRegions = async (api: Api, context: CallContext): Promise<void> => {
   const known = (await allPages(pagesOf<{ id: number; name: string }>(api, 'locations', {}, context))).map(({ name }) => name)
@@ -37,9 +39,13 @@ const checkImage = async (api: Api, context: CallContext): Promise<DoctorCheck> 
     : problem('error', 'image', `image ${image} does not exist`, 'choose one from "hcloud image list"')
 }
 
-export const checkBackend = async (open: OpenProject, context: CallContext): Promise<DoctorCheck[]> => {
+export const checkBackend = async (open: OpenProject, context: CallContext & { scope?: string }): Promise<DoctorCheck[]> => {
   try {
     const { api, marker, scope } = await open(context, 'fresh')
+    if (context.scope !== undefined && context.scope !== scope) {
+      const other = `the token's project is ${scope}, not ${context.scope}. Restore the token or, if the firewall ${markerName} was replaced, rebind it as docs/guide/hetzner.md describes`
+      return [failed('project', marker === null ? missingMarker(context.scope) : other)]
+    }
     await checkRegions(api, context)
     const choices = await Promise.all([...api.config.types.map((type) => checkType(api, type, context)), checkImage(api, context)])
     const project = marker === null ? `a project without the firewall ${markerName}, which a new backend creates` : scope
@@ -51,6 +57,7 @@ export const checkBackend = async (open: OpenProject, context: CallContext): Pro
         ? problem('warning', 'rate', `only ${left}`, 'wait, or move other API clients to another project')
         : ok('rate', left),
       ...openSsh(api.config.sshCidrs),
+      ...tagWarnings(checks, api.config),
     ]
   } catch (error) {
     return [failed('project', error)]

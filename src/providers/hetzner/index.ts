@@ -1,18 +1,20 @@
 /** Hetzner Cloud. Importing this module contacts nothing; the first call for a backend does. */
+import { outboundFetch } from '../cloud/outbound.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
+import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
 import { manualRemoval, refreshAccess, relabel, removeResource } from './change.ts'
 import type { Transport } from './client.ts'
-import { defaultRegions, defaultTiming, parseHetznerConfig } from './config.ts'
-import { createServer, labelProblem, placementsOf } from './create.ts'
+import { defaultRegions, defaultTiming, labelProblem, parseHetznerConfig } from './config.ts'
+import { createServer, placementsOf } from './create.ts'
 import { checkBackend, checkRegions } from './doctor.ts'
 import { accountBurst } from './lookup.ts'
 import { priceOf } from './price.ts'
-import { markerName, projectOpener, type Project } from './project.ts'
+import { markerName, missingMarker, projectOpener, type Project } from './project.ts'
 import { findServers, inspectGroup, listProject, pollActions, readResource } from './read.ts'
 import { kinds, topology } from './resources.ts'
 
-export const createHetznerProvider = (transport: Transport = fetch): Provider => {
+export const createHetznerProvider = (transport: Transport = outboundFetch): Provider => {
   const { timing, configOf, clientOf } = cloudBackends(defaultTiming, parseHetznerConfig, (config) => projectOpener(config, transport))
   const open = (given: Config, context: CallContext): Promise<Project> => clientOf(given)(context)
 
@@ -29,7 +31,7 @@ export const createHetznerProvider = (transport: Transport = fetch): Provider =>
     countsRequests: true,
     accountBurst,
 
-    parseConfig: (given) => ({ ...configOf(given) }),
+    parseConfig: (given) => withoutDefaults(configOf(given)),
     async completeConfig(given, context) {
       await checkRegions((await open(given, context)).api, context)
       return given
@@ -37,7 +39,8 @@ export const createHetznerProvider = (transport: Transport = fetch): Provider =>
     locationsOf: (given) => configOf(given).regions,
     async scope(given, context) {
       const { scope, marker } = await clientOf(given)(context, context.isNewBackend && 'mark')
-      return { kind: 'known', scope, description: `Hetzner Cloud project whose firewall ${markerName} is ${marker ?? 'missing'}` }
+      const description = `Hetzner Cloud project whose firewall ${markerName} is ${marker ?? 'missing'}`
+      return { kind: 'known', scope, description, ...(marker === null ? { advice: missingMarker() } : {}) }
     },
     doctor: (given, context) => checkBackend(clientOf(given), context),
 

@@ -8,6 +8,8 @@ import { idOf, kinds, pathOf, type Action, type Item, type Kind } from './resour
 export const accountBurst = 200
 /** While fewer than `accountBurst` requests are left, a read may reuse an answer of this age. */
 const reuseMs: Record<Kind, number> = { server: 10_000, 'primary-ip': 30_000, 'ssh-key': 30_000 }
+/** Hetzner may leave further ids out of its answer. */
+const mostActions = 25
 const mostRemembered = 10_000
 
 export interface Lookups {
@@ -89,7 +91,7 @@ export const createLookups = (api: Api): Lookups => {
   const readActions = batchedLookup(
     async (id, context) => (await api.send<{ actions: Action[] }>({ path: 'actions', query: { id } }, context)).actions,
     ({ id }) => String(id),
-    options,
+    { ...options, largest: mostActions },
   )
   const isScarce = (): boolean => (api.remaining ?? Infinity) < accountBurst
   const action: Lookups['action'] = async (id, context) => {

@@ -1,5 +1,6 @@
 /** The net price of a server type, in the account's currency. */
 import type { Placement } from '../../model/machine.ts'
+import { outboundFetch } from '../cloud/outbound.ts'
 import { onlyPrice } from '../cloud/price.ts'
 import type { CallContext, ListPrice } from '../contract.ts'
 import { connect, readToken, type Transport } from './client.ts'
@@ -16,7 +17,7 @@ export const priceOf = async (
   transport: Transport,
   context: CallContext,
 ): Promise<ListPrice | null> => {
-  const isRedirected = config.endpoint !== null || Boolean(process.env['HCLOUD_ENDPOINT']) || transport !== fetch
+  const isRedirected = config.endpoint !== null || Boolean(process.env['HCLOUD_ENDPOINT']) || transport !== outboundFetch
   if (isRedirected && config.priceEndpoint === null) return null
   const api = connect({ ...config, endpoint: config.priceEndpoint }, await readToken(config), transport)
   const { pricing } = await api.send<{ pricing: Pricing }>({ path: 'pricing' }, context)

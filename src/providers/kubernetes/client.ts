@@ -1,9 +1,10 @@
-/** Requests to one namespace. Nothing is retried. */
+/** Requests to one namespace. Only reads are retried. */
 import type { IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
-import { errorText } from '../../lib/redact.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { CloudError, isFailure } from '../cloud/errors.ts'
+import { connectionProblem } from '../cloud/outbound.ts'
+import { retryRead } from '../cloud/retry.ts'
 import type { CallContext } from '../contract.ts'
 import { location } from './config.ts'
 import { authenticate, loadCredentials, revisionOf, type Credentials, type Wanted } from './credentials.ts'
@@ -64,7 +65,7 @@ const exchange = async (credentials: Credentials, call: Call, signal: AbortSigna
   const { verb, resource, name, query, body } = call
   const path = call.path ?? `/api/v1/namespaces/${namespace}/${resource}${name === undefined ? '' : `/${encodeURIComponent(name)}`}`
   const url = `${server}${path}${query ? `?${new URLSearchParams(query).toString()}` : ''}`
-  const options = await authenticate(credentials)
+  const options = await authenticate(credentials, signal)
   const sent = body && JSON.stringify(body)
   const type = verb === 'patch' ? 'application/merge-patch+json' : 'application/json'
   const content = sent === undefined ? {} : { 'content-type': type, 'content-length': Buffer.byteLength(sent) }
@@ -79,36 +80,45 @@ const exchange = async (credentials: Credentials, call: Call, signal: AbortSigna
     })
     return { status: response.statusCode ?? 0, date: Date.parse(response.headers.date ?? ''), body: parse(await text(response)) }
   } catch (error) {
-    const why = errorText(signal.aborted ? signal.reason : error)
-    throw new CloudError('failed', 'cluster_unreachable', `no answer from ${server}: ${why}. Check the network and the kubeconfig`)
+    const why = connectionProblem(signal.aborted ? signal.reason : error, 'Check the network and the kubeconfig')
+    throw new CloudError('failed', 'cluster_unreachable', `no answer from ${server}: ${why}`)
   }
 }
 
 export const connect = (wanted: Wanted): ((context: CallContext) => Cluster) => {
-  let loaded: { revision: string; credentials: Credentials } | null = null
+  let loaded: { revision: string; credentials: Promise<Credentials> } | null = null
   let scope: ScopeId | null = null
   let time = NaN
-  const credentials = async (): Promise<Credentials> => {
+  const forget = (stale: Promise<Credentials>): void => {
+    if (loaded?.credentials === stale) loaded = null
+  }
+  /** Concurrent calls share one set of credentials, and so one run of a plugin. */
+  const credentials = (): Promise<Credentials> => {
     const revision = revisionOf(wanted)
-    if (loaded?.revision !== revision) loaded = { revision, credentials: await loadCredentials(wanted) }
-    return loaded.credentials
+    if (loaded?.revision === revision) return loaded.credentials
+    const loading = loadCredentials(wanted)
+    loading.catch(() => forget(loading))
+    return (loaded = { revision, credentials: loading }).credentials
   }
 
   return ({ signal, charge }) => {
-    const perform = async <T>(call: Call, mayBeAbsent: boolean): Promise<T | null> => {
+    const once = async <T>(call: Call, mayBeAbsent: boolean): Promise<T | null> => {
       const { verb, resource, name } = call
       await charge?.(verb === 'create' || verb === 'delete' ? verb : 'read', location)
-      const current = await credentials()
+      const loading = credentials()
+      const current = await loading
       const { status, date, body } = await exchange(current, call, signal)
       time = date
       if (status >= 200 && status < 300 && body) return body as T
       const said: Status = body ?? {}
       if (mayBeAbsent && status === 404 && said.details?.kind === resource && said.details.name === name) return null
       const error = statusError(status, said, `${verb} ${resource}`, current.namespace)
-      // The client caches tokens and certificates.
-      if (isFailure(error, 'credentials')) loaded = null
+      // A plugin's token or certificate is cached with the credentials.
+      if (isFailure(error, 'credentials')) forget(loading)
       throw error
     }
+    const perform = <T>(call: Call, mayBeAbsent: boolean): Promise<T | null> =>
+      methods[call.verb] === 'GET' ? retryRead(signal, () => once<T>(call, mayBeAbsent)) : once(call, mayBeAbsent)
     const send = async <T>(call: Call): Promise<T> => (await perform<T>(call, false)) as T
     const identify = async (): Promise<ScopeId> => {
       const { namespace, server } = await credentials()

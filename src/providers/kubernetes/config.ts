@@ -1,4 +1,6 @@
 /** The settings of a `kubernetes` backend. `docs/guide/kubernetes.md` describes each. */
+import { isMapping } from '../../lib/mapping.ts'
+import { readTagSettings, type TagRules, type TagSettings } from '../cloud/backend-tags.ts'
 import { readSettings, type Format } from '../cloud/settings.ts'
 import { ConfigError, type Timing } from '../contract.ts'
 
@@ -22,7 +24,7 @@ export interface Target {
   namespace: string | null
 }
 
-export interface KubernetesConfig extends Required<Timing>, Target {
+export interface KubernetesConfig extends Required<Timing>, Target, TagSettings {
   types: string[]
   allowedTypes: string[]
   image: string
@@ -36,6 +38,7 @@ export interface KubernetesConfig extends Required<Timing>, Target {
   runtimeClass: string | null
   nodeSelector: string[]
   runAsUser: number | null
+  podOverlay: Record<string, unknown> | null
   graceSeconds: number
   pollSeconds: number
   stuckSeconds: number
@@ -51,6 +54,26 @@ const folder: Format = [
   /^(?!\/(?:bin|dev|etc|proc|sys|usr)?(?:\/|$))(?:\/\w[\w.-]*)+$/,
   'an absolute path such as /work, and not a system directory',
 ]
+
+const word = String.raw`[A-Za-z\d](?:[\w.-]{0,61}[A-Za-z\d])?`
+const subdomain = String.raw`[a-z\d](?:[a-z\d-]*[a-z\d])?`
+const labelRule = 'at most 63 letters, digits and - _ . with a letter or digit at each end'
+const tagRules: TagRules = {
+  key: [
+    new RegExp(String.raw`^(?:${subdomain}(?:\.${subdomain})*/)?${word}$`),
+    `${labelRule}, after an optional prefix such as example.com/`,
+  ],
+  value: [new RegExp(`^(?:${word})?$`), labelRule],
+  most: 50,
+}
+
+export const labelProblem = (labels: Readonly<Record<string, string>>): string | null => {
+  for (const [key, value] of Object.entries(labels)) {
+    if (!tagRules.key[0].test(key)) return `Kubernetes does not allow the key "${key}"; use ${tagRules.key[1]}`
+    if (!tagRules.value[0].test(value)) return `Kubernetes does not allow the value of "${key}"; use ${labelRule}`
+  }
+  return null
+}
 
 export const parseKubernetesConfig = (given: unknown): KubernetesConfig => {
   const read = readSettings('kubernetes', given)
@@ -71,9 +94,11 @@ export const parseKubernetesConfig = (given: unknown): KubernetesConfig => {
     runtimeClass: read.text('runtimeClass', objectName),
     nodeSelector: read.list('nodeSelector', [/^[\w./-]+=[\w.-]*$/, 'a node label as KEY=VALUE']) ?? [],
     runAsUser: read.integer('runAsUser', 1, 2 ** 31 - 1),
+    podOverlay: read.take('podOverlay', 'a mapping with metadata or spec, as in a pod', (value) => (isMapping(value) ? value : undefined)),
     graceSeconds: read.integer('graceSeconds', 1, 600) ?? 5,
     pollSeconds: read.integer('pollSeconds', 1, 3600) ?? 15,
     stuckSeconds: read.integer('stuckSeconds', 0, 86_400) ?? 120,
+    ...readTagSettings(read, tagRules),
     ...read.timing(defaultTiming),
   }
   read.done()

@@ -1,13 +1,14 @@
 /** Creates the service and the secret, then the pod, and makes the pod their owner. Every step can be repeated with the same attempt token. */
 import { readFile } from 'node:fs/promises'
 import { errorText } from '../../lib/redact.ts'
+import { withBackendTags } from '../cloud/backend-tags.ts'
 import { CloudError, hasCode, rejection, wasRefused } from '../cloud/errors.ts'
 import { backstopTags, guardTags } from '../cloud/guest-tags.ts'
 import { attemptTags, ownerTag } from '../cloud/tags.ts'
 import type { CreateContext, CreateOutcome, CreateRequest, ResourceIdentity } from '../contract.ts'
 import type { Cluster } from './client.ts'
 import type { KubernetesConfig } from './config.ts'
-import { podOf } from './pod.ts'
+import { podOf, withCpuLimitIfNeeded } from './pod.ts'
 import { getObject } from './read.ts'
 import { companionsOf, describe, nameAnnotation, nameOf, type Kind, type KubeObject } from './resources.ts'
 import { patchMetadata } from './update.ts'
@@ -39,10 +40,10 @@ const ensure = async (cluster: Cluster, kind: Kind, name: string, body: object):
   }
 }
 
-const manifestsOf = async (config: KubernetesConfig, request: CreateRequest): Promise<Record<Kind, object>> => {
+const manifestsOf = async (config: KubernetesConfig, request: CreateRequest, limitsCpu: boolean): Promise<Record<Kind, object>> => {
   const { ref, attemptToken, direct, name, choice } = request
   const { ports, registryAuthFile } = config
-  const labels = attemptTags(request)
+  const labels = withBackendTags(config, attemptTags(request))
   const metadataOf = (kind: Kind): object => ({ name: nameOf(kind, ref, attemptToken), labels, annotations: { [nameAnnotation]: name } })
   const ending = direct ? guardTags({}, direct.nowMs) : backstopTags(request.maximumLifetimeSeconds)
   return {
@@ -50,6 +51,7 @@ const manifestsOf = async (config: KubernetesConfig, request: CreateRequest): Pr
       ...request,
       machine: { ...request.machine, ...choice },
       labels: { ...labels, ...ending },
+      limitsCpu,
       pullSecret: registryAuthFile === null ? null : nameOf('secret', ref, attemptToken),
     }),
     service: {
@@ -73,11 +75,11 @@ export const createPod = async (
   let started = false
   let resource: ResourceIdentity | null = null
   try {
-    const manifests = await manifestsOf(config, request)
+    const manifests = await manifestsOf(config, request, false)
     const scope = await cluster.identify()
-    const create = async (kind: Kind): Promise<ResourceIdentity> => {
+    const create = async (kind: Kind, body = manifests[kind]): Promise<ResourceIdentity> => {
       const name = nameOf(kind, request.ref, request.attemptToken)
-      const found = describe(scope, kind, await ensure(cluster, kind, name, manifests[kind]))
+      const found = describe(scope, kind, await ensure(cluster, kind, name, body))
       if (found.tags.attempt !== request.attemptToken) throw new Error(`${kind} ${name} exists without the labels of this attempt`)
       return found.resource
     }
@@ -88,7 +90,9 @@ export const createPod = async (
       await record?.(companion)
       companions.push(companion)
     }
-    resource = await create('pod')
+    resource = await withCpuLimitIfNeeded(async (limits) =>
+      create('pod', limits ? (await manifestsOf(config, request, true)).pod : manifests.pod),
+    )
     const owner = { apiVersion: 'v1', kind: 'Pod', name: resource.nativeId, uid: resource.immutableId, blockOwnerDeletion: true }
     for (const companion of companions) await patchMetadata(cluster, companion, { ownerReferences: [owner] })
     return { kind: 'created', resource, ready: false }

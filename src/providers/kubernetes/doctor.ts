@@ -1,16 +1,17 @@
 /** Checks the namespace, the version, each permission of the `full` Role, and a dry run of a pod. Nothing is stored in the cluster. */
-import { hex } from '../../lib/ids.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
+import { tagWarnings } from '../cloud/backend-tags.ts'
 import { checksOf } from '../cloud/checks.ts'
 import { isFailure } from '../cloud/errors.ts'
 import type { Cluster } from './client.ts'
 import type { KubernetesConfig } from './config.ts'
 import { registryAuth } from './create.ts'
 import { roleAdvice } from './errors.ts'
-import { podOf } from './pod.ts'
+import { samplePod, withCpuLimitIfNeeded } from './pod.ts'
 import { fullRules } from './policy.ts'
 
-const { ok, problem, failed } = checksOf('kubernetes')
+const checks = checksOf('kubernetes')
+const { ok, problem, failed } = checks
 
 export const describeTarget = async (cluster: Cluster): Promise<string> => {
   const { namespace, server } = await cluster.credentials()
@@ -42,9 +43,10 @@ const checkPermissions = async (cluster: Cluster, config: KubernetesConfig): Pro
 }
 
 const checkAdmission = async (cluster: Cluster, config: KubernetesConfig): Promise<DoctorCheck> => {
-  const body = podOf(config, `lh-doctor-${hex(4)}`, { machine: {}, name: 'doctor', labels: {}, pullSecret: null })
   try {
-    await cluster.send({ verb: 'create', resource: 'pods', query: { dryRun: 'All' }, body })
+    await withCpuLimitIfNeeded((limits) =>
+      cluster.send({ verb: 'create', resource: 'pods', query: { dryRun: 'All' }, body: samplePod(config, limits) }),
+    )
     return ok('pod', 'a dry run of a pod was admitted; the image and free capacity were not checked')
   } catch (error) {
     return { ...failed('pod', error), level: isFailure(error, 'quota') ? 'warning' : 'error' }
@@ -59,13 +61,13 @@ export const checkBackend = async (cluster: Cluster, config: KubernetesConfig): 
   }
   const { context } = await cluster.credentials()
   const { registryAuthFile: file } = config
-  const checks = {
+  const started = {
     version: checkVersion(cluster),
     permissions: checkPermissions(cluster, config),
     pod: checkAdmission(cluster, config),
     ...(file === null ? {} : { registry: registryAuth(file).then(() => ok('registry', `${file} has registry credentials`)) }),
   }
-  const results = Promise.all(Object.entries(checks).map(([name, check]) => check.catch((error: unknown) => failed(name, error))))
+  const results = Promise.all(Object.entries(started).map(([name, check]) => check.catch((error: unknown) => failed(name, error))))
   const through = context === null ? 'the service account of this pod' : `context ${context}`
-  return [ok('cluster', `reached ${await describeTarget(cluster)} through ${through}`), ...(await results)]
+  return [ok('cluster', `reached ${await describeTarget(cluster)} through ${through}`), ...(await results), ...tagWarnings(checks, config)]
 }

@@ -37,7 +37,9 @@ export const statusError = (status: number, { reason, message, details }: Status
     return error('denied', 'Forbidden', `permission "${action}" is missing in namespace ${namespace}${or}. ${roleAdvice}`)
   }
   if (status === 403 || status === 422) {
-    const next = text.includes('PodSecurity') ? "Set the backend's runAsUser" : "Check the backend's settings and the cluster's policies"
+    const next = text.includes('PodSecurity')
+      ? "Set the backend's runAsUser"
+      : "Meet the cluster's policies with the backend's tags, podOverlay or types"
     return error('refused', 'admission_denied', `${failed}. ${next}`)
   }
   return error(status >= 400 && status < 500 && status !== 408 ? 'refused' : 'failed', reason ?? `HTTP${status}`, failed)

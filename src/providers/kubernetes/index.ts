@@ -3,33 +3,28 @@ import { errorText } from '../../lib/redact.ts'
 import { quote } from '../../lib/shell-variables.ts'
 import { hasCode, isFailure } from '../cloud/errors.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
+import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
 import { connect, type Cluster } from './client.ts'
-import { defaultTiming, location, parseKubernetesConfig } from './config.ts'
+import { defaultTiming, labelProblem, location, parseKubernetesConfig, type KubernetesConfig } from './config.ts'
 import { createPod } from './create.ts'
 import { checkBackend, describeTarget } from './doctor.ts'
+import { checkOverlay } from './overlay.ts'
+import { samplePod } from './pod.ts'
 import { policiesOf } from './policy.ts'
 import { findPods, inspectGroup, listNamespace, listPage, readResource } from './read.ts'
 import { pollDeletion, removeObject } from './remove.ts'
-import { kinds, topology, type Kind } from './resources.ts'
+import { container, kinds, topology, type Kind } from './resources.ts'
 import { livePod, rearm, relabel } from './update.ts'
 
-const word = String.raw`[A-Za-z\d](?:[\w.-]{0,61}[A-Za-z\d])?`
-const subdomain = String.raw`[a-z\d](?:[a-z\d-]*[a-z\d])?`
-const labelKey = new RegExp(String.raw`^(?:${subdomain}(?:\.${subdomain})*/)?${word}$`)
-const labelValue = new RegExp(`^(?:${word})?$`)
-
-const labelProblem = (labels: Readonly<Record<string, string>>): string | null => {
-  const rule = 'use at most 63 letters, digits and - _ . with a letter or digit at each end'
-  for (const [key, value] of Object.entries(labels)) {
-    if (!labelKey.test(key)) return `Kubernetes does not allow the key "${key}"; ${rule}, after an optional prefix such as example.com/`
-    if (!labelValue.test(value)) return `Kubernetes does not allow the value of "${key}"; ${rule}`
-  }
-  return null
+const parse = (given: unknown): KubernetesConfig => {
+  const config = parseKubernetesConfig(given)
+  if (config.podOverlay) checkOverlay(samplePod({ ...config, podOverlay: null }), config.podOverlay, container)
+  return config
 }
 
 export const createKubernetesProvider = (): Provider => {
-  const { timing, configOf, clientOf } = cloudBackends(defaultTiming, parseKubernetesConfig, connect)
+  const { timing, configOf, clientOf } = cloudBackends(defaultTiming, parse, connect)
   const open = (given: Config, context: CallContext): Cluster => clientOf(given)(context)
 
   return cloudProvider(timing, {
@@ -44,12 +39,12 @@ export const createKubernetesProvider = (): Provider => {
     writesLabels: true,
     countsRequests: true,
 
-    parseConfig: (given) => ({ ...configOf(given) }),
+    parseConfig: (given) => withoutDefaults(configOf(given), { podOverlay: null }),
     async completeConfig(given, call) {
       const cluster = open(given, call)
       await cluster.identify()
       const { context, namespace } = await cluster.credentials()
-      return { ...configOf(given), context, namespace }
+      return { ...given, context, namespace }
     },
     async scope(given, context) {
       const cluster = open(given, context)

@@ -1,10 +1,13 @@
 /** The manifest of a box. Its labels and scripts reach the container as files through the downward API, so it needs no credentials. */
-import { CloudError } from '../cloud/errors.ts'
+import { hex } from '../../lib/ids.ts'
+import { errorText } from '../../lib/redact.ts'
+import { CloudError, hasCode } from '../cloud/errors.ts'
 import { firstProcess } from '../cloud/first-process.ts'
 import { guestScript } from '../cloud/guest-script.ts'
 import type { Tags } from '../cloud/tags.ts'
 import type { CreateRequest } from '../contract.ts'
 import { imageFormat, typeFormat, type KubernetesConfig } from './config.ts'
+import { merged } from './overlay.ts'
 import { container, nameAnnotation } from './resources.ts'
 
 const filesFolder = '/.leasehold'
@@ -33,11 +36,11 @@ const scriptsOf = (direct: CreateRequest['direct']): Tags => ({
   'self-delete': `echo 'its guard or backstop ended it' > /dev/termination-log || true; kill -TERM 1`,
 })
 
-const resourcesOf = (type: string, diskGB: number | null): object => {
+const resourcesOf = (type: string, diskGB: number | null, limitsCpu: boolean): object => {
   const [, cpu, gigabytes] = typeFormat[0].exec(type) ?? []
   if (cpu === undefined) throw new CloudError('refused', 'UnknownType', `"${type}" is not a type. Use ${typeFormat[1]}`)
   const memory = `${Math.ceil(Number(gigabytes) * 1024)}Mi`
-  const limits = { memory, ...(diskGB === null ? {} : { 'ephemeral-storage': `${diskGB}Gi` }) }
+  const limits = { memory, ...(limitsCpu ? { cpu } : {}), ...(diskGB === null ? {} : { 'ephemeral-storage': `${diskGB}Gi` }) }
   return { requests: { cpu, ...limits }, limits }
 }
 
@@ -53,9 +56,12 @@ const unprivileged = (user: number): object => ({
 export interface PodRequest extends Pick<CreateRequest, 'machine' | 'direct' | 'name'> {
   labels: Tags
   pullSecret: string | null
+  /** Sets a CPU limit that equals the request. */
+  limitsCpu: boolean
 }
 
-export const podOf = (config: KubernetesConfig, podName: string, { machine, direct, name, labels, pullSecret }: PodRequest): object => {
+export const podOf = (config: KubernetesConfig, podName: string, request: PodRequest): object => {
+  const { machine, direct, name, labels, pullSecret, limitsCpu } = request
   const { folder, serviceAccount, runtimeClass, runAsUser, graceSeconds, pollSeconds } = config
   const image = machine.image ?? config.image
   if (!imageFormat[0].test(image)) throw new CloudError('refused', 'UnknownImage', `"${image}" is not an image. Use ${imageFormat[1]}`)
@@ -67,6 +73,7 @@ export const podOf = (config: KubernetesConfig, podName: string, { machine, dire
   const annotations = {
     [nameAnnotation]: name,
     'cluster-autoscaler.kubernetes.io/safe-to-evict': 'false',
+    'karpenter.sh/do-not-disrupt': 'true',
     ...Object.fromEntries(scripts.map(({ key, text }) => [key, text])),
   }
   const box = {
@@ -76,7 +83,7 @@ export const podOf = (config: KubernetesConfig, podName: string, { machine, dire
     command: ['/bin/sh', '-c', mainScript.split('$').join('$$'), 'leasehold', String(pollSeconds), String(graceSeconds)],
     workingDir: folder,
     env: [{ name: uidVariable, valueFrom: { fieldRef: { fieldPath: 'metadata.uid' } } }],
-    resources: resourcesOf(machine.type ?? config.types[0] ?? '', machine.diskGB ?? config.diskGB),
+    resources: resourcesOf(machine.type ?? config.types[0] ?? '', machine.diskGB ?? config.diskGB, limitsCpu),
     securityContext: { seccompProfile: { type: 'RuntimeDefault' }, ...(runAsUser === null ? {} : unprivileged(runAsUser)) },
     volumeMounts: [
       { name: 'work', mountPath: folder },
@@ -100,5 +107,19 @@ export const podOf = (config: KubernetesConfig, podName: string, { machine, dire
     nodeSelector: Object.fromEntries(config.nodeSelector.map((entry) => entry.split('=') as [string, string])),
     imagePullSecrets: pullSecret === null ? [] : [{ name: pullSecret }],
   }
-  return { apiVersion: 'v1', kind: 'Pod', metadata: { name: podName, labels, annotations }, spec }
+  return merged(
+    { apiVersion: 'v1', kind: 'Pod', metadata: { name: podName, labels, annotations }, spec },
+    config.podOverlay ?? {},
+  ) as object
 }
+
+/** A pod with the backend's defaults, for checks. */
+export const samplePod = (config: KubernetesConfig, limitsCpu = false): object =>
+  podOf(config, `lh-doctor-${hex(4)}`, { machine: {}, name: 'doctor', labels: config.tags, pullSecret: null, limitsCpu })
+
+/** Sends a pod without a CPU limit, and again with one if a ResourceQuota or LimitRange needs that. */
+export const withCpuLimitIfNeeded = <T>(send: (limitsCpu: boolean) => Promise<T>): Promise<T> =>
+  send(false).catch((error: unknown) => {
+    if (hasCode(error, /^admission_denied$/) && /limits\.cpu|cpu (?:\w+ )?limit|cpu usage/i.test(errorText(error))) return send(true)
+    throw error
+  })

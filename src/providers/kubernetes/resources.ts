@@ -3,6 +3,7 @@ import { sha256 } from '../../lib/sha256.ts'
 import { isDirect } from '../../model/direct/labels.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { Topology } from '../../model/removal/topology.ts'
+import { failedReadiness } from '../cloud/errors.ts'
 import { labelsOf, ownershipOf, type Tags } from '../cloud/tags.ts'
 import type { FoundResource, ListedResource } from '../contract.ts'
 import { location, type KubernetesConfig } from './config.ts'
@@ -60,6 +61,7 @@ export interface KubeObject {
   spec?: { nodeName?: string; containers?: { name: string; workingDir?: string }[] }
   status?: Reason & {
     phase?: string
+    conditions?: (Reason & { type: string; status: string })[]
     containerStatuses?: { name: string; image: string; state?: { waiting?: Reason; running?: object; terminated?: Reason } }[]
   }
 }
@@ -74,25 +76,36 @@ const reasonText = ({ reason, message }: Reason = {}): string =>
     .replace(/\p{C}+/gu, ' ')
     .slice(0, 500)
 
+const conditionOf = ({ status }: KubeObject, type: string, is: 'True' | 'False'): Reason | undefined =>
+  status?.conditions?.find((one) => one.type === type && one.status === is)
+
 /** Why the pod will never run a command again; null if it runs or starts. */
 export const whyDown = (pod: KubeObject): string | null => {
-  if (pod.metadata.deletionTimestamp) return 'the pod is being deleted'
+  const disruption = reasonText(conditionOf(pod, 'DisruptionTarget', 'True'))
+  if (pod.metadata.deletionTimestamp) return `the pod is being deleted${disruption && ` (${disruption})`}`
   const { terminated } = boxOf(pod)?.state ?? {}
   if (!terminated && !/^(?:Succeeded|Failed)$/.test(pod.status?.phase ?? '')) return null
   return `the pod has stopped (${reasonText(pod.status) || reasonText(terminated) || pod.status?.phase})`
 }
 
-export const readinessOf = (pod: KubeObject): Pick<FoundResource, 'readiness' | 'readinessReason' | 'readinessCode'> => {
+export const readinessOf = (pod: KubeObject): Pick<FoundResource, 'readiness' | 'readinessReason' | 'readinessCode' | 'readinessRetry'> => {
   const down = whyDown(pod)
-  if (down !== null) return { readiness: 'failed', readinessReason: down }
+  if (down !== null) return failedReadiness({ why: down, ...(down.includes('the image has no') ? { retry: 'never' } : {}) })
   const box = boxOf(pod)
   const { waiting, running } = box?.state ?? {}
   if (/^(?:ErrImage|ImagePull|InvalidImageName)/.test(waiting?.reason ?? '')) {
     const next = "Check the image name and the backend's registryAuthFile"
-    const readinessReason = `cannot pull image ${box?.image} (${reasonText(waiting)}). ${next}`
-    return { readiness: 'failed', readinessCode: 'image_pull_failed', readinessReason }
+    const why = `cannot pull image ${box?.image} (${reasonText(waiting)}). ${next}`
+    const willRepeat = /InvalidImageName|ErrImageNeverPull|not found|manifest unknown|access denied|unauthorized/i.test(reasonText(waiting))
+    return failedReadiness({ why, code: 'image_pull_failed', ...(willRepeat ? { retry: 'never' } : {}) })
   }
   if (waiting?.reason?.endsWith('Error')) return { readiness: 'failed', readinessReason: reasonText(waiting) }
+  const unscheduled = conditionOf(pod, 'PodScheduled', 'False')
+  if (unscheduled) {
+    // An autoscaler may still add a node, so the pod waits until its boot deadline. Only a smaller type can help after that.
+    const readinessReason = `${reasonText(unscheduled).replace(/\.$/, '')}. Check the type, and the backend's nodeSelector and podOverlay`
+    return { readiness: 'starting', readinessReason, readinessCode: 'capacity', readinessRetry: 'elsewhere' }
+  }
   return { readiness: running ? 'ready' : 'starting' }
 }
 

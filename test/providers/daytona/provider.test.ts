@@ -167,7 +167,7 @@ describe('the TTL', () => {
 })
 
 describe('access', () => {
-  it('keeps a token for half its life, and replaces it after that or once it is revoked', async () => {
+  it('keeps a token for half its life, and replaces it after that', async () => {
     const resource = await make()
     const { address } = await refresh(resource, (await read(resource)).found.address)
     expect(address).toMatchObject({ token: daytona.tokens.get(resource.immutableId), target: { hostKeys: 'ssh-ed25519 AAAAdummy' } })
@@ -177,8 +177,6 @@ describe('access', () => {
     const [one, two] = await Promise.all([refresh(resource, address), refresh(resource, address)])
     expect([one.address.token, two.address.token]).toEqual(Array(2).fill(daytona.tokens.get(resource.immutableId)))
     expect(one.address.token).not.toBe(address.token)
-    daytona.tokens.clear()
-    expect((await refresh(resource, one.address)).address.token).toBe(daytona.tokens.get(resource.immutableId))
   })
 
   it('issues no token without a host key to pin, or for a stopped sandbox', async () => {

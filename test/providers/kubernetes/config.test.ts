@@ -15,6 +15,33 @@ it.each([
   expect(() => provider.parseConfig(config)).toThrow(why)
 })
 
+const box = (fields) => ({ spec: { containers: [{ name: 'box', ...fields }] } })
+
+it.each([
+  [{ metadata: { name: 'x' } }, 'metadata.name'],
+  [{ metadata: { ownerReferences: [] } }, 'metadata.ownerReferences'],
+  [{ metadata: { labels: { leasehold_ref: 'x' } } }, "metadata.labels; use the backend's tags"],
+  [{ metadata: { annotations: { leasehold_guard: 'x' } } }, 'metadata.annotations.leasehold_guard'],
+  [{ metadata: { annotations: { leasehold_setup: 'x' } } }, 'metadata.annotations.leasehold_setup'],
+  [{ metadata: { annotations: null } }, 'metadata.annotations'],
+  [{ metadata: null }, 'metadata'],
+  [{ tolerations: [] }, 'tolerations'],
+  [{ spec: { restartPolicy: 'Always' } }, 'spec.restartPolicy'],
+  [{ spec: { hostPID: true } }, 'spec.hostPID'],
+  [{ spec: { containers: null } }, 'spec.containers.box'],
+  [{ spec: { containers: [{ name: 'main' }] } }, 'spec.containers.main; the container is named box'],
+  [{ spec: { volumes: [{ name: 'files', emptyDir: {} }] } }, 'spec.volumes.files'],
+  [box({ command: ['sleep'] }), 'spec.containers.box.command'],
+  [box({ args: ['1'] }), 'spec.containers.box.args'],
+  [box({ env: [{ name: '_lh_pod_uid', value: 'x' }] }), 'spec.containers.box.env._lh_pod_uid'],
+])('rejects the overlay %j', (podOverlay, path) => {
+  expect(() => provider.parseConfig({ podOverlay })).toThrow(`podOverlay cannot change ${path}`)
+})
+
+it('stores no setting that an older version rejects', () => {
+  expect(Object.keys(provider.parseConfig({})).filter((key) => /tag|overlay/i.test(key))).toEqual([])
+})
+
 it('accepts one port as a number', () => {
   expect(provider.parseConfig({ ports: 8080, types: '0.5cpu-1gb' })).toMatchObject({ ports: ['8080'], types: ['0.5cpu-1gb'] })
 })

@@ -15,7 +15,7 @@ export const refusal = (status, message, headers = {}) => ({
 const ok = (body) => ({ status: 200, body })
 const inMinutes = (minutes) => new Date(Date.now() + minutes * 60_000).toISOString()
 const deletionFailed = ({ state, desiredState }) => state === 'error' && desiredState === 'destroyed'
-const snapshots = ['daytona-small', 'daytona-medium', 'daytona-large']
+const snapshots = ['daytona-small', 'daytona-medium', 'daytona-large', 'daytona-gpu']
 
 export const startDaytona = async () => {
   const sandboxes = new Map()
@@ -58,6 +58,10 @@ export const startDaytona = async () => {
     if (body.snapshot && (body.cpu || body.memory || body.disk))
       return refusal(400, 'Cannot specify Sandbox resources when using a snapshot')
     if (body.snapshot && !snapshots.includes(body.snapshot)) return refusal(400, `Snapshot ${body.snapshot} not found.`)
+    if (body.snapshot === 'daytona-gpu' && body.autoDeleteInterval !== 0)
+      return refusal(400, 'GPU sandboxes must be ephemeral - set autoDeleteInterval to 0')
+    if (body.target === fake.ephemeralRegion && body.autoDeleteInterval !== 0)
+      return refusal(400, 'Only ephemeral sandboxes are permitted in this region')
     if (sandboxes.size >= fake.quota) return refusal(400, `Total CPU limit exceeded. Maximum allowed: ${fake.quota}.`)
     if ([...sandboxes.values()].some(({ name }) => name === body.name)) return refusal(409, `Sandbox with name ${body.name} already exists`)
     const sandbox = launch(body)
@@ -97,7 +101,8 @@ export const startDaytona = async () => {
     const [, collection, key, action, value] = path.split('/').map(decodeURIComponent)
     if (path === '/config') return ok({ sshGatewayHostKeys: fake.gateway.hostKeys })
     if (path === '/api-keys/current') return ok({ name: 'test', value: apiKey, organizationId, permissions: fake.permissions })
-    if (path === '/sandbox/ssh-access/validate') return ok({ valid: [...fake.tokens.values()].includes(query.token) })
+    // Reserved for the SSH gateway.
+    if (path === '/sandbox/ssh-access/validate') return refusal(403, 'Invalid authentication context')
     if (collection === 'snapshots')
       return snapshots.includes(key) ? ok({ state: 'active', cpu: 1, mem: 1, disk: 3 }) : refusal(404, `Snapshot ${key} not found`)
     if (collection !== 'sandbox') return refusal(404, `Cannot ${method} ${path}`)
@@ -137,6 +142,7 @@ export const startDaytona = async () => {
     created: 0,
     lagMs: 0,
     quota: Infinity,
+    ephemeralRegion: null,
     longestMinutes: Infinity,
     deletionsFail: false,
     endpoint,

@@ -145,7 +145,16 @@ export const fakeProject = () => {
     const [path, id] = whole.split('/')
     const fixed = { locations, server_types: types, images }[path]
     if (!fixed && !held[path]) return refusal(404, 'not_found')
-    if (whole === 'actions') return { status: 200, body: { actions: query.getAll('id').map((one) => held.actions.get(Number(one))) } }
+    if (whole === 'actions')
+      return {
+        status: 200,
+        body: {
+          actions: query
+            .getAll('id')
+            .slice(0, 25)
+            .map((one) => held.actions.get(Number(one))),
+        },
+      }
     if (id === undefined) return method === 'POST' ? create(path, body) : list(path, fixed ?? [...held[path].values()], query)
     const item = fixed ? pick(fixed, id) : held[path].get(Number(id))
     if (!item) return refusal(404, 'not_found')
