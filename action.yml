@@ -46,10 +46,13 @@ inputs:
   sync:
     description: Copy the git work tree into the box before `run`.
     default: 'false'
+  sync-git:
+    description: Like `sync`, and make `git status`, `diff`, `describe` and `log` work in the box.
+    default: 'false'
   env:
     description: Variables for `run`, one NAME or NAME=VALUE per line. NAME takes its value from the step's environment.
   download:
-    description: Files or folders to copy out of the box after `run`, one per line.
+    description: Files, folders or patterns to copy out of the box after `run`, one per line.
   download-to:
     description: The folder for downloads.
     default: leasehold-downloads

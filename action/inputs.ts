@@ -1,8 +1,12 @@
 /** Reads and checks the inputs that describe the lease and the script. */
+import { realpathSync } from 'node:fs'
+import { workspaceVariable } from '../src/cli/transfer/git.ts'
+import { readTransfer } from '../src/cli/transfer/options.ts'
+import { messageOf } from '../src/client/errors.ts'
 import type { LeaseRequest } from '../src/client/public.ts'
 import { parseDuration } from '../src/lib/duration.ts'
 import { normaliseMachine } from '../src/model/machine.ts'
-import { input } from './runner.ts'
+import { childEnvironment, input } from './runner.ts'
 
 const invalid = (name: string, problem: string): never => {
   throw new Error(`input "${name}": ${problem}`)
@@ -44,15 +48,32 @@ export const readRequest = (): LeaseRequest => {
   }
 }
 
-/** The options of `leasehold run` for the script. Each is one argument, so a value cannot become another option. */
-export const readRunOptions = (): string[] => {
-  const downloads = lines('download').map((path) => `--download=${path}`)
+/** Lets the CLI read the job's checkout even if another user owns it, as in a job container. */
+export const workspaceSetting = (): Record<string, string> => ({
+  [workspaceVariable]: realpathSync(process.env['GITHUB_WORKSPACE'] || process.cwd()),
+})
+
+/**
+ * The options of `leasehold run` for the script, checked as `run` checks them. Each is one argument, so a value cannot become another
+ * option.
+ */
+export const readRunOptions = async (): Promise<string[]> => {
+  const [sync, syncGit, env, download] = [flag('sync'), flag('sync-git'), lines('env'), lines('download')]
+  const downloadTo = download.length > 0 ? input('download-to') : undefined
   const options = [
-    ...(flag('sync') ? ['--sync'] : []),
-    ...lines('env').map((entry) => `--env=${entry}`),
-    ...(downloads.length > 0 ? [...downloads, `--download-to=${input('download-to')}`] : []),
+    ...(syncGit ? ['--sync-git'] : sync ? ['--sync'] : []),
+    ...env.map((entry) => `--env=${entry}`),
+    ...download.map((path) => `--download=${path}`),
+    ...(downloadTo === undefined ? [] : [`--download-to=${downloadTo}`]),
   ]
   if (options.length > 0 && input('run') === '')
     invalid('run', 'is required with sync, env or download; in later steps, pass --sync, --env or --download to leasehold-run')
+  const io = { folder: process.cwd(), environment: { ...childEnvironment(), ...workspaceSetting() } }
+  try {
+    await readTransfer({ sync, syncGit, env, download, downloadTo }, io).readTree?.(null)
+  } catch (error) {
+    const text = messageOf(error).replace('Change to a repository, or run "git init"', 'Run actions/checkout first, with git installed')
+    invalid(/^--(sync|env|download-to|download)/.exec(text)?.[1] ?? 'sync', text)
+  }
   return options
 }

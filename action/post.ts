@@ -2,6 +2,8 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { messageOf } from '../src/client/errors.ts'
+import { closeShared } from '../src/lib/door/shared-ssh.ts'
+import { openClaims } from '../src/store/claims.ts'
 import { connect } from './connect.ts'
 import { say, state, warn } from './runner.ts'
 
@@ -13,6 +15,7 @@ const removeFolder = (folder: string): void => {
   const log = join(folder, 'heartbeat.log')
   const problems = existsSync(log) ? readFileSync(log, 'utf8').trim() : ''
   if (problems !== '') warn(problems)
+  if (state('leaseID') !== '') closeShared(openClaims(join(folder, 'data')).privateFiles(state('leaseID')).folder, 'exit')
   rmSync(folder, { recursive: true, force: true })
 }
 

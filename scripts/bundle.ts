@@ -17,7 +17,7 @@ const inlined = ['commander', 'kysely', 'typebox']
 const chunks = {
   start: ['cli/main.js'],
   client: ['cli/list.js', 'cli/support/session.js'],
-  run: ['cli/run.js', 'providers/process/enter.js'],
+  run: ['cli/run.js', 'providers/process/enter.js', 'providers/ssh/enter.js'],
   engine: ['cli/serve/direct.js', ...providerNames.map((name) => `providers/${name}/index.js`)],
 }
 const chunkOf = new Map<string, string>()

@@ -1,12 +1,14 @@
 /** `leasehold run -- CMD`: runs a command in a new box, and deletes the box when the command ends. */
+import { join } from 'node:path'
 import type { Command } from 'commander'
 import { beat } from '../client/heartbeat.ts'
 import { formatDuration } from '../lib/duration.ts'
-import type { LeaseView } from '../model/wire/index.ts'
-import { isCloud } from '../providers/registry.ts'
+import type { BackendView, LeaseView } from '../model/wire/index.ts'
+import { isCloud, providerNames } from '../providers/registry.ts'
 import { keepClaims, type ClaimKeeper } from './support/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { createLease } from './support/create-lease.ts'
+import { DeadBox, isGone } from './support/enter-box.ts'
 import { asCliError, CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { patiently } from './support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus, type Interrupts } from './support/interrupts.ts'
@@ -17,7 +19,8 @@ import { releaseAfterRun } from './support/release-after-run.ts'
 import { idleSeconds, leaseRequest, withLeaseOptions } from './support/request.ts'
 import type { Session } from './support/session.ts'
 import { visitBox, type Visited } from './support/visit.ts'
-import { readTransfer, withTransferOptions } from './transfer/options.ts'
+import { withTransferOptions } from './transfer/flags.ts'
+import { readTransfer, type Transfer } from './transfer/options.ts'
 
 export const withConnectTimeout = (command: Command): Command =>
   command.option('--connect-timeout <duration>', 'how long to wait for an SSH box to accept connections (default 5m)', positiveDuration)
@@ -41,56 +44,105 @@ export const define = (command: Command, cli: Cli): void => {
     'run --id brave-otter -- make bench',
     'run --fleet ci -- make test',
     'run --provider docker --image node:24 --sync --env CI=true --download coverage -- npm test',
+    'run --sync-git --download "reports/**/*.xml" -- make check',
   )
   command.addHelpText(
     'after',
-    "\nExits with the command's status, or:\n  2      invalid usage or input, or another repository has claimed the lease\n  125    run itself failed, or a download did\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
+    "\nExits with the command's status, or:\n  2      invalid usage or input, or another repository has claimed the lease\n  125    run itself failed, the connection was lost, or a download failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
   )
   act(command, async (flags, ...words) => {
     cli.exitCode = await run(cli, flags, words)
   })
 }
 
+interface Run {
+  cli: Cli
+  session: Session
+  keeper: ClaimKeeper
+  interrupts: Interrupts
+  flags: Flags
+  words: string[]
+  transfer: Transfer
+}
+
+/** How many dead boxes of a fleet one run replaces. */
+const mostReplacements = 5
+
 export const run = async (cli: Cli, flags: Flags, words: string[]): Promise<number> => {
   if (words.length === 0) throw usageError('no command: leasehold run [options] -- COMMAND')
   if (words[0] === '') throw usageError('the command name is empty: leasehold run [options] -- COMMAND')
   refuseContradictions(flags)
   const transfer = readTransfer(flags, cli.io)
+  // Bad input must not cost a box. With an existing one, the work tree is read only once, while connecting.
+  if (flags['id'] === undefined) await transfer.readTree?.(null)
   const session = await cli.session(flags).catch(ownFailure)
   if (session.direct) say(cli, flags, 'running in direct mode (no coordinator)')
-  const keeper = keepClaims(cli, session)
   const interrupts = catchInterrupts()
+  const context = { cli, session, keeper: keepClaims(cli, session), interrupts, flags, words, transfer }
   try {
-    const reused = typeof flags['id'] === 'string'
-    const lease = await (reused ? reuse(cli, session, keeper, flags) : create(cli, session, keeper, flags, interrupts)).catch(ownFailure)
-    const name = named(flags, lease)
-    const release = { cli, session, keeper, lease, interrupts }
-    const visit = { ...release, claims: keeper.store, words, transfer, flags, say: (text: string) => say(cli, flags, text) }
-    let visited: Visited
-    try {
-      const unlock = await session.direct?.lockRun(lease.id)
-      visited = await visitBox(visit).finally(unlock)
-    } catch (error) {
-      if (reused || flags['keep']) await markReady(cli, session, lease)
-      else await releaseAfterRun({ ...release, wait: session.direct !== undefined && isCloud(lease.provider), quiet: true })
-      if (!reused && flags['keep']) cli.warn(`kept lease ${lease.id}; release it with "leasehold stop ${lease.id}"`)
-      return ownFailure(error)
+    for (let replaced = 0; ; replaced += 1) {
+      const status = await runInLease(context, replaced < mostReplacements).catch(ownFailure)
+      if (status !== 'replace') return status
     }
-    const { status, unasked, downloadFailed } = visited
-    const inspect = downloadFailed || (flags['keepOnFailure'] === true && status !== 0 && unasked)
-    if (reused || flags['keep'] || inspect) await markReady(cli, session, lease)
-    if (hasEnded(lease)) say(cli, flags, `the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
-    else if (reused) say(cli, flags, `lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${name}"`)
-    else if (flags['keep']) say(cli, flags, keptText(session, lease, name))
-    else if (inspect) cli.say(notReleasedText(lease, name))
-    else await releaseAfterRun({ ...release, wait: flags['wait'] !== false, quiet: flags['quiet'] === true })
-    return downloadFailed && status === 0 ? exitCodes.runFailed : status
   } catch (error) {
     if (error instanceof Interrupted) return signalStatus(error.signal)
     throw error
   } finally {
     interrupts.close()
   }
+}
+
+const runInLease = async (context: Run, mayReplace: boolean): Promise<number | 'replace'> => {
+  const { cli, session, keeper, flags, transfer } = context
+  const reused = typeof flags['id'] === 'string'
+  let lease = await (reused ? findLease(context) : create(context))
+  const tree = transfer.readTree?.(join(keeper.store.privateFiles(lease.id).folder, 'git'))
+  // The visit reports the error.
+  tree?.catch(() => {})
+  let isInUse = !reused
+  let visited: Visited
+  try {
+    const unlock = await session.direct?.lockRun(lease.id)
+    try {
+      if (reused) lease = await renew(context, lease)
+      isInUse = true
+      visited = await visitBox({ ...context, lease, tree, claims: keeper.store, say: (text) => say(cli, flags, text) })
+    } finally {
+      unlock?.()
+    }
+  } catch (error) {
+    const isDead = error instanceof DeadBox && !reused
+    if (isDead && lease.fleet !== null && mayReplace) {
+      cli.warn(`the box of lease ${lease.id} from fleet ${lease.fleet} cannot be used, so another is taken: ${error.why}`)
+      await releaseAfterRun({ ...context, lease, wait: false, quiet: true, deletes: true })
+      return 'replace'
+    }
+    const stays = reused || (flags['keep'] && !isDead)
+    if (stays && isInUse && !(error instanceof DeadBox)) await markReady(cli, session, lease)
+    if (stays && !reused) cli.warn(`kept lease ${lease.id}; release it with "leasehold stop ${lease.id}"`)
+    const wait = session.direct !== undefined && isCloud(lease.provider)
+    if (!stays) await releaseAfterRun({ ...context, lease, wait, quiet: true, deletes: isDead })
+    throw error
+  }
+  await afterVisit(context, lease, visited)
+  return visited.downloadFailed && visited.status === 0 ? exitCodes.runFailed : visited.status
+}
+
+/** Releases a lease of this run's own, but only if nothing can be lost with its box. */
+const afterVisit = async (context: Run, lease: LeaseView, { status, unasked, fate, downloadFailed, latest }: Visited): Promise<void> => {
+  const { cli, session, flags } = context
+  const name = named(flags, lease)
+  const reused = flags['id'] !== undefined
+  const release = { ...context, lease, wait: flags['wait'] !== false, quiet: flags['quiet'] === true }
+  if (hasEnded(lease)) return say(cli, flags, `the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
+  if (isGone(latest)) return reused ? undefined : releaseAfterRun(release)
+  const unfinished = downloadFailed || (fate === 'unknown' && unasked)
+  const inspect = unfinished || (flags['keepOnFailure'] === true && status !== 0 && unasked)
+  if (!(reused || flags['keep'] || inspect)) return releaseAfterRun(release)
+  const marked = await markReady(cli, session, lease)
+  if (reused && !unfinished) say(cli, flags, `lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${name}"`)
+  else if (flags['keep'] && !unfinished) say(cli, flags, keptText(session, lease, name))
+  else cli.say(notReleasedText(context, marked ?? latest, name))
 }
 
 const say = (cli: Cli, flags: Flags, text: string): void => {
@@ -101,13 +153,19 @@ const keptText = ({ direct }: Session, lease: LeaseView, name: string): string =
   `kept ${lease.id}: use it with "leasehold run --id ${name} -- COMMAND", release it with "leasehold stop ${name}"; ` +
   (direct ? 'it is not deleted automatically' : `without a heartbeat it expires at ${lease.expiresAt}`)
 
-const notReleasedText = (lease: LeaseView, name: string): string =>
-  `lease ${lease.id} was not released. It expires after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or at its TTL. ` +
-  `Inspect the box with "leasehold ssh ${name}", or delete it with "leasehold stop ${name}"`
+const notReleasedText = ({ session, transfer }: Run, lease: LeaseView, name: string): string => {
+  // Without a coordinator, only the box's own guard can end it.
+  const isUnguarded = session.direct !== undefined && (lease.keep || lease.accessWarning?.includes('is not armed'))
+  const end = isUnguarded
+    ? `Nothing will end its box, which ${isCloud(lease.provider) ? 'is billed' : 'runs'} until "leasehold stop ${name}"`
+    : `It expires after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or at its TTL`
+  const again = transfer.downloads.length === 0 ? '' : `download with "leasehold run --id ${name} --download PATH -- true", `
+  return `lease ${lease.id} was not released. ${end}. Inspect the box with "leasehold ssh ${name}", ${again}or delete it with "leasehold stop ${name}"`
+}
 
-/** A direct box that stays is idle from now on (leases R98). Never throws: the command's status stands. */
-const markReady = async (cli: Cli, { direct }: Session, lease: LeaseView): Promise<void> => {
-  if (!hasEnded(lease)) await direct?.touch(lease.id, { state: 'ready' }).catch((error: unknown) => cli.warn(messageOf(error)))
+/** A direct box that stays is idle from now on. Never throws, so that the command's status is kept. */
+const markReady = async (cli: Cli, { direct }: Session, lease: LeaseView): Promise<LeaseView | void> => {
+  if (!hasEnded(lease)) return direct?.touch(lease.id, { state: 'ready' }).catch((error: unknown) => cli.warn(messageOf(error)))
 }
 
 /** 125 for what is not the command's fault nor bad input's, so that it can't be taken for the command's own status. */
@@ -129,30 +187,48 @@ const refuseContradictions = (flags: Flags): void => {
   if (wrong) throw usageError(`--${wrong} only applies to a new lease and cannot be combined with --id`)
 }
 
-const create = async (cli: Cli, session: Session, keeper: ClaimKeeper, flags: Flags, interrupts: Interrupts): Promise<LeaseView> => {
+/** Process boxes, the default, need Linux. */
+const requireRemoteDefault = async ({ client }: Session): Promise<void> => {
+  const { backends } = await client.get<{ backends: BackendView[] }>('/v1/backends')
+  if (backends.some(({ isDefault, provider }) => isDefault && provider !== 'process')) return
+  const others = providerNames.filter((name) => name !== 'process' && name !== 'simulated').join(', ')
+  throw usageError(
+    `the default provider, process, needs Linux, and this platform is ${process.platform}. Pass --provider with one of ${others}; ` +
+      'or set a default with "leasehold backend add NAME --provider PROVIDER --default"; or use a coordinator with --url',
+  )
+}
+
+const create = async ({ cli, session, keeper, flags, interrupts }: Run): Promise<LeaseView> => {
   const request = leaseRequest(flags, session.settings)
+  if (session.direct && process.platform !== 'linux' && !request.provider && !request.backend) await requireRemoteDefault(session)
   const { lease } = await createLease(flags, { cli, ...session, keeper, request, fixedID: null, signal: interrupts.abortOnNext() })
   say(cli, flags, `lease ${lease.id} (${lease.slug})`)
   return lease
 }
 
-const reuse = async (cli: Cli, { client, direct }: Session, keeper: ClaimKeeper, flags: Flags): Promise<LeaseView> => {
-  const lease = await getLease(client, flags['id'] as string, keeper.store)
+const findLease = async ({ session, keeper, flags }: Run): Promise<LeaseView> => {
+  const lease = await getLease(session.client, flags['id'] as string, keeper.store)
   const isRetained = lease.releaseDeletesServer === false && lease.cleanup.state === 'none'
   if (isRetained && flags['entersRetained']) return lease
   if (hasEnded(lease)) {
     await keeper.settle(lease)
     throw new CliError(
-      `lease ${lease.id} (${lease.slug}) has ended (state ${lease.state})${isRetained ? `; "leasehold ssh ${lease.id}" enters its retained box` : ''}`,
+      `lease ${lease.id} (${lease.slug}) has ended (state ${lease.state})${lease.failureError === null ? '' : `: ${lease.failureError}`}${isRetained ? `; "leasehold ssh ${lease.id}" enters its retained box` : ''}`,
     )
   }
   if (lease.state === 'provisioning')
     throw new CliError(`lease ${lease.id} is not ready yet; wait with "leasehold status ${lease.id} --wait"`)
+  return lease
+}
+
+/** In direct mode, the same write of the box's labels marks it as running a command, because clouds limit such writes. */
+const renew = async ({ cli, session: { client, direct }, keeper, flags }: Run, lease: LeaseView): Promise<LeaseView> => {
+  if (hasEnded(lease)) return lease
   const intent = flags['reclaim'] ? 'reclaim' : 'use'
   const idle = idleSeconds(flags)
   const body = idle === undefined ? {} : { idleTimeoutSeconds: idle }
   if (!direct) await keeper.use(lease, intent)
-  const touched = await (direct ? direct.touch(lease.id, { ...body, intent }) : beat(client, lease.id, body, patiently))
+  const touched = await (direct ? direct.touch(lease.id, { ...body, intent, state: 'running' }) : beat(client, lease.id, body, patiently))
   say(cli, flags, `reusing lease ${touched.id} (${touched.slug})`)
   return touched
 }

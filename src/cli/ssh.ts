@@ -1,11 +1,12 @@
-/** `leasehold ssh ID`: `run --id` with a login shell as the default command. */
+/** `leasehold ssh ID`: `run --id` with a shell as the default command. */
 import type { Command } from 'commander'
 import { run, withConnectTimeout } from './run.ts'
 import { act, type Cli } from './support/cli.ts'
 import { examples, withConnection } from './support/options.ts'
-import { withEnv } from './transfer/options.ts'
+import { withEnv } from './transfer/flags.ts'
 
-const loginShell = ['/bin/sh', '-c', 'exec "${SHELL:-/bin/sh}" -l']
+/** The login profile was read as for any command. A login shell would read it again, and could lose the image's PATH. */
+const shell = ['/bin/sh', '-c', 'exec "${SHELL:-/bin/sh}"']
 
 export const define = (command: Command, cli: Cli): void => {
   command
@@ -21,6 +22,6 @@ export const define = (command: Command, cli: Cli): void => {
   examples(command, 'ssh brave-otter', 'ssh brave-otter -- tail -f build.log')
   command.addHelpText('after', '\nExits like "leasehold run". The lease is not released.')
   act(command, async (flags, id = '', ...words) => {
-    cli.exitCode = await run(cli, { ...flags, id, entersRetained: true }, words.length > 0 ? words : loginShell)
+    cli.exitCode = await run(cli, { ...flags, id, entersRetained: true }, words.length > 0 ? words : shell)
   })
 }

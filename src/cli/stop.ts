@@ -1,6 +1,7 @@
 /** `leasehold stop ID`, also `release`: ends a lease, removes its box, also a kept one, and waits for the proof (leases R30, R39). */
 import { Option, type Command } from 'commander'
 import { cancelCreate, releaseLease } from '../client/leases.ts'
+import { closeShared } from '../lib/door/shared-ssh.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { isReady } from '../model/direct/claim-file.ts'
 import { keepClaims, type ClaimKeeper } from './support/claim-keeper.ts'
@@ -53,6 +54,8 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
       return
     throw error
   }
+  // Dropping the claim ends the connection. If the claim stays, a command that still runs in the box may finish.
+  cli.atEnd.push(async () => closeShared(keeper.store.privateFiles(id).folder, 'stop'))
   if (flags['retain']) {
     cli.show(flags, released, () => describeLease(cli, released))
     await keeper.settle(released)

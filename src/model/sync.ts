@@ -1,48 +1,88 @@
 /** Decides what `--sync` sends and deletes. Paths are relative to the root of the work tree. */
 
-export interface FileFacts {
-  size: number
-  /** In whole seconds, which is all that tar and `stat` keep. */
-  modified: number
-  /** Differs after any local change to the content or the mode. */
+/** A path as `stat` shows it on the box: its mode in hex, its size and its modification time in UTC, separated by spaces. */
+export type Signature = string
+
+/** What the last sync left on the box under one path. The fields are empty while it is being sent. */
+export interface Sent {
+  /** Of the local file. While it is the same, so is the hash. */
   version: string
+  /** Of the content and the mode. */
+  hash: string
+  signature: Signature
 }
 
-/** A path as `stat` shows it on the box. */
-export interface BoxFile extends Omit<FileFacts, 'version'> {
-  kind: 'directory' | 'link' | 'file'
+export interface SyncFacts {
+  local: ReadonlyMap<string, { size: number }>
+  /** The local paths whose content or mode is not what was sent. */
+  changed: ReadonlySet<string>
+  /** No other path is ever deleted. */
+  sent: ReadonlyMap<string, Sent>
+  /** Those of the local and sent paths, and of their parents, that exist on the box. */
+  onBox: ReadonlyMap<string, Signature>
+  /** The box's time to the second, as in a signature. */
+  boxTime: string
 }
 
-export type SyncPlan = { kind: 'go'; send: string[]; remove: string[]; emptied: string[] } | { kind: 'blocked'; by: string }
+export interface SyncSteps {
+  send: string[]
+  remove: string[]
+  /** Folders to delete if they are empty, the deepest first. */
+  emptied: string[]
+  /** Synced folders that have become files or links. The files that were made in them on the box are moved aside. */
+  displaced: string[]
+  /** A file would otherwise keep its size and its second, which is all that some tools compare, such as Python. */
+  waitsForNextSecond: boolean
+}
 
-/** `a/b/c` gives `a` and `a/b`. */
-export const parentsOf = (path: string): string[] => [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index))
+/** `blocked`: a command in the box changed the type of this path. */
+export type SyncPlan = ({ kind: 'go' } & SyncSteps) | { kind: 'blocked'; by: string; here: 'folder' | 'file' }
 
-/**
- * @param sent the version of each file that earlier syncs sent. No other path is ever deleted.
- * @param onBox those of the local and sent paths, and of their parents, that exist on the box
- */
-export const planSync = (
-  local: ReadonlyMap<string, FileFacts>,
-  sent: ReadonlyMap<string, string>,
-  onBox: ReadonlyMap<string, BoxFile>,
-): SyncPlan => {
-  const obstacle = (path: string): string | undefined => parentsOf(path).find((parent) => onBox.get(parent)?.kind !== 'directory')
-  const remove = [...sent.keys()].filter(
-    (path) => !local.has(path) && onBox.has(path) && onBox.get(path)?.kind !== 'directory' && obstacle(path) === undefined,
-  )
-  const removed = new Set(remove)
-  const send: string[] = []
-  for (const [path, { size, modified, version }] of local) {
-    const by = obstacle(path)
-    // Writing below a link would write somewhere else.
-    if (by !== undefined && onBox.has(by) && !removed.has(by)) return { kind: 'blocked', by }
-    const there = by === undefined ? onBox.get(path) : undefined
-    // Not every tar restores the time of a link.
-    const intact = there?.size === size && (there.modified === modified || there.kind === 'link')
-    if (!intact || sent.get(path) !== version) send.push(path)
+/** `a/b/c` gives `a/b`, and `a` gives the empty path. */
+export const parentOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')))
+
+/** All the folders above these paths. */
+export const foldersOf = (paths: Iterable<string>): Set<string> => {
+  const folders = new Set<string>()
+  for (const path of paths) for (let at = parentOf(path); at !== '' && !folders.has(at); at = parentOf(at)) folders.add(at)
+  return folders
+}
+
+export const isFolder = (signature: Signature | undefined): boolean => signature?.[0] === '4'
+
+const secondOf = (signature: Signature, { length }: string): string => {
+  const at = signature.indexOf(' ', 5) + 1
+  return signature.slice(at, at + length)
+}
+
+export const planSync = ({ local, changed, sent, onBox, boxTime }: SyncFacts): SyncPlan => {
+  const reachable = new Map([['', true]])
+  /** Below a link, a path leads somewhere else. */
+  const isReachable = (folder: string): boolean => {
+    let known = reachable.get(folder)
+    if (known === undefined) reachable.set(folder, (known = isReachable(parentOf(folder)) && isFolder(onBox.get(folder))))
+    return known
   }
-  const needed = new Set([...local.keys()].flatMap(parentsOf))
-  const emptied = [...new Set(remove.flatMap(parentsOf))].filter((folder) => !needed.has(folder))
-  return { kind: 'go', send, remove, emptied: emptied.toSorted().toReversed() }
+  const there = (path: string): Signature | undefined => (isReachable(parentOf(path)) ? onBox.get(path) : undefined)
+
+  const left = [...sent.keys()].filter((path) => !local.has(path))
+  const remove = left.filter((path) => there(path) !== undefined && !isFolder(there(path)))
+  const [removed, needed, wereFolders] = [new Set(remove), foldersOf(local.keys()), foldersOf(left)]
+  for (const folder of needed)
+    if (there(folder) !== undefined && !isFolder(there(folder)) && !removed.has(folder))
+      return { kind: 'blocked', by: folder, here: 'folder' }
+
+  const steps: SyncSteps = { send: [], remove, emptied: [], displaced: [], waitsForNextSecond: false }
+  for (const [path, { size }] of local) {
+    const signature = there(path)
+    // After the box's clock was set back, a file from the future would cause a rebuild every time.
+    if (signature !== undefined && signature === sent.get(path)?.signature && !changed.has(path) && secondOf(signature, boxTime) <= boxTime)
+      continue
+    steps.send.push(path)
+    if (!isFolder(signature)) steps.waitsForNextSecond ||= signature?.startsWith(` ${size} ${boxTime}`, 4) === true
+    else if (wereFolders.has(path)) steps.displaced.push(path)
+    else return { kind: 'blocked', by: path, here: 'file' }
+  }
+  const emptied = [...wereFolders].filter((folder) => !needed.has(folder) && isReachable(folder))
+  return { kind: 'go', ...steps, emptied: emptied.toSorted().toReversed() }
 }

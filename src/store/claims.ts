@@ -19,6 +19,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { closeShared } from '../lib/door/shared-ssh.ts'
 import { hex } from '../lib/ids.ts'
 import { sshKeyPair } from '../lib/ssh-key.ts'
 import { syncPath } from '../lib/sync-path.ts'
@@ -136,6 +137,7 @@ export const openClaims = (data: string): ClaimStore => {
           })
         } finally {
           if (read(leaseID).kind === 'none') {
+            closeShared(privateFiles(leaseID).folder, 'exit')
             rmSync(privateFiles(leaseID).folder, { recursive: true, force: true })
             lock.discard()
           }

@@ -8,7 +8,7 @@ import { median, ratio, rounds, type BenchDatabase, type Row } from './shared.ts
 
 const targets = { list: '3', 'run -- true': '4.5', 'run --direct -- true': '9 when installed' }
 
-const install = (folder: string): string => {
+export const install = (folder: string): string => {
   mkdirSync(folder)
   writeFileSync(join(folder, 'package.json'), '{}')
   const npm = (cwd: string, ...args: string[]) => execFileSync('npm', [...args, '--silent'], { cwd, encoding: 'utf8', stdio: 'pipe' })

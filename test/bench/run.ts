@@ -21,11 +21,13 @@ import { databases, table, type BenchDatabase, type Row } from './shared.ts'
 import { slow } from './slow.ts'
 import { start } from './start.ts'
 import { sweep } from './sweep.ts'
+import { sync } from './sync.ts'
 
 /** `open`: another fresh database of the same kind. */
 type Bench = (database: BenchDatabase, open: () => Promise<BenchDatabase>) => Promise<Row[]>
 const benches: Record<string, Bench> = {
   commands,
+  sync,
   heartbeats,
   'heartbeats-apart': heartbeatsApart,
   drain,

@@ -7,6 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { download } from '../../src/cli/transfer/download.ts'
 import { readWorkTree } from '../../src/cli/transfer/work-tree.ts'
 import { openClaims } from '../../src/store/claims.ts'
+import { localBox } from './boxes/local.ts'
 import { startCoordinator } from './coordinator.ts'
 import { sandbox } from './run-cli.ts'
 
@@ -35,10 +36,13 @@ describe('bad input creates no lease', () => {
     [['--env', 'UNSET'], 'not set here'],
     [['--env', 'a b=canary'], 'needs NAME or NAME=VALUE'],
     [['--env', 'LEASEHOLD_LEASE_TOKEN=canary'], 'sets this variable itself'],
+    [['--env', `BIG=${'canary'.repeat(22_000)}`], '--env BIG: its 132 kB are above the limit of 131 kB'],
+    [[...'ABCD'].flatMap((name) => ['--env', `${name}=${'canary'.repeat(20_000)}`]), 'above the limit of 450 kB'],
+    [['--download', 'out', '--download-to', '/dev/null/out'], '/dev/null is not a folder'],
     [['--download', '../up'], 'below the command'],
     [['--download', '/etc'], 'below the command'],
     [['--download-to', 'out'], 'requires --download'],
-  ])('%j', async (flags, message) => {
+  ])('case %#', async (flags, message) => {
     const { status, err } = await box.run(['run', ...flags, '--', 'true'])
     expect([status, err, coordinator.seen]).toEqual([2, expect.stringContaining(message), []])
     expect(err).not.toContain('canary')
@@ -54,25 +58,25 @@ describe('bad input creates no lease', () => {
 })
 
 describe('the work tree', () => {
-  const files = () => [...readWorkTree({ folder, environment: box.environment }, 1e6).files.keys()].toSorted()
+  const files = async () => [...(await readWorkTree({ folder, environment: box.environment }, 1e6)).files.keys()].toSorted()
   beforeEach(() => {
     git(folder, 'init', '-q')
     mkdirSync(join(folder, 'a'))
     writeFileSync(join(folder, 'a/file'), '')
   })
 
-  it('does not follow a link that replaced a tracked folder', () => {
+  it('does not follow a link that replaced a tracked folder', async () => {
     git(folder, 'add', '.')
-    expect(files()).toEqual(['a/file'])
+    expect(await files()).toEqual(['a/file'])
     renameSync(join(folder, 'a'), join(box.root, 'outside'))
     symlinkSync('../outside', join(folder, 'a'))
-    expect(files()).toEqual(['a'])
+    expect(await files()).toEqual(['a'])
   })
 
-  it('includes a nested repository by its own ignore rules', () => {
+  it('includes a nested repository by its own ignore rules', async () => {
     git(join(folder, 'a'), 'init', '-q')
     writeFileSync(join(folder, 'a/.gitignore'), 'file\n')
-    expect(files()).toEqual(['a/.gitignore'])
+    expect(await files()).toEqual(['a/.gitignore'])
   })
 })
 
@@ -110,12 +114,14 @@ describe('a download from a box that sends a crafted archive', () => {
       { file: archive, preservePaths: true },
       entries.map((fields) => new WriteEntry(fields, fields.type ? undefined : 'x')),
     )
-    const sender = { spawn: () => spawn('cat', [archive]), signal: new AbortController().signal }
-    return download(sender, ['out'], join(box.root, 'to'))
+    // The box's own tar sends that archive.
+    mkdirSync(join(folder, 'out'))
+    writeFileSync(join(box.root, 'tar'), `#!/bin/sh\nexec cat ${archive}\n`, { mode: 0o755 })
+    return download(localBox(folder, { PATH: `${box.root}:${process.env.PATH}` }), ['out'], join(box.root, 'to'))
   }
 
   it('accepts a requested file', async () => {
-    expect(await fetch({ path: './out/file' })).toContain('downloaded 1 file')
+    expect((await fetch({ path: './out/file' })).summary).toContain('downloaded 1 file')
   })
 
   it.each(['../escaped', 'out/../../escaped', 'escaped'])('refuses %s', async (path) => {
@@ -128,7 +134,7 @@ describe('a download from a box that sends a crafted archive', () => {
       { path: 'out/soft', type: 'SymbolicLink', linkpath: box.root },
       { path: 'out/hard', type: 'Link', linkpath: '../archive.tar' },
     ]
-    expect(await fetch(...links, { path: 'out/soft/escaped' })).toContain('skipped 2')
+    expect((await fetch(...links, { path: 'out/soft/escaped' })).warnings).toEqual([expect.stringMatching(/out.soft.*out.hard/)])
     expect(existsSync(join(box.root, 'escaped'))).toBe(false)
   })
 })

@@ -5,7 +5,9 @@ import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'no
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { closeShared } from '../../src/lib/door/shared-ssh.ts'
 import { sshKeyPair } from '../../src/lib/ssh-key.ts'
+import { openClaims } from '../../src/store/claims.ts'
 import { boxAt } from '../cli/boxes/box.ts'
 import { freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
 import { apiKey, refusal, startDaytona } from '../support/daytona/fake.ts'
@@ -23,6 +25,7 @@ withGateway('daytona', () => {
   })
   afterEach(async () => {
     await killCoordinators()
+    closeShared(openClaims(root).privateFiles(id).folder, 'exit')
     await Promise.all([gateway.stop(), daytona.stop()])
     rmSync(root, { recursive: true })
   })
@@ -85,6 +88,13 @@ withGateway('daytona', () => {
     await ok('backend', 'update', 'daytona', '--set', `sshHostKeys=${daytona.gateway.hostKeys[0].split(/\s/, 2).join(' ')}`)
     const refused = await box.cli(['run', '--provider', 'daytona', '--', 'true'])
     expect(refused).toMatchObject({ status: 125, err: expect.stringContaining('[token]@127.0.0.1: Permission denied') })
+  })
+
+  it('gets a new token when the gateway refuses a revoked one', async () => {
+    await setUp('direct')
+    await warmUp()
+    daytona.tokens.clear()
+    expect(await box.sh('echo ran', ['-q'])).toEqual({ status: 0, out: 'ran\n', err: '' })
   })
 
   it('passes doctor, backend test and cleanup without a coordinator', async () => {

@@ -274,7 +274,12 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
         tags,
         params: leaseKey,
         querystring: closed({
-          refresh: may(flag({ description: "Asks the provider first, which updates the address and the lease's `accessWarning`." })),
+          refresh: may(
+            flag({
+              description:
+                "Asks the provider first, which updates the address and the lease's `accessWarning`. If the machine is gone, the lease fails.",
+            }),
+          ),
           renew: may(flag({ description: "Also replaces the box's access token, if it has one. Use it after a refused login." })),
         }),
         response: answers({ 200: answer('The connection details.', { access: ref(Access), holder: may(Holder) }) }),

@@ -1,7 +1,8 @@
 import type { ChildProcess } from 'node:child_process'
 import { homedir } from 'node:os'
 import { isatty } from 'node:tty'
-import type { DoorOptions } from '../../lib/door/spawn.ts'
+import type { Open } from '../../lib/door/marked.ts'
+import type { DoorOptions, LoginProblem } from '../../lib/door/spawn.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { providerRegistry } from '../../providers/registry.ts'
 import { CliError, exitCodes } from './errors.ts'
@@ -9,14 +10,14 @@ import { CliError, exitCodes } from './errors.ts'
 export interface EnterOptions extends DoorOptions {
   /** The caller's folder. Only a process box runs the command there. */
   cwd?: string
-  /** The lease's private key, for an SSH box. */
-  keyFile?: string
 }
 
 /** How commands enter one kind of box: the exports of its `enter.ts`. */
 export interface BoxDoor {
-  /** For boxes that accept connections only some time after they are ready. Runs no command. Null means that it connected. */
-  probe?: (access: Access, options: EnterOptions, signal: AbortSignal) => Promise<{ why: string; retry: boolean } | null>
+  /** Opens the connection that later calls share. Null means that it worked, and `reused` that an earlier one is open but untested. */
+  login?: (access: Access, options: EnterOptions, signal: AbortSignal) => Promise<LoginProblem | 'reused' | null>
+  /** Starts helper scripts from this process. Without it, they go through `spawnInBox`. */
+  connect?: (access: Access, options: EnterOptions) => Promise<Open>
   spawnInBox: (access: Access, command: string[], options: EnterOptions) => ChildProcess
   /** `sentTo` is `group` if the caller's whole process group has received the signal. */
   signalInBox: (access: Access, child: ChildProcess, signal: NodeJS.Signals, sentTo: 'run' | 'group') => boolean

@@ -1,4 +1,5 @@
 import { releaseLease } from '../../client/leases.ts'
+import { closeShared } from '../../lib/door/shared-ssh.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { isCloud } from '../../providers/registry.ts'
 import type { ClaimKeeper } from './claim-keeper.ts'
@@ -27,6 +28,8 @@ export interface ReleaseAfterRun {
   interrupts: Interrupts
   wait: boolean
   quiet: boolean
+  /** Deletes the box even if the lease has `keep` or came from a fleet. */
+  deletes?: boolean
 }
 
 /**
@@ -47,13 +50,28 @@ const secondSignal = (interrupts: Interrupts, say: (text: string) => void): Abor
  * Releases the lease and waits until the deletion is verified. On a cloud with a coordinator it waits only until the delete is accepted.
  * Never throws, so that the command's status is kept.
  */
-export const releaseAfterRun = async ({ cli, session, keeper, lease, interrupts, wait, quiet }: ReleaseAfterRun): Promise<void> => {
+export const releaseAfterRun = async ({
+  cli,
+  session,
+  keeper,
+  lease,
+  interrupts,
+  wait,
+  quiet,
+  deletes,
+}: ReleaseAfterRun): Promise<void> => {
   let over = false
   const signal = secondSignal(interrupts, (text) => {
     if (!quiet && !over) cli.say(text)
   })
   try {
-    const { lease: released, warnings = [] } = await releaseLease(session.client, lease.id, {}, releaseOptions(lease, wait))
+    closeShared(keeper.store.privateFiles(lease.id).folder, 'exit')
+    const { lease: released, warnings = [] } = await releaseLease(
+      session.client,
+      lease.id,
+      deletes ? { delete: true } : {},
+      releaseOptions(lease, wait),
+    )
     for (const warning of warnings) cli.warn(warning)
     if (session.direct && released.releaseDeletesServer === false)
       return cli.warn(`kept the box of ${lease.id} because it is marked keep; delete it with "leasehold stop ${lease.id}"`)

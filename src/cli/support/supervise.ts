@@ -1,7 +1,7 @@
 /** Waits for the command of `run` and passes signals on to it. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { passedSignals } from '../../lib/door/spawn.ts'
+import { type Fate, passedSignals, watchFate } from '../../lib/door/spawn.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { CliError, exitCodes } from './errors.ts'
 import { inAMoment, onceMore, signalStatus, type Interrupts } from './interrupts.ts'
@@ -12,6 +12,7 @@ export interface Ended {
   status: number
   /** `run` was not interrupted. */
   unasked: boolean
+  fate: Fate
 }
 
 /**
@@ -36,6 +37,7 @@ export const superviseCommand = async (
   interrupts: Interrupts,
   say: (text: string) => void,
 ): Promise<Ended> => {
+  const fate = watchFate(child)
   // Only a command in a namespace shares this process group.
   let witness = access.kind === 'namespace' ? startWitness() : null
   const pass = async (signal: NodeJS.Signals): Promise<void> => {
@@ -57,11 +59,12 @@ export const superviseCommand = async (
   })
   try {
     const [code, signal] = (await once(child, 'exit', { signal: abandon.signal })) as [number | null, NodeJS.Signals | null]
-    return { status: signal === null ? (code ?? exitCodes.runFailed) : signalStatus(signal), unasked: wanted === null }
+    const status = signal === null ? (code ?? exitCodes.runFailed) : signalStatus(signal)
+    return { status, unasked: wanted === null, fate: await fate() }
   } catch (error) {
     if (!abandon.signal.aborted) throw new CliError(`failed to start the command: ${(error as Error).message}`, exitCodes.runFailed)
     child.unref()
-    return { status: signalStatus(wanted ?? 'SIGINT'), unasked: false }
+    return { status: signalStatus(wanted ?? 'SIGINT'), unasked: false, fate: 'unknown' }
   } finally {
     stopPassing()
     quiet()

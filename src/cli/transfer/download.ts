@@ -1,17 +1,19 @@
 /** `--download`: copies paths out of a box. The box is not trusted: only regular files and folders below the requested paths are written. */
 import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import type { Readable } from 'node:stream'
-import { finished } from 'node:stream/promises'
 import type { ReadEntry } from 'tar'
 import { counted } from '../../lib/counted.ts'
-import { type Box, inBox } from './in-box.ts'
+import { parentOf } from '../../model/sync.ts'
+import { findOnBox, type Found, packOnBox } from './download-steps.ts'
+import type { Box } from './in-box.ts'
+import { relativePath } from './options.ts'
+import { someOf, type Transferred } from './report.ts'
 
-/** The normal form of a path below the working folder; null for any other path. */
-export const relativePath = (path: string): string | null =>
-  path === '' || path.startsWith('/') || path.split('/').includes('..') ? null : posix.normalize(path).replace(/\/$/, '')
+const isWithin = (path: string, folder: string): boolean => path === folder || path.startsWith(folder.replace(/\/?$/, '/'))
 
-const isWithin = (path: string, folder: string): boolean => folder === '.' || path === folder || path.startsWith(`${folder}/`)
+/** Whether the path is one of these, or below one. */
+const isCovered = (path: string, tops: ReadonlySet<string>): boolean =>
+  tops.has(path) || (path !== '.' && isCovered(parentOf(path) || '.', tops))
 
 /** Keeps a new download folder out of commits and of the next `--sync`. An empty one is deleted. */
 export const hideFromGit = (folder: string): void => {
@@ -21,42 +23,117 @@ export const hideFromGit = (folder: string): void => {
   else if (!names.includes('.gitignore')) writeFileSync(join(folder, '.gitignore'), '*\n')
 }
 
-/** GNU tar would otherwise interpret backslashes in names. */
-const packScript = 'TAR_OPTIONS=--no-unquote exec tar -cf - "$@"'
+/** Drops `.` and `..`, which a shell matches with `.*`. @throws if the box names a path that was not requested */
+const checked = (found: readonly Found[], requests: readonly string[]): Found[] => {
+  const known = new Set(requests)
+  return found.flatMap((one) => {
+    const { request } = one
+    const path = relativePath(one.path)
+    if (path !== request && /(^|\/)\.\.(\/|$)|\/\.$/.test(one.path)) return []
+    const pattern = request === '**' ? '.' : request.replace(/\/\*\*$/, '')
+    if (path === null || !known.has(request) || !(path === request || path === pattern || posix.matchesGlob(path, pattern)))
+      throw new Error(`the box sent ${one.path}, which was not requested`)
+    return [{ ...one, path }]
+  })
+}
+
+interface Saved {
+  files: Set<string>
+  folders: Set<string>
+  /** The reason for each path that was not saved, or not whole. */
+  skipped: Map<string, string>
+}
+
+/** @returns the links that the archive listed */
+const extractInto = async (
+  folder: string,
+  input: AsyncIterable<Uint8Array>,
+  tops: ReadonlySet<string>,
+  saved: Saved,
+): Promise<string[]> => {
+  const { extract } = await import('tar')
+  const links: string[] = []
+  const wanted = (name: string): string | null => {
+    const path = relativePath(name)
+    return path !== null && isCovered(path, tops) ? path : null
+  }
+  const filter = (name: string, entry: ReadEntry): boolean => {
+    const path = wanted(name)
+    if (path === null) throw new Error(`the box sent ${name}, which was not requested`)
+    // Build tools make their outputs read-only, which would block the next download and the deletion of this one.
+    if (entry.mode !== undefined) entry.mode = (entry.mode & 0o777) | (entry.type === 'Directory' ? 0o700 : 0o600)
+    if (entry.type === 'Directory') return (saved.folders.add(path), true)
+    if (entry.type === 'File' || (entry.type === 'Link' && saved.files.has(wanted(entry.linkpath ?? '') ?? '')))
+      return (saved.files.add(path), true)
+    // A hard link that is left refers to a symbolic link or a special file.
+    if (entry.type === 'SymbolicLink' || entry.type === 'Link') links.push(path)
+    else saved.skipped.set(path, 'a special file')
+    return false
+  }
+  await extract({ input, cwd: folder, filter, strict: true, preserveOwner: false })
+  return links
+}
 
 /**
- * @param paths results of `relativePath`
- * @returns a summary
+ * A requested path is followed if it is a link. Below it, a link to a file is saved as that file. A link to a folder is followed only within
+ * the working folder, and only if that folder is not saved anyway, which also ends every cycle.
+ * @param requests results of `relativePath`
+ * @returns also the requests of which nothing was saved, each with the reason
  */
-export const download = async (box: Box, paths: readonly string[], folder: string): Promise<string> => {
-  const { extract } = await import('tar')
-  const wanted = [...new Set(paths)].filter((path) => !paths.some((other) => other !== path && isWithin(path, other)))
-  const isWanted = (name: string): boolean => {
-    const path = relativePath(name)
-    return path !== null && wanted.some((one) => isWithin(path, one))
-  }
-  let [files, skipped] = [0, 0]
-  const filter = (path: string, entry: ReadEntry): boolean => {
-    if (!isWanted(path)) throw new Error(`the box sent ${path}, which was not requested`)
-    if (entry.mode !== undefined) entry.mode &= 0o777
-    if (entry.type === 'Directory') return true
-    const regular = entry.type === 'File' || (entry.type === 'Link' && isWanted(entry.linkpath ?? ''))
-    if (regular) files += 1
-    else skipped += 1
-    return regular
-  }
-  const read = async (stdout: Readable): Promise<string> => {
-    const input = stdout.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>
-    await extract({ input, cwd: folder, filter, strict: true, preserveOwner: false })
-    await finished(stdout.resume())
-    return ''
-  }
+export const download = async (
+  box: Box,
+  requests: readonly string[],
+  folder: string,
+): Promise<Transferred & { files: number; missing: string[] }> => {
+  const { found, home, compression } = await findOnBox(box, [...new Set(requests)])
+  const requested = checked(found, requests)
+  const saved: Saved = { files: new Set(), folders: new Set(), skipped: new Map() }
+  const packed: string[] = []
   mkdirSync(folder, { recursive: true })
-  await inBox(
-    box,
-    packScript,
-    wanted.map((path) => `./${path}`),
-    { read },
-  )
-  return `downloaded ${counted(files, 'file')} to ${folder}${skipped === 0 ? '' : `; skipped ${counted(skipped, 'link or special file', 'links or special files')}`}`
+  for (let next = requested.toSorted((a, b) => a.path.length - b.path.length), isFirst = true; next.length > 0; isFirst = false) {
+    const [files, folders, links] = [new Set<string>(), new Set<string>(), [] as string[]]
+    for (const { path, kind, real } of next) {
+      if (kind === 'dangling') saved.skipped.set(path, 'a link without a target')
+      else if (kind === 'special') saved.skipped.set(path, 'a special file')
+      else if (isCovered(path, folders)) continue
+      else if (kind === 'file') files.add(path)
+      else if (isFirst || requested.some((one) => isWithin(one.path, path))) packed.push((folders.add(path), real))
+      else if (packed.some((one) => isWithin(real, one))) saved.skipped.set(path, 'a link to a folder that was saved under its own name')
+      else if (isWithin(real, home) && !packed.some((one) => isWithin(one, real))) packed.push((folders.add(path), real))
+      else saved.skipped.set(path, `a link to the folder ${real}; pass it to --download to follow it`)
+    }
+    // With a final `/.`, tar enters a link to a folder.
+    const archives = [
+      [files, [...files], 'follow'],
+      [folders, [...folders].map((path) => `${path}/.`), 'list'],
+    ] as const
+    for (const [tops, paths, mode] of archives) {
+      const extract = async (input: AsyncIterable<Uint8Array>): Promise<void> => {
+        for (const link of await extractInto(folder, input, tops, saved)) links.push(link)
+      }
+      for (const [name, why] of await packOnBox(box, paths, { compression, links: mode }, extract)) {
+        const path = relativePath(name) ?? name
+        if (!saved.folders.has(path)) saved.skipped.set(path, why)
+      }
+    }
+    const unseen = links.filter((path) => !files.has(path) && !folders.has(path))
+    for (const path of unseen) saved.skipped.set(path, 'deleted while it was read')
+    next = checked((await findOnBox(box, unseen)).found, unseen).filter(({ path, request }) => path === request)
+    for (const { path } of next) saved.skipped.delete(path)
+  }
+  const skipped = [...saved.skipped].map(([path, why]) => `${path} (${why})`)
+  return {
+    files: saved.files.size,
+    summary: `downloaded ${counted(saved.files.size, 'file')} to ${folder}`,
+    warnings: skipped.length === 0 ? [] : [`--download skipped or only partly saved: ${someOf(skipped)}`],
+    missing: [...new Set(requests)].flatMap((request) => whyMissing(request, requested, saved)),
+  }
+}
+
+/** An empty folder is a result. One that holds only what was skipped is not. */
+const whyMissing = (request: string, requested: readonly Found[], { files, folders, skipped }: Saved): string[] => {
+  const tops = new Set(requested.filter((one) => one.request === request).map(({ path }) => path))
+  const hasAny = (paths: Iterable<string>): boolean => [...paths].some((path) => isCovered(path, tops))
+  if (tops.size === 0) return [`${request}: ${/[*?[]/.test(request) ? 'nothing matches this pattern' : 'No such file or directory'}`]
+  return hasAny(files) || (hasAny(folders) && !hasAny(skipped.keys())) ? [] : [`${request}: it contains nothing that can be saved`]
 }

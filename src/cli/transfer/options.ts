@@ -1,39 +1,28 @@
-/** The options of `run` that move work in and out of a box. They are checked before a lease is created. */
-import { resolve } from 'node:path'
-import { type Command, InvalidArgumentError } from 'commander'
+/** Checks the options of `run` that move work in and out of a box, before a lease is created. The Action uses this without dependencies. */
+import { accessSync, constants, existsSync, statSync } from 'node:fs'
+import { dirname, posix, resolve } from 'node:path'
 import { unsettable } from '../../lib/shell-variables.ts'
-import type { Flags } from '../support/cli.ts'
-import { usageError } from '../support/errors.ts'
+import { messageOf, usageError } from '../support/errors.ts'
 import type { Io } from '../support/io.ts'
-import { relativePath } from './download.ts'
-import { readWorkTree, type WorkTree } from './work-tree.ts'
+import { byteSize, checkSize, readWorkTree, type WorkTree } from './work-tree.ts'
 
 export interface Transfer {
   variables: Record<string, string>
-  /** Null without `--sync`. It reads the tree again, which may have changed while the box was created. */
-  readTree: (() => WorkTree) | null
+  /** Null without `--sync`. @param gitFolder where `--sync-git` keeps its files; null leaves them out */
+  readTree: ((gitFolder: string | null) => Promise<WorkTree>) | null
   downloads: string[]
   /** Null: a new folder. */
   downloadTo: string | null
 }
 
-const collect = (value: string, before: string[] = []): string[] => [...before, value]
+/** The normal form of a path below the working folder; null for any other path. */
+export const relativePath = (path: string): string | null =>
+  path === '' || path.startsWith('/') || path.split('/').includes('..') ? null : posix.normalize(path).replace(/\/$/, '')
 
-const bytes = (text: string): number => {
-  const [, amount, unit = '', binary] = /^(\d+(?:\.\d+)?) ?(?:([kmg])(i)?b?|b)$/i.exec(text.trim()) ?? []
-  if (amount === undefined) throw new InvalidArgumentError('Use a number and a unit, such as 200MB or 2GB.')
-  return Number(amount) * (binary ? 1024 : 1000) ** ['', 'k', 'm', 'g'].indexOf(unit.toLowerCase())
-}
+/** Linux starts no program with a variable of 128 KiB. The total leaves room for a second copy in the 1 MiB of macOS. */
+const [mostVariableBytes, mostTotalBytes] = [131_000, 450_000]
 
-export const withEnv = (command: Command): Command =>
-  command.option('-e, --env <name[=value]>', 'set a variable for the command, by default to its value here; repeatable', collect)
-
-export const withTransferOptions = (command: Command): Command =>
-  withEnv(command.optionsGroup('Files and variables:'))
-    .option('--sync', "copy the git work tree's tracked and unignored files into the box first")
-    .option('--sync-limit <size>', 'refuse to sync a larger work tree (default 500MB)', bytes)
-    .option('--download <path>', 'copy this file or folder out of the box afterwards; repeatable', collect)
-    .option('--download-to <folder>', 'folder for downloads (default: a new one, ./leasehold-SLUG-XXXXXX)')
+const defaultLimitBytes = 500e6
 
 /** Values are never shown, because they may be secrets. */
 const variableOf = (entry: string, environment: Io['environment']): [string, string] => {
@@ -43,6 +32,9 @@ const variableOf = (entry: string, environment: Io['environment']): [string, str
     throw usageError(`--env ${name}: Leasehold sets this variable itself; use another name`)
   const value = rest.length > 0 ? rest.join('=') : environment[name]
   if (value === undefined) throw usageError(`--env ${name}: the variable is not set here; export it, or use --env ${name}=VALUE`)
+  const size = Buffer.byteLength(name + value)
+  if (size > mostVariableBytes)
+    throw usageError(`--env ${name}: its ${byteSize(size)} are above the limit of ${byteSize(mostVariableBytes)}; send the value in a file`)
   return [name, value]
 }
 
@@ -52,18 +44,40 @@ const downloadOf = (path: string): string => {
   throw usageError(`--download ${JSON.stringify(path)}: use a path below the command's working folder, without ".." or a leading "/"`)
 }
 
-export const readTransfer = (flags: Flags, io: Io): Transfer => {
+const checkWritable = (folder: string): string => {
+  let existing = folder
+  while (!existsSync(existing)) existing = dirname(existing)
+  try {
+    if (!statSync(existing).isDirectory()) throw new Error(`${existing} is not a folder`)
+    accessSync(existing, constants.W_OK)
+    return folder
+  } catch (error) {
+    throw usageError(`--download cannot write to ${folder}: ${messageOf(error)}. Choose another folder with --download-to`)
+  }
+}
+
+/** Does not read the work tree. */
+export const readTransfer = (flags: Readonly<Record<string, unknown>>, io: Pick<Io, 'folder' | 'environment'>): Transfer => {
   const list = (name: string): string[] => (flags[name] as string[] | undefined) ?? []
   const [limit, to] = [flags['syncLimit'] as number | undefined, flags['downloadTo'] as string | undefined]
-  if (limit !== undefined && !flags['sync']) throw usageError('--sync-limit requires --sync')
+  const syncs = Boolean(flags['sync'] || flags['syncGit'])
+  if (limit !== undefined && !syncs) throw usageError('--sync-limit requires --sync')
   if (to !== undefined && list('download').length === 0) throw usageError('--download-to requires --download')
   if (to === '') throw usageError('--download-to must not be empty')
-  const readTree = flags['sync'] ? () => readWorkTree(io, limit ?? 500e6) : null
-  readTree?.()
-  return {
-    variables: Object.fromEntries(list('env').map((entry) => variableOf(entry, io.environment))),
-    downloads: list('download').map(downloadOf),
-    downloadTo: to === undefined ? null : resolve(io.folder, to),
-    readTree,
+  const variables = Object.fromEntries(list('env').map((entry) => variableOf(entry, io.environment)))
+  const total = Buffer.byteLength(Object.entries(variables).flat().join(''))
+  if (total > mostTotalBytes)
+    throw usageError(
+      `--env: the variables have ${byteSize(total)}, above the limit of ${byteSize(mostTotalBytes)}; send large values in files`,
+    )
+  const downloads = list('download').map(downloadOf)
+  const destination = downloads.length === 0 ? null : checkWritable(resolve(io.folder, to ?? '.'))
+  const readTree: Transfer['readTree'] = async (gitFolder) => {
+    const tree = await readWorkTree(io, limit ?? defaultLimitBytes)
+    if (!flags['syncGit'] || gitFolder === null) return tree
+    await (await import('./git-folder.ts')).addGitFolder(tree, gitFolder, io.environment)
+    checkSize(tree, limit ?? defaultLimitBytes)
+    return tree
   }
+  return { variables, downloads, downloadTo: to === undefined ? null : destination, readTree: syncs ? readTree : null }
 }

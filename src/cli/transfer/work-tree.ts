@@ -1,51 +1,72 @@
 /** Lists the tracked and unignored files of a git work tree, without following links. */
-import { execFileSync } from 'node:child_process'
-import { existsSync, lstatSync } from 'node:fs'
-import { join } from 'node:path'
-import { type FileFacts, parentsOf } from '../../model/sync.ts'
+import { existsSync, lstatSync, realpathSync, type Stats } from 'node:fs'
+import { join, relative } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { parentOf } from '../../model/sync.ts'
 import { usageError } from '../support/errors.ts'
 import type { Io } from '../support/io.ts'
+import { gitIn } from './git.ts'
+
+export interface LocalFile {
+  size: number
+  /** Differs after any change to the content or the mode. Empty if the file is so new that a further change could keep its times. */
+  version: string
+  /** Where to read it, if that is not its path in the work tree. */
+  source?: string
+}
 
 export interface WorkTree {
   root: string
   /** The caller's folder below the root; empty at the root. */
   prefix: string
-  files: Map<string, FileFacts>
+  files: Map<string, LocalFile>
+  /** Tracked paths that are not checked out. */
+  absent: { sparse: string[]; submodules: string[] }
 }
 
-const git = (folder: string, env: Io['environment'], ...words: string[]): string => {
-  try {
-    return execFileSync('git', words, { cwd: folder, env, encoding: 'utf8', maxBuffer: Infinity, stdio: 'pipe' })
-  } catch (error) {
-    const { code, stderr } = error as { code?: string; stderr?: string }
-    if (code === 'ENOENT') throw usageError('--sync needs git, which was not found; install it')
-    const why = stderr?.split('\n')[0]?.replace(/^fatal: /, '') ?? ''
-    throw usageError(`--sync needs a git work tree, and git failed in ${folder}: ${why}. Change to a repository, or run "git init"`)
-  }
-}
+/** The coarsest timestamps of a file system. */
+const resolutionMs = 2000
 
-/** Includes submodules and nested repositories, each by its own ignore rules. */
-const listFiles = (root: string, below: string, env: Io['environment'], files: WorkTree['files']): void => {
-  const folders = new Map<string, boolean>()
+export const localFile = ({ size, ino, ctimeMs, mtimeMs }: Stats, nowMs: number): LocalFile => ({
+  size,
+  version: nowMs - ctimeMs < resolutionMs ? '' : `${ino} ${size} ${Math.trunc(ctimeMs * 1000)} ${Math.trunc(mtimeMs * 1000)}`,
+})
+
+/** Includes submodules and nested repositories, each by its own ignore rules. @param below empty, or a folder with a final slash */
+const listFiles = async (tree: WorkTree, below: string, env: Io['environment']): Promise<void> => {
+  const git = gitIn(join(tree.root, below), env)
+  const statOf = (path: string): Stats | undefined => lstatSync(`${tree.root}/${path}`, { throwIfNoEntry: false })
+  const folders = new Map([['', true]])
   const isFolder = (path: string): boolean => {
-    if (!folders.has(path)) folders.set(path, lstatSync(join(root, path), { throwIfNoEntry: false })?.isDirectory() === true)
-    return folders.get(path) === true
+    let known = folders.get(path)
+    if (known === undefined) folders.set(path, (known = isFolder(parentOf(path)) && statOf(path)?.isDirectory() === true))
+    return known
   }
-  const names = git(join(root, below), env, 'ls-files', '-z', '--cached', '--others', '--exclude-standard').split('\0')
-  for (const name of new Set(names.filter(Boolean))) {
-    const path = join(below, name).replace(/\/$/, '')
-    // Git still lists the tracked files of a folder that was replaced by a link.
-    if (!parentsOf(path).every(isFolder)) continue
-    const stat = lstatSync(join(root, path), { throwIfNoEntry: false })
-    if (stat === undefined && path.includes('\uFFFD'))
-      throw usageError(`--sync cannot send ${path}: its name is not UTF-8. Rename or ignore it`)
-    if (stat?.isDirectory() && existsSync(join(root, path, '.git'))) {
-      // In a git hook these variables name the outer repository.
-      const { GIT_DIR: _folder, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...rest } = env
-      listFiles(root, path, rest, files)
-    } else if (stat?.isFile() || stat?.isSymbolicLink())
-      files.set(path, { size: stat.size, modified: Math.floor(stat.mtime.getTime() / 1000), version: `${stat.ino} ${stat.ctimeMs}` })
+  const [nested, notFiles, nowMs] = [new Set<string>(), new Set<string>(), Date.now()]
+  const add = async (...which: string[]): Promise<void> => {
+    const lines = (await git(['ls-files', '-z', '-t', ...which])).split('\0')
+    for (let at = 0; at < lines.length - 1; at += 1) {
+      // The box is listed meanwhile, and its streams need the event loop.
+      if (at % 1000 === 999) await nextTurn()
+      const line = lines[at] as string
+      const path = below + line.slice(2, line.endsWith('/') ? -1 : undefined)
+      // Git still lists the tracked files of a folder that was replaced by a link.
+      const stat = isFolder(parentOf(path)) ? statOf(path) : undefined
+      if (stat?.isFile() || stat?.isSymbolicLink()) tree.files.set(path, localFile(stat, nowMs))
+      else if (stat === undefined && path.includes('\uFFFD'))
+        throw usageError(`--sync cannot send ${path}: its name is not UTF-8. Rename or ignore it`)
+      else if (stat?.isDirectory() && existsSync(join(tree.root, path, '.git'))) nested.add(path)
+      else if (line.startsWith('S')) tree.absent.sparse.push(path)
+      else notFiles.add(path)
+    }
   }
+  await Promise.all([add('--cached'), add('--others', '--exclude-standard')])
+  if (notFiles.size > 0 && existsSync(join(tree.root, below, '.gitmodules')))
+    for (const [, name = ''] of (await git(['ls-files', '-z', '--stage'])).matchAll(/(?<=^|\0)160000 [^\t]+\t([^\0]+)/g))
+      if (notFiles.has(below + name)) tree.absent.submodules.push(below + name)
+  // In a git hook these variables name the outer repository.
+  const { GIT_DIR: _folder, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...rest } = env
+  for (const path of nested) await listFiles(tree, `${path}/`, rest)
 }
 
 export const byteSize = (bytes: number): string => {
@@ -53,16 +74,25 @@ export const byteSize = (bytes: number): string => {
   return `${Number((bytes / 1000 ** power).toFixed(1))} ${['B', 'kB', 'MB', 'GB'][power]}`
 }
 
-/** @throws a usage error outside a work tree, or if the files exceed `limitBytes` */
-export const readWorkTree = ({ folder, environment }: Pick<Io, 'folder' | 'environment'>, limitBytes: number): WorkTree => {
-  const ask = (option: string): string => git(folder, environment, 'rev-parse', option).replace(/\/?\n$/, '')
-  const tree: WorkTree = { root: ask('--show-toplevel') || '/', prefix: ask('--show-prefix'), files: new Map() }
-  listFiles(tree.root, '', environment, tree.files)
-  const total = [...tree.files.values()].reduce((sum, { size }) => sum + size, 0)
-  if (total <= limitBytes) return tree
-  const largest = [...tree.files].toSorted(([, a], [, b]) => b.size - a.size).slice(0, 3)
+/** @throws a usage error if the files exceed `limitBytes` */
+export const checkSize = ({ files }: WorkTree, limitBytes: number): void => {
+  let total = 0
+  for (const { size } of files.values()) total += size
+  if (total <= limitBytes) return
+  const largest = [...files].toSorted(([, a], [, b]) => b.size - a.size).slice(0, 3)
   throw usageError(
     `--sync would send ${byteSize(total)}, which is above the limit of ${byteSize(limitBytes)}. The largest files are ` +
       `${largest.map(([path, { size }]) => `${path} (${byteSize(size)})`).join(', ')}. Add files to .gitignore, or raise --sync-limit`,
   )
+}
+
+/** @throws a usage error outside a work tree, or if the files exceed `limitBytes` */
+export const readWorkTree = async ({ folder, environment }: Pick<Io, 'folder' | 'environment'>, limitBytes: number): Promise<WorkTree> => {
+  const root = (await gitIn(folder, environment)(['rev-parse', '--show-toplevel'])).replace(/\n$/, '')
+  const prefix = relative(realpathSync.native(root), realpathSync.native(folder))
+  const isOutside = prefix === '..' || prefix.startsWith('../')
+  const tree: WorkTree = { root, prefix: isOutside ? '' : prefix, files: new Map(), absent: { sparse: [], submodules: [] } }
+  await listFiles(tree, '', environment)
+  checkSize(tree, limitBytes)
+  return tree
 }

@@ -7,12 +7,12 @@ import { confirmAfterMs, decideCheck, type MachineRead } from '../../model/lease
 import { backendPolicy } from '../../model/removal/missing-member.ts'
 import type { CallContext, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityOf } from '../../store/attempts.ts'
-import type { BackendRow } from '../../store/backends.ts'
+import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { findInstance, lockInstances } from '../../store/instances.ts'
 import { checkBy } from '../../store/lease-checks.ts'
-import { lockLeases } from '../../store/leases.ts'
+import { lockLeases, type LeaseRow } from '../../store/leases.ts'
 import { passWaits, WaitsForBudget } from '../budget/waits.ts'
-import type { EngineContext } from '../context.ts'
+import { providerOf, type EngineContext } from '../context.ts'
 import { leftBy } from '../sweep/exact-reads.ts'
 import { applyLost } from './lost.ts'
 
@@ -34,6 +34,9 @@ const readMachine = async (
     withDeadline(`checking ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) => call({ signal: inner }))
   try {
     const answer = await ask((call) => provider.read(identity, config, call))
+    // A machine that its provider is reclaiming does not come back.
+    if (answer.kind === 'present' && answer.found.existence === 'going' && answer.found.endReason !== undefined)
+      return { read: 'terminated', reason: redact(answer.found.endReason) }
     if (answer.kind !== 'absent') return { read: answer.kind === 'present' ? 'present' : 'unknown', reason: null }
     const account = await ask((call) => provider.scope(config, call))
     if (account.kind !== 'known' || account.scope !== identity.scope) return { read: 'unknown', reason: null }
@@ -80,6 +83,17 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
   if (!lost) return
   signals.changed(leaseId)
   signals.wake('remove')
+}
+
+/** Checks a lease's machine at once if its provider has warned of it, so that the holder learns why it is gone. */
+export const checkIfWarned = async (context: EngineContext, lease: LeaseRow, ref: string): Promise<void> => {
+  const backend = await context.store.read(async (session) => {
+    const now = await session.db.selectFrom('leases').select('access_warning').where('id', '=', lease.id).executeTakeFirst()
+    return now?.access_warning ? findBackend(session, lease.project, lease.backend) : undefined
+  })
+  if (!backend) return
+  const checked = { backend, provider: providerOf(context, lease.provider), config: JSON.parse(backend.config) as Record<string, unknown> }
+  await checkMachines(context, checked, [ref], new AbortController().signal)
 }
 
 /** Checks these refs, a few at a time. When the account's rate budget runs out, the rest wait for the next check. */

@@ -14,6 +14,7 @@ import { providerOf, type EngineContext } from '../context.ts'
 import { requireKnown, requireLabel } from '../known.ts'
 import { isRemote } from '../remote-access.ts'
 import { refreshAccess, storedAccess } from './access.ts'
+import { checkIfWarned } from './check-machine.ts'
 import { columnsFor, fieldsOfRow, fieldsOfView, type LeaseField } from './fields.ts'
 import { leaseToken } from './token.ts'
 import { companionsOf, conditionsOf, marked } from '../report-marks.ts'
@@ -204,6 +205,7 @@ export const accessTo = async (
       ? await refreshAccess(context, lease, attempt, renew ? 'renew' : 'check')
       : known
   const provider = providerOf(context, lease.provider)
+  if (refresh && isRemote(provider)) await checkIfWarned(context, lease, attempt.ref)
   const access = provider.access?.(identity, config) ?? stored
   if (access === undefined)
     throw new LeaseholdError('lease_not_ready', `the box of ${lease.id} has no address yet: wait until the lease is active`)

@@ -3,8 +3,9 @@
  * a background process holds the output. So a wrapper on the machine reports the command's start and end inside the output, in marks.
  */
 import { lookUpCommand } from '../shell-lookup.ts'
+import { readProfile } from '../shell-profile.ts'
 
-/** Carries the command's variables. The sshd of Debian and Ubuntu accepts `LC_*` by default, and the user data adds it elsewhere. */
+/** Carries shell text that sets the command's variables. The sshd of Debian and Ubuntu accepts `LC_*` by default, and the user data adds it elsewhere. */
 export const variablesName = 'LC_LEASEHOLD'
 
 /** No text contains this byte, so the end of a chunk rarely has to be held back as the possible start of a mark. */
@@ -18,8 +19,9 @@ export const markCommand = (tag: string, value: string): string => `printf '\\${
  * a process group leader, and outlives the signals that are sent to that group. Its own stderr is closed to notices such as "Killed".
  */
 export const wrapperScript = `
-_lh_tag=$1 _lh_folder=$2
+_lh_tag=$1 _lh_folder=$2 _lh_setup=$${variablesName}
 shift 2
+unset ${variablesName}
 _lh_mark() { ${markCommand('$_lh_tag', '$1')}; }
 trap : INT QUIT TERM HUP USR1 USR2 PIPE
 exec 3>&2 2> /dev/null
@@ -27,12 +29,12 @@ exec 3>&2 2> /dev/null
   exec 2>&3 3>&-
   _lh_mark $$
   mkdir -p -- "$_lh_folder" && cd -- "$_lh_folder" || exit 125
-  if [ -z "$${variablesName}" ]; then
+  if [ -z "$_lh_setup" ]; then
     echo 'leasehold: the variable ${variablesName} did not arrive; check AcceptEnv in sshd_config' >&2
     exit 125
   fi
-  eval "$${variablesName}"
-  unset ${variablesName}
+${readProfile}
+  eval "$_lh_setup"
 ${lookUpCommand}
   exec "$@"
 )

@@ -2,7 +2,8 @@
 import { spawnSync } from 'node:child_process'
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { passedSignals } from './spawn.ts'
+import { stagedPrefix } from '../shell-variables.ts'
+import { type Fate, passedSignals } from './spawn.ts'
 
 export type Output = 'stdout' | 'stderr'
 
@@ -12,6 +13,8 @@ export interface Relay<Target> {
   variables: Record<string, string>
   /** The command needs a terminal. */
   tty: boolean
+  /** Says whether the command may be running, in case `enter` throws. At first it is not. */
+  mayBeRunning: (may: boolean) => void
   /** Call this once the command runs. Signals that came earlier are passed first. */
   passSignals: (pass: (signal: NodeJS.Signals) => Promise<unknown>) => void
   /** Pauses `from` while the reader is slow. Data for an output that has failed is dropped, and `onLost` is called instead. */
@@ -59,11 +62,25 @@ export const breakPipe = (
 
 const flushed = (output: Output): Promise<unknown> => new Promise((resolve) => process[output].write('', () => setImmediate(resolve)))
 
-/** Exits with the status that `enter` returns, or with 125 and the message of its error. Lost output is never status 0. */
+const takeVariables = (): Record<string, string> => {
+  const staged = Object.entries(process.env).filter(([name]) => name.startsWith(stagedPrefix))
+  for (const [name] of staged) delete process.env[name]
+  return Object.fromEntries(staged.map(([name, value = '']) => [name.slice(stagedPrefix.length), value]))
+}
+
+/** The whole output of a command that `lookUpCommand` refused. */
+const refusal = /^leasehold: .*: not (found|executable)\r?\n$/
+const refusalBytes = 1000
+
+/**
+ * Exits with the status that `enter` returns, or with 125 and the message of its error. Lost output is never status 0. A command can exit
+ * with 125 too, so its fate is reported in a message.
+ */
 export const runDoor = async <Target>(enter: (relay: Relay<Target>) => Promise<number>): Promise<never> => {
   const [target = '', ...command] = process.argv.slice(2)
-  const { _lh_variables: variables = '{}', TERM: terminal } = process.env
-  delete process.env['_lh_variables']
+  const { TERM: terminal } = process.env
+  let fate: Fate = 'not-started'
+  let firstOutput = ''
 
   const started = Promise.withResolvers<(signal: NodeJS.Signals) => Promise<unknown>>()
   let passing: Promise<unknown> = started.promise
@@ -89,6 +106,7 @@ export const runDoor = async <Target>(enter: (relay: Relay<Target>) => Promise<n
     })
   }
   const write: Relay<Target>['write'] = (output, data, from) => {
+    if (firstOutput.length < refusalBytes) firstOutput += data.toString('latin1', 0, refusalBytes)
     const failure = failures.get(output)
     if (failure) lost(output, failure.code === 'EPIPE')
     else if (data.length > 0 && !process[output].write(data)) paused.add(from.pause())
@@ -97,15 +115,23 @@ export const runDoor = async <Target>(enter: (relay: Relay<Target>) => Promise<n
   const status = await enter({
     target: JSON.parse(target) as Target,
     command,
-    variables: { ...(terminal ? { TERM: terminal } : {}), ...(JSON.parse(variables) as Record<string, string>) },
+    variables: { ...(terminal ? { TERM: terminal } : {}), ...takeVariables() },
     tty: process.stdin.isTTY === true && process.stdout.isTTY === true,
+    mayBeRunning: (may) => (fate = may ? 'unknown' : 'not-started'),
     passSignals: started.resolve,
     write,
     onLost: (listener) => (lost = listener),
-  }).catch((error: unknown) => {
-    say(error instanceof Error ? error.message : String(error))
-    return failedStatus
-  })
+  }).then(
+    (code) => {
+      fate = (code === 126 || code === 127) && refusal.test(firstOutput) ? 'not-started' : 'ended'
+      return code
+    },
+    (error: unknown) => {
+      say(error instanceof Error ? error.message : String(error))
+      return failedStatus
+    },
+  )
+  if (process.connected) await new Promise((resolve) => process.send?.(fate, resolve))
   if (process.stdout.writableLength > 0) await flushed('stdout')
   await new Promise(setImmediate)
   const unwritten = [...failures].find(([, error]) => error.code !== 'EPIPE')

@@ -3,7 +3,9 @@
  * `relay.ts` is the other side.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
+import { stagedVariables } from '../shell-variables.ts'
 
 type Stream = 'inherit' | 'pipe' | 'ignore'
 
@@ -14,15 +16,27 @@ export interface DoorOptions {
   variables?: Record<string, string>
   /** Set inside as `LEASEHOLD_LEASE_ID`, with the token in `env`, if the box was not created with them. */
   lease?: string
+  /** The lease's own folder on this machine, for its key and its shared connection. */
+  privateFolder?: string | undefined
   /** For descriptors 0, 1 and 2; default: inherited. */
   stdio?: Stream | [Stream, Stream, Stream]
 }
 
+export interface LoginProblem {
+  why: string
+  /** Waiting may help. */
+  retry: boolean
+  /** The next step, if waiting does not help. */
+  advice?: string
+  /** A new token may help. */
+  tokenRefused?: boolean
+}
+
+/** What is known of a command once its door has exited. `unknown`: it may still be running. */
+export type Fate = 'ended' | 'not-started' | 'unknown'
+
 /** The signals that are passed on to a command. */
 export const passedSignals = ['SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const
-
-/** ssh leaves ignored signals ignored, so one that is sent to this process group does not drop the connection. */
-export const shieldedSsh: string = `trap '' ${passedSignals.map((signal) => signal.slice(3)).join(' ')}; exec ssh "$@"`
 
 /** `variables`, with the lease's id and token. */
 export const holderVariables = ({ lease, variables, env = process.env }: DoorOptions): Record<string, string> => {
@@ -42,11 +56,23 @@ export const spawnDoor = (beside: string, target: object, command: string[], opt
   const { env = process.env, variables = {}, stdio = 'inherit' } = options
   const program = fileURLToPath(new URL(beside.endsWith('.ts') ? './enter-main.ts' : './enter-main.js', beside))
   const child = spawn(process.execPath, [...runtimeFlags(), program, JSON.stringify(target), ...command], {
-    env: { ...env, _lh_variables: JSON.stringify(variables) },
+    env: { ...env, ...stagedVariables(variables) },
     stdio: [...(typeof stdio === 'string' ? [stdio, stdio, stdio] : stdio), 'ipc'],
   })
   child.channel?.unref()
   return child
+}
+
+/** Call this before the child exits. A door that reported nothing has crashed or was killed; any other child is the command itself. */
+export const watchFate = (child: ChildProcess): (() => Promise<Fate>) => {
+  let fate: Fate = child.connected ? 'unknown' : 'ended'
+  child.on('message', (reported: Fate) => (fate = reported))
+  return async () => {
+    // The message can arrive after the exit.
+    child.channel?.ref()
+    if (child.connected) await once(child, 'disconnect')
+    return fate
+  }
 }
 
 /** Sends the signal as a message, because the door ignores the copy that it gets as a member of the process group. */

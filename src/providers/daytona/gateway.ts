@@ -1,18 +1,16 @@
-/** One connection to Daytona's SSH gateway, through the system's OpenSSH client. The token is the user name. */
-import { spawn, spawnSync, type ChildProcessWithoutNullStreams } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+/** Daytona's SSH gateway, through the system's OpenSSH client. The token is the user name. */
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
-import { shieldedSsh } from '../../lib/door/spawn.ts'
+import { collect, type Channel } from '../../lib/door/marked.ts'
+import { closeShared, isShared, socketName, type SshCall, sshLogin, sshSession } from '../../lib/door/shared-ssh.ts'
+import type { DoorOptions, LoginProblem } from '../../lib/door/spawn.ts'
 import type { ExecAccess } from '../cloud/exec.ts'
 import { hostKeyFormat } from './config.ts'
 
 /** Runs shell text in the sandbox. */
-export type Session = (script: string) => ChildProcessWithoutNullStreams
+export type Session = (script: string) => Channel
 
-/** Sessions share one connection, so a signal still reaches a command after its token was replaced. */
-const options = `
+const settings = `
 HostKeyAlias gateway
 UserKnownHostsFile known_hosts
 GlobalKnownHostsFile /dev/null
@@ -20,47 +18,68 @@ StrictHostKeyChecking yes
 UpdateHostKeys no
 BatchMode yes
 PubkeyAuthentication no
-ControlMaster auto
-ControlPath control
-ControlPersist 30
-RequestTTY no
 LogLevel ERROR
 ConnectTimeout 15
 ServerAliveInterval 15
 ServerAliveCountMax 8
 `
 
-const tools = ['dd', 'mkfifo', 'setsid']
-
-const explain = (errors: string, host: string): string => {
-  if (errors.includes('Host key verification failed'))
-    return `${host} presented an unexpected host key, so the token was not sent; check the backend's sshHostKeys`
-  if (/ssh: (?:command )?not found/.test(errors)) return 'ssh was not found; install the OpenSSH client'
-  const last = errors.trim().split('\n').at(-1)?.trim() || 'the connection was closed'
-  return `cannot enter the sandbox through ${host}: ${last}. Check that the sandbox is running, and retry`
-}
-
-export const openGateway = async ({ target, token }: ExecAccess, tty: boolean): Promise<Session> => {
+const gatewayCall = ({ target, token }: ExecAccess, { env, privateFolder: folder }: DoorOptions): SshCall => {
+  if (folder === undefined) throw new TypeError('the lease has no private folder')
   if (token === undefined) throw new Error('Daytona has issued no SSH token for the sandbox; "leasehold status" shows the reason')
   const { host = '', port = '', hostKeys = '' } = target
   const keys = hostKeys.split(',')
   if (![host, port, token].every((word) => /^\w[\w.-]*$/.test(word)) || !keys.every((key) => hostKeyFormat[0].test(key)))
     throw new Error("the address or the host key of Daytona's SSH gateway is malformed")
-  // A file keeps the token out of the process list. Paths are relative, because ssh expands them and limits a socket's length.
-  const cwd = mkdtempSync(join(tmpdir(), 'leasehold-daytona-'))
-  process.on('exit', () => {
-    spawnSync('ssh', ['-F', 'config', '-O', 'exit', 'gateway'], { cwd, stdio: 'ignore', timeout: 5000 })
-    rmSync(cwd, { recursive: true, force: true })
-  })
-  writeFileSync(join(cwd, 'config'), `HostName ${host}\nPort ${port}\nUser ${token}${options}`, { mode: 0o600 })
-  writeFileSync(join(cwd, 'known_hosts'), keys.map((key) => `gateway ${key}\n`).join(''))
-  const session: Session = (script) => spawn('/bin/sh', ['-c', shieldedSsh, 'ssh', '-F', 'config', 'gateway', script], { cwd })
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  const write = (name: string, text: string): void => {
+    writeFileSync(join(folder, `${name}.${process.pid}`), text, { mode: 0o600 })
+    renameSync(join(folder, `${name}.${process.pid}`), join(folder, name))
+  }
+  // A file keeps the token out of the process list.
+  write('config', `HostName ${host}\nPort ${port}\nUser ${token}${settings}`)
+  write('known_hosts', keys.map((key) => `gateway ${key}\n`).join(''))
+  return { folder, socket: socketName(target), args: ['-F', 'config', 'gateway'], env }
+}
 
-  const needed = [...tools, ...(tty ? ['script'] : [])].join(' ')
-  const probe = session(`for tool in ${needed}; do command -v $tool > /dev/null || echo "missing $tool"; done; echo connected`)
-  const [output, errors] = await Promise.all([text(probe.stdout), text(probe.stderr)])
-  if (!output.includes('connected')) throw new Error(explain(errors.replaceAll(token, '[token]'), host))
+/** Sessions share one connection, so a signal still reaches a command after its token was replaced. */
+export const openGateway = (access: ExecAccess, options: DoorOptions): Session => {
+  const call = gatewayCall(access, options)
+  return (script) => sshSession(call, script)
+}
+
+const explain = (errors: string, host: string): LoginProblem => {
+  if (errors.includes('Host key verification failed'))
+    return { why: `${host} presented an unexpected host key, so the token was not sent; check the backend's sshHostKeys`, retry: false }
+  if (/ssh: (?:command )?not found/.test(errors)) return { why: 'ssh was not found; install the OpenSSH client', retry: false }
+  const last = errors.trim().split('\n').at(-1)?.trim() || 'the connection was closed'
+  return {
+    why: `cannot enter the sandbox through ${host}: ${last}. Check that the sandbox is running, and retry`,
+    retry: false,
+    // The gateway may close the connection of a revoked token without a reason.
+    tokenRefused: !/connect to host|Could not resolve/.test(errors),
+  }
+}
+
+/** How long an earlier connection may take to answer before a new one replaces it. */
+const reusedMs = 10_000
+
+/** Logs in, and checks that the sandbox has the programs that a command needs. */
+export const loginToGateway = async (access: ExecAccess, options: DoorOptions, signal: AbortSignal): Promise<LoginProblem | null> => {
+  const call = gatewayCall(access, options)
+  const problem = (errors: string): LoginProblem => explain(errors.replaceAll(access.token ?? '', '[token]'), access.target['host'] ?? '')
+  const reused = await isShared(call)
+  const refused = reused ? null : await sshLogin(call, signal)
+  if (refused !== null) return problem(refused)
+  const tools = `dd mkfifo setsid${process.stdin.isTTY && process.stdout.isTTY ? ' script' : ''}`
+  const check = sshSession(call, `for tool in ${tools}; do command -v $tool > /dev/null || echo "missing $tool"; done; echo connected`)
+  const { output, errors } = await collect(check, '', reused ? AbortSignal.any([signal, AbortSignal.timeout(reusedMs)]) : signal)
+  if (!output.includes('connected')) {
+    closeShared(call.folder, 'stop')
+    return reused && !signal.aborted ? loginToGateway(access, options, signal) : problem(errors)
+  }
   const missing = /^missing (\w+)$/m.exec(output)?.[1]
-  if (missing !== undefined) throw new Error(`the sandbox has no ${missing}; choose an image with coreutils and util-linux`)
-  return session
+  return missing === undefined
+    ? null
+    : { why: `the sandbox has no ${missing}; choose an image with coreutils and util-linux`, retry: false }
 }

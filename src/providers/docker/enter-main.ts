@@ -5,11 +5,12 @@ import type { Duplex } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseAddress } from '../../lib/docker/address.ts'
 import { type EngineClient, createEngineClient, filters } from '../../lib/docker/client.ts'
-import { isStatus } from '../../lib/docker/errors.ts'
 import { execBegun, exitStatus, runExec, startExec } from '../../lib/docker/exec.ts'
 import { frameReader } from '../../lib/docker/frames.ts'
 import { breakPipe, rawTerminal, type Relay, runDoor, say } from '../../lib/door/relay.ts'
+import { stagedVariables } from '../../lib/shell-variables.ts'
 import type { Access } from '../../model/wire/index.ts'
+import { whyNotEntered } from './channel.ts'
 import { enterScript, signalScript } from './scripts.ts'
 
 type DockerRelay = Relay<Access & { kind: 'docker' }>
@@ -78,8 +79,9 @@ const enter = async (relay: DockerRelay): Promise<number> => {
   const words = ['/bin/sh', '-c', enterScript, 'leasehold', name, ...command]
   const size = tty ? { _lh_rows: String(process.stdout.rows), _lh_columns: String(process.stdout.columns) } : {}
   // The container's own user is root, which runs its timer.
-  const spec = { command: words, folder, user: user ?? '0:0', env: { ...variables, ...size }, tty, stdin: true }
+  const spec = { command: words, folder, user: user ?? '0:0', env: { ...stagedVariables(variables), ...size }, tty, stdin: true }
   const { id, stream } = await startExec(client, container, spec, forever)
+  relay.mayBeRunning(true)
   relay.passSignals(pass)
   const wasKilled = breakPipe(relay, pass)
   if (tty) {
@@ -97,12 +99,6 @@ const enter = async (relay: DockerRelay): Promise<number> => {
   return status
 }
 
-const why = (error: unknown): string => {
-  if (isStatus(error, 404)) return 'the box no longer exists'
-  if (isStatus(error, 409)) return 'the box is no longer running'
-  return error instanceof Error ? error.message : String(error)
-}
-
 await runDoor((relay: DockerRelay) =>
-  enter(relay).catch((error: unknown) => Promise.reject(new Error(`cannot enter the box: ${why(error)}`))),
+  enter(relay).catch((error: unknown) => Promise.reject(new Error(`cannot enter the box: ${whyNotEntered(error)}`))),
 )

@@ -3,6 +3,7 @@
  * shellcheck. All that they need is `/bin/sh`, and `sleep` and the like in the image.
  */
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
+import { readProfile } from '../../lib/shell-profile.ts'
 import { firstProcess } from '../cloud/first-process.ts'
 import { privateFolder } from './words.ts'
 
@@ -73,14 +74,14 @@ export const enterScript = `
 _lh_name=$1
 shift
 echo $$ > "${privateFolder}/command-$_lh_name" || exit 125
-# What was given with the command stands above what the box was made with.
-_lh_lease=$LEASEHOLD_LEASE_ID _lh_token=$LEASEHOLD_LEASE_TOKEN
+${readProfile}
 # shellcheck disable=SC1091
 . ${privateFolder}/env || exit 125
-[ -z "$_lh_token" ] || export LEASEHOLD_LEASE_ID="$_lh_lease" LEASEHOLD_LEASE_TOKEN="$_lh_token"
+# The command's own variables take precedence over those of the box.
+eval "$_lh_exports"
 # The Engine accepts the terminal's size only after the command has started.
 [ -z "$_lh_rows" ] || stty rows "$_lh_rows" cols "$_lh_columns" 2> /dev/null
-unset _lh_name _lh_lease _lh_token _lh_rows _lh_columns
+unset _lh_name _lh_exports _lh_rows _lh_columns
 ${lookUpCommand}
 exec "$@"
 `

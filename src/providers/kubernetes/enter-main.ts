@@ -1,31 +1,5 @@
-/** The door program of a pod; see `enter.ts`. It uses the caller's own credentials. */
-import { accessSync, constants } from 'node:fs'
-import { errorText } from '../../lib/redact.ts'
-import type { ScopeId } from '../../model/ids.ts'
+/** The door program of a pod; see `enter.ts`. */
 import { runExecDoor } from '../cloud/exec.ts'
-import { connect } from './client.ts'
-import { location } from './config.ts'
-import { execIn } from './exec.ts'
-import { livePod } from './update.ts'
+import { connectToPod } from './connect.ts'
 
-const verifyMs = 120_000
-
-const ifReadable = (file: string | undefined): string | null => {
-  try {
-    accessSync(file ?? '', constants.R_OK)
-    return file ?? null
-  } catch {
-    return null
-  }
-}
-
-await runExecDoor(async ({ target }) => {
-  const { scope = '', namespace = '', pod = '', uid = '', server = '', context = null, kubeconfig } = target
-  const cluster = connect({ kubeconfig: ifReadable(kubeconfig), context, namespace, server })({ signal: AbortSignal.timeout(verifyMs) })
-  try {
-    await livePod(cluster, { scope: scope as ScopeId, location, kind: 'pod', nativeId: pod, immutableId: uid, facts: {} })
-    return await execIn(await cluster.credentials(), pod, uid)
-  } catch (error) {
-    throw new Error(`cannot enter pod ${pod} with this machine's Kubernetes credentials: ${errorText(error)}`, { cause: error })
-  }
-})
+await runExecDoor(connectToPod)

@@ -1,4 +1,4 @@
 /** Runs a command in a pod. The CLI connects to the API server itself, so no byte of a command passes through the coordinator. */
 import { execDoor, type ExecDoor } from '../cloud/exec.ts'
 
-export const door: ExecDoor = execDoor(import.meta.url)
+export const door: ExecDoor = execDoor(import.meta.url, async (access) => (await import('./connect.ts')).connectToPod(access))

@@ -4,7 +4,7 @@ import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { passedSignals } from '../../lib/door/spawn.ts'
 import { bootId, pidNamespaceInode, procIsOwn } from '../../lib/host.ts'
-import { exportLines } from '../../lib/shell-variables.ts'
+import { stagedVariables } from '../../lib/shell-variables.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { ownProcOptions } from './capability.ts'
 import { knownMachineId } from './machine.ts'
@@ -134,7 +134,7 @@ export const spawnInBox = (access: Access, command: string[], options: EnterOpti
   if (access.kind === 'namespace') {
     const ids = [process.geteuid?.(), process.getegid?.()].map(String)
     // Set last, so that a variable such as PATH does not affect the way in.
-    const variables = { _lh_exports: exportLines(options.variables ?? {}) }
+    const variables = stagedVariables(options.variables ?? {})
     return nsenter(access, ['--no-fork', '--', '/bin/sh', '-c', doorScript, 'leasehold', ...ids, ...enter], { ...options, variables })
   }
   return spawn('/bin/sh', enter, {

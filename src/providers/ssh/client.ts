@@ -1,16 +1,18 @@
 /** The arguments of the system's OpenSSH client. */
-import { basename, dirname } from 'node:path'
 import { variablesName } from '../../lib/door/marks.ts'
+import { socketName, type SshCall } from '../../lib/door/shared-ssh.ts'
+import { quote } from '../../lib/shell-variables.ts'
 import type { Access } from '../../model/wire/index.ts'
 
-export type SshTarget = Access & { kind: 'ssh' } & { keyFile: string }
+export type SshTarget = Access & { kind: 'ssh' } & { privateFolder: string }
 
 export const hostAlias = 'leasehold-box'
+export const keyFile = 'id_ed25519'
 export const knownHostsFile = 'known_hosts'
 
 /**
  * The user's ssh configuration still applies, so that `ProxyJump` reaches private addresses. Options on the command line take precedence,
- * so it cannot trust another host key, share a connection, forward anything to the box or change the session.
+ * so it cannot trust another host key, use another connection, forward anything to the box or change the session.
  */
 const options = [
   'IgnoreUnknown=*',
@@ -25,11 +27,13 @@ const options = [
   'GSSAPIKeyExchange=no',
   'UpdateHostKeys=no',
   'CheckHostIP=no',
-  'ControlPath=none',
   'BatchMode=yes',
   'PubkeyAuthentication=yes',
   'PreferredAuthentications=publickey',
   'IdentitiesOnly=yes',
+  // Keys in an agent, and certificates, would be offered before the lease's key. A jump host still uses the agent.
+  'IdentityAgent=none',
+  'PubkeyAcceptedKeyTypes=ssh-ed25519',
   'AddKeysToAgent=no',
   'ForwardAgent=no',
   'ForwardX11=no',
@@ -47,20 +51,11 @@ const options = [
   `SendEnv=${variablesName}`,
 ]
 
-/** The client runs in the key's folder, because ssh would expand `%`, `$` and spaces in an absolute path. */
-export const sshCall = ({ host, port, user, keyFile }: SshTarget, remote: string, tty = false): { args: string[]; cwd: string } => ({
-  args: [
-    ...options.map((option) => `-o${option}`),
-    tty ? '-tt' : '-T',
-    '-i',
-    basename(keyFile),
-    '-p',
-    String(port),
-    '-l',
-    user,
-    '--',
-    host,
-    remote,
-  ],
-  cwd: dirname(keyFile),
+export const sshCall = ({ host, port, user, hostKey, privateFolder }: SshTarget, env: SshCall['env']): SshCall => ({
+  folder: privateFolder,
+  socket: socketName(host, port, user, hostKey),
+  args: [...options.map((option) => `-o${option}`), '-i', keyFile, '-p', String(port), '-l', user, '--', host],
+  env,
 })
+
+export const commandLine = (words: string[]): string => `exec ${words.map(quote).join(' ')}`

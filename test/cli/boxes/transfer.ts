@@ -26,10 +26,16 @@ export const passesVariablesAndDownloads = (box) => {
     expect(commandLines.out).not.toContain(`s3cret-${process.pid}`)
   })
 
+  it('passes three variables of 48 kB', async () => {
+    const env = Object.fromEntries(['A', 'B', 'C'].map((name) => [name, name.repeat(48_000)]))
+    const { out } = await box().sh('printf %s "$A$B$C" | wc -c', ['-e', 'A', '-e', 'B', '-e', 'C'], { env })
+    expect(out).toBe('144000\n')
+  })
+
   it('downloads into a new folder, also after a failure, without links or special modes', async () => {
     const script = `mkdir -p out/deep; echo 1 > out/deep/a; echo 2 > 'back\\n *'; ln out/deep/a out/hard; ln -s /etc out/link; chmod 4755 out/hard; exit 3`
     const { status, err } = await box().sh(script, ['--download', 'out/', '--download', 'out/deep', '--download', './back\\n *'])
-    const [, folder] = /downloaded 3 files to (.*\/leasehold-[\w-]+); skipped 1 link/.exec(err) ?? [err]
+    const [, folder] = /downloaded 3 files to (.*\/leasehold-[\w-]+)\n.*warning: .*skipped.*out\/link/.exec(err) ?? [err]
     expect([status, tree(folder)]).toEqual([3, ['.gitignore', 'back\\n *', 'out/deep/a', 'out/hard']])
     expect(statSync(join(folder, 'out/hard')).mode & 0o7100).toBe(0o100)
     rmSync(folder, { recursive: true })
@@ -106,6 +112,13 @@ export const syncs = (box) => {
       out: 'Techo tool\nmade\ngone\n',
       summary: 'synced 2 files (11 B), 14 unchanged, 2 deleted',
     })
+  })
+
+  it('finds the programs of the login profile, in run and in ssh', async () => {
+    const install = `mkdir -p /tmp/tools; echo 'echo found' > /tmp/tools/mine; chmod +x /tmp/tools/mine; echo PATH=/tmp/tools >> ~/.profile`
+    expect(await box().sh(`mkdir -p ~; ${install}`)).toMatchObject({ status: 0 })
+    const [run, ssh] = [await box().sh('mine | cat'), await box().cli(['ssh', box().id], { input: 'mine | cat; rm ~/.profile\n' })]
+    expect([run.out, ssh.out]).toEqual(['found\n', 'found\n'])
   })
 
   it('neither writes nor deletes through a link on the box', async () => {

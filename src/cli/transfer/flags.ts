@@ -1,0 +1,21 @@
+/** Declares the options of `run` that move work in and out of a box. `options.ts` checks them. */
+import { type Command, InvalidArgumentError } from 'commander'
+
+const collect = (value: string, before: string[] = []): string[] => [...before, value]
+
+const bytes = (text: string): number => {
+  const [, amount, unit = '', binary] = /^(\d+(?:\.\d+)?) ?(?:([kmg])(i)?b?|b)$/i.exec(text.trim()) ?? []
+  if (amount === undefined) throw new InvalidArgumentError('Use a number and a unit, such as 200MB or 2GB.')
+  return Number(amount) * (binary ? 1024 : 1000) ** ['', 'k', 'm', 'g'].indexOf(unit.toLowerCase())
+}
+
+export const withEnv = (command: Command): Command =>
+  command.option('-e, --env <name[=value]>', 'set a variable for the command, by default to its value here; repeatable', collect)
+
+export const withTransferOptions = (command: Command): Command =>
+  withEnv(command.optionsGroup('Files and variables:'))
+    .option('--sync', "copy the git work tree's tracked and unignored files into the box first")
+    .option('--sync-git', 'like --sync, and make git status, diff, describe and log work in the box')
+    .option('--sync-limit <size>', 'refuse to sync a larger work tree (default 500MB)', bytes)
+    .option('--download <path|pattern>', 'copy these files or folders out of the box afterwards; repeatable', collect)
+    .option('--download-to <folder>', 'folder for downloads (default: a new one, ./leasehold-SLUG-XXXXXX)')

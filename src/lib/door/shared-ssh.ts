@@ -1,0 +1,104 @@
+/**
+ * One OpenSSH connection for all the sessions with a box. Its control socket is in the lease's private folder, which only this user can
+ * enter. ssh runs in that folder, because it expands `%` and `$` in a path and limits a socket's length.
+ */
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { once } from 'node:events'
+import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Readable } from 'node:stream'
+import type { Channel } from './marked.ts'
+import { passedSignals, type DoorOptions } from './spawn.ts'
+
+export interface SshCall {
+  folder: string
+  /** From `socketName`. */
+  socket: string
+  /** The options and the destination. */
+  args: string[]
+  env?: DoorOptions['env']
+}
+
+/** How long an unused connection stays open. */
+const idleSeconds = 120
+
+/** ssh leaves ignored signals ignored, so one that is sent to this process group does not drop the connection. */
+const shielded = `trap '' ${passedSignals.map((signal) => signal.slice(3)).join(' ')}; exec ssh "$@"`
+
+/** @param identity everything that a login verifies, so that a connection is never reused for another address or host key */
+export const socketName = (...identity: unknown[]): string =>
+  `control-${createHash('sha256').update(JSON.stringify(identity)).digest('hex').slice(0, 12)}`
+
+const control = (socket: string, request: string): string[] => ['-F', '/dev/null', '-S', socket, '-O', request, 'box']
+
+const start = ({ folder, args, env }: SshCall, before: string[], after: string[], stdin: 'pipe' | 'inherit' | 'ignore'): ChildProcess =>
+  spawn('/bin/sh', ['-c', shielded, 'ssh', ...before, ...args, ...after], { cwd: folder, env, stdio: [stdin, 'pipe', 'pipe'] })
+
+/** Runs shell text on the shared connection, or on its own if there is none. */
+export const sshSession = (call: SshCall, script: string, tty = false): Channel => {
+  const options = ['-oControlMaster=no', `-oControlPath=${call.socket}`, tty ? '-tt' : '-T']
+  const child = start(call, options, [script], tty ? 'inherit' : 'pipe')
+  const { stdin, stdout, stderr } = child
+  return {
+    stdin,
+    stdout: stdout as Readable,
+    stderr,
+    closed: once(child, 'close').then(
+      ([code]) => (code === 255 ? null : (code as number | null)),
+      () => null,
+    ),
+    close: () => {
+      child.kill('SIGKILL')
+      // The shared connection holds the other ends until the remote processes have exited.
+      for (const stream of [stdin, stdout, stderr]) stream?.destroy()
+    },
+  }
+}
+
+const attempt = async (call: SshCall, before: string[], after: string[], signal: AbortSignal): Promise<string | null> => {
+  const child = start(call, [...before, '-T'], after, 'ignore')
+  let errors = ''
+  child.stdout?.resume()
+  child.stderr?.setEncoding('utf8').on('data', (text: string) => (errors += text))
+  try {
+    const [code] = (await once(child, 'exit', { signal })) as [number | null]
+    if (code === 0) return null
+    if (child.stderr?.readable) await once(child.stderr, 'end', { signal })
+    return errors.replaceAll('\r', '').trim()
+  } finally {
+    child.kill('SIGKILL')
+    for (const stream of [child.stdout, child.stderr]) stream?.destroy()
+  }
+}
+
+/** Whether a connection from an earlier login is open. Only a session shows that it still works. */
+export const isShared = async ({ folder, socket, env }: SshCall): Promise<boolean> =>
+  existsSync(join(folder, socket)) &&
+  once(spawn('ssh', control(socket, 'check'), { cwd: folder, env, stdio: 'ignore' }), 'exit').then(
+    ([code]) => code === 0,
+    () => false,
+  )
+
+/** Logs in and leaves the connection open. @returns null, or the messages of ssh */
+export const sshLogin = async (call: SshCall, signal: AbortSignal): Promise<string | null> => {
+  const share = ['-oControlMaster=auto', `-oControlPath=${call.socket}`, `-oControlPersist=${idleSeconds}`]
+  const errors = await attempt(call, share, ['true'], signal)
+  if (errors === null) return null
+  // A shared connection discards a jump host's messages, and needs a file system that supports sockets.
+  const hasNoSocket = /mux listener|unix_listener/.test(errors)
+  if (!hasNoSocket && !/^$|UNKNOWN port|kex_exchange_identification/.test(errors)) return errors
+  const alone = await attempt(call, ['-oControlPath=none'], ['true'], signal)
+  if (alone === null && !hasNoSocket) await attempt(call, share, ['true'], signal)
+  return alone
+}
+
+/** Ends the connections of a lease. `stop` lets their sessions finish first, and `exit` does not. */
+export const closeShared = (folder: string, how: 'exit' | 'stop'): void => {
+  const sockets = (existsSync(folder) ? readdirSync(folder) : []).filter((name) => /^control-\w+$/.test(name))
+  for (const name of sockets) {
+    spawnSync('ssh', control(name, how), { cwd: folder, stdio: 'ignore', timeout: 5000 })
+    // A killed ssh leaves its socket behind.
+    rmSync(join(folder, name), { force: true })
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * The installed `run --id ID --sync -- true` beside `git ls-files | rsync -az` and `ssh true`, each on a shared connection that is already
+ * open. A real sshd is behind a relay with a 40 ms round trip and 20 Mbit/s. Needs rsync and the npm registry.
+ */
+import { execFile } from 'node:child_process'
+import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { sshKeyPair } from '../../src/lib/ssh-key.ts'
+import { openClaims } from '../../src/store/claims.ts'
+import { startSshBox } from '../cli/boxes/sshd.ts'
+import { leaseView, startCoordinator } from '../cli/coordinator.ts'
+import { cleanEnvironment, executable } from '../support/coordinator.ts'
+import { install } from './commands.ts'
+import { placeFor } from './served.ts'
+import { median, ratio, rounds, type BenchDatabase, type Row } from './shared.ts'
+
+const link = { delayMs: 20, bytesPerMs: 2500 }
+const manyFiles = 50_000
+
+export const sync = async (database: BenchDatabase): Promise<Row[]> => {
+  if (database.name !== 'sqlite') return []
+  const { data, remove } = placeFor(database)
+  const leasehold = process.env['LEASEHOLD_BENCH_PROGRAM'] ?? install(join(data, 'project'))
+  const key = sshKeyPair(Buffer.alloc(32, 1))
+  const box = await startSshBox(data, key.publicKey, link)
+  const coordinator = await startCoordinator()
+  const lease = leaseView()
+  coordinator.leases.set(lease.id, lease)
+  coordinator.override = ({ path }) => (path.endsWith('/access') ? { status: 200, body: { access: box.access } } : null)
+  const own = openClaims(data).privateFiles(lease.id)
+  mkdirSync(own.folder, { recursive: true, mode: 0o700 })
+  writeFileSync(own.sshKey, key.privateKey, { mode: 0o600 })
+  const { port, user, hostKey, folder } = box.access
+  writeFileSync(join(data, 'known'), `[127.0.0.1]:${port} ${hostKey}\n`)
+  const settings = `HostName 127.0.0.1\nPort ${port}\nUser ${user}\nIdentityFile ${own.sshKey}\nUserKnownHostsFile ${data}/known`
+  writeFileSync(join(data, 'config'), `${settings}\nControlMaster auto\nControlPath ${data}/shared\nControlPersist 600\n`)
+  const [tree, ssh, copy] = [join(data, 'tree'), `ssh -F ${data}/config`, join(box.home, 'copy')]
+  const PATH = `${dirname(process.execPath)}:${process.env['PATH']}`
+  const env = cleanEnvironment({ PATH, LEASEHOLD_DATA: data, LEASEHOLD_URL: coordinator.url, LEASEHOLD_TOKEN: 'token' })
+  const timed = async (script: string, cwd = tree): Promise<number> => {
+    const start = performance.now()
+    await promisify(execFile)('sh', ['-ec', script], { cwd, env })
+    return performance.now() - start
+  }
+  const ours = `${leasehold} run --id ${lease.id} --sync -- true`
+  const theirs = `git ls-files -z -co --exclude-standard | rsync -az --from0 --files-from=- -e '${ssh}' . box:${copy}; ${ssh} box true`
+  const forget = (): void => [folder, copy, own.synced].forEach((path) => rmSync(path, { recursive: true, force: true }))
+  const compare = async (what: string, target: string, before: () => void): Promise<Row> => {
+    const [ms, rsyncMs] = [[], []]
+    // The first round opens the connections and fills the caches.
+    for (let round = -1; round < 3 * rounds; round++) {
+      before()
+      const [reference, measured] = [await timed(theirs), await timed(ours)]
+      if (round < 0) continue
+      rsyncMs.push(reference)
+      ms.push(measured)
+    }
+    await timed(`diff -rq --no-dereference ${folder} ${copy}`)
+    const figures = { ms: Math.round(median(ms)), rsyncMs: Math.round(median(rsyncMs)), ratioToRsync: ratio(ms, rsyncMs) }
+    return { bench: 'sync', database: '-', what, target, figures }
+  }
+  /** Files of the last two seconds are read again, as git reads them. */
+  const settle = (): Promise<void> => sleep(2000)
+  try {
+    await timed(`git clone -q ${join(executable, '../..')} ${tree}`, data)
+    await settle()
+    const first = await compare('first sync of this repository', '1.0', forget)
+    const edited = await compare('after one edited file', '1.25', () => appendFileSync(join(tree, 'README.md'), 'An edit.\n'))
+
+    forget()
+    await timed(`rm -rf ${tree}; git init -q ${tree}`, data)
+    for (let n = 0; n < manyFiles; n++) {
+      const file = join(tree, `packages/package-${n % 100}/src/module-${Math.floor(n / 100) % 25}/component-${n}.ts`)
+      mkdirSync(dirname(file), { recursive: true })
+      writeFileSync(file, `export const value = ${n}\n`)
+    }
+    await settle()
+    await timed('git add .')
+    const unchanged = await compare(`nothing changed, ${manyFiles} files`, '1.25 and 250 MB', () => {})
+    const report = `process.on('exit', () => require('fs').appendFileSync('${data}/rss', process.resourceUsage().maxRSS + '\\n'))`
+    writeFileSync(join(data, 'rss.cjs'), report)
+    await timed(`NODE_OPTIONS='--require ${data}/rss.cjs' ${ours}`)
+    const kilobytes = readFileSync(join(data, 'rss'), 'utf8').trim().split('\n').map(Number)
+    unchanged.figures['peakMb'] = Math.round(kilobytes.reduce((sum, one) => sum + one) / 1000)
+    return [first, edited, unchanged]
+  } finally {
+    await Promise.all([box.close(), coordinator.close()])
+    remove()
+  }
+}

@@ -1,0 +1,24 @@
+/** A folder of this machine as the box of a transfer: the real scripts and tools, without a connection. */
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+
+export const localBox = (folder, env = process.env, shell = '/bin/sh') => ({
+  folder,
+  isLocal: false,
+  signal: new AbortController().signal,
+  open: async ([, ...words]) => {
+    const child = spawn(shell, words, { env })
+    const { stdin, stdout, stderr } = child
+    return { stdin, stdout, stderr, closed: once(child, 'close').then(([code]) => code), close: () => child.kill('SIGKILL') }
+  },
+})
+
+/** The same with BusyBox alone, installed below `root`. */
+export const busyBox = (folder, root) => {
+  const bin = join(root, 'busybox')
+  mkdirSync(bin)
+  execFileSync('/bin/busybox', ['--install', '-s', bin])
+  return localBox(folder, { PATH: bin }, join(bin, 'sh'))
+}
