@@ -142,7 +142,8 @@ const afterVisit = async (context: Run, lease: LeaseView, { status, unasked, fat
   const marked = await markReady(cli, session, lease)
   if (reused && !unfinished) say(cli, flags, `lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${name}"`)
   else if (flags['keep'] && !unfinished) say(cli, flags, keptText(session, lease, name))
-  else cli.say(notReleasedText(context, marked ?? latest, name))
+  else
+    cli.say(notReleasedText(context, marked ?? latest, name, latest.accessWarning === lease.accessWarning || latest.accessWarning === null))
 }
 
 const say = (cli: Cli, flags: Flags, text: string): void => {
@@ -153,12 +154,13 @@ const keptText = ({ direct }: Session, lease: LeaseView, name: string): string =
   `kept ${lease.id}: use it with "leasehold run --id ${name} -- COMMAND", release it with "leasehold stop ${name}"; ` +
   (direct ? 'it is not deleted automatically' : `without a heartbeat it expires at ${lease.expiresAt}`)
 
-const notReleasedText = ({ session, transfer }: Run, lease: LeaseView, name: string): string => {
+const notReleasedText = ({ session, transfer }: Run, lease: LeaseView, name: string, isReachable: boolean): string => {
   // Without a coordinator, only the box's own guard can end it.
   const isUnguarded = session.direct !== undefined && (lease.keep || lease.accessWarning?.includes('is not armed'))
   const end = isUnguarded
     ? `Nothing will end its box, which ${isCloud(lease.provider) ? 'is billed' : 'runs'} until "leasehold stop ${name}"`
     : `It expires after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or at its TTL`
+  if (!isReachable) return `lease ${lease.id} was not released. ${end}. Delete it with "leasehold stop ${name}"`
   const again = transfer.downloads.length === 0 ? '' : `download with "leasehold run --id ${name} --download PATH -- true", `
   return `lease ${lease.id} was not released. ${end}. Inspect the box with "leasehold ssh ${name}", ${again}or delete it with "leasehold stop ${name}"`
 }

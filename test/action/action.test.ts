@@ -77,6 +77,14 @@ describe('commands', () => {
     await nothingIsLeft(job)
   })
 
+  it.runIf(process.getuid() === 0)("read another user's checkout, and annotate what a download skipped", async () => {
+    const job = await jobWith({ sync: true, run: 'mkdir out; touch out/file; mkfifo out/pipe', download: 'out' })
+    execFileSync('sh', ['-ec', 'git init -q; chown -R 65534 .'], { cwd: job.cwd })
+    expect(await job.main().ended).toEqual({ status: 0, log: expect.stringMatching(/^::warning::.*out\/pipe/m) })
+    await succeeds(job.post())
+    await nothingIsLeft(job)
+  })
+
   it('get the signals of a cancel', async () => {
     const job = await jobWith({ run: 'trap "echo ignored" INT; echo started; while :; do sleep 0.1 || :; done' })
     const main = job.main()
@@ -179,6 +187,9 @@ describe('errors', () => {
     [{ idle: '5' }, 'input "idle": "5" has no unit'],
     [{ spot: 'x\n::add-path::y' }, 'must be true or false, not "x%0A::add-path::y"'],
     [{ sync: true }, 'input "run": is required'],
+    [{ sync: true, run: 'true' }, 'Run actions/checkout first'],
+    [{ env: 'UNSET', run: 'true' }, 'input "env": --env UNSET: the variable is not set'],
+    [{ download: '../up', run: 'true' }, 'input "download"'],
   ])('%j fails before a lease is requested', async (inputs, message) => {
     const job = await jobWith(inputs)
     expect(await job.main().ended).toEqual({ status: 1, log: expect.stringContaining(message) })
@@ -210,4 +221,17 @@ it('runs without node_modules if leasehold is on PATH, and explains a failed ins
   await succeeds(job.post())
   await nothingIsLeft(job)
   expect(existsSync(join(action, 'node_modules'))).toBe(false)
+})
+
+it('installs the client that a Kubernetes box needs, where the sources find it', async () => {
+  const [action, bin] = [join(world.data, 'kubernetes-action'), join(world.data, 'npm-path')]
+  for (const folder of [action, bin]) mkdirSync(folder)
+  execFileSync('cp', ['-r', 'action', 'src', 'package.json', 'package-lock.json', action], { cwd: checkout })
+  const npm = `#!/bin/sh\nfor name in $(grep -o @kubernetes/client-node package.json); do [ $1 = ci ] || mkdir -p node_modules/$name; done\n`
+  writeFileSync(join(bin, 'npm'), npm, { mode: 0o755 })
+  const installed = async (provider) => {
+    await (await jobWith({ provider }, { action, env: { PATH: `${bin}:/usr/bin:/bin` } })).main().ended
+    return existsSync(join(action, 'src/node_modules/@kubernetes/client-node'))
+  }
+  expect([await installed('aws'), await installed('kubernetes')]).toEqual([false, true])
 })

@@ -37,7 +37,7 @@ describe('bad input creates no lease', () => {
     [['--env', 'a b=canary'], 'needs NAME or NAME=VALUE'],
     [['--env', 'LEASEHOLD_LEASE_TOKEN=canary'], 'sets this variable itself'],
     [['--env', `BIG=${'canary'.repeat(22_000)}`], '--env BIG: its 132 kB are above the limit of 131 kB'],
-    [[...'ABCD'].flatMap((name) => ['--env', `${name}=${'canary'.repeat(20_000)}`]), 'above the limit of 450 kB'],
+    [['A', 'B', 'C', 'D'].flatMap((name) => ['--env', `${name}=${'canary'.repeat(20_000)}`]), 'above the limit of 450 kB'],
     [['--download', 'out', '--download-to', '/dev/null/out'], '/dev/null is not a folder'],
     [['--download', '../up'], 'below the command'],
     [['--download', '/etc'], 'below the command'],

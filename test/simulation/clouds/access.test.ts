@@ -84,6 +84,19 @@ eachStore('access to an SSH box', (open) => {
     expect((await access(lease.id)).access).toEqual({ ...before, host: '192.0.2.2' })
   })
 
+  it.each([
+    ['has terminated', (one, id) => one.cloud.end(id, { spot: true }), 'failed'],
+    ['is terminating', (one) => report(one, () => ({ existence: 'going', endReason: 'Server.SpotInstanceTermination' })), 'failed'],
+    ['has only stopped', (one) => report(one, () => ({ readiness: 'failed', endReason: 'Server.SpotInstanceShutdown' })), 'active'],
+  ])('is checked at once by a refresh if the provider %s the machine', async (_, interrupt, state) => {
+    const { one } = await overSsh()
+    const lease = await settled(one, await request(one, { sshPublicKey }))
+    interrupt(one, lease.cloudID)
+    give(one, { refreshAccess: async () => ({ warning: 'it is not running' }) })
+    await accessTo(one.engine.context, ann, lease.id, true)
+    expect(await one.leaseView(lease.id)).toMatchObject({ state, failureError: state === 'failed' ? expect.stringMatching(/spot/i) : null })
+  })
+
   it("grants the holder's key when a fleet hands a box out, retries that, and never reuses the box", async () => {
     const { one, requests } = await overSsh()
     const granted: string[] = []

@@ -1,0 +1,56 @@
+/** `run` without a coordinator, on fake clouds. The command runs on this machine in place of the box. */
+import { spawn } from 'node:child_process'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { awsCli, newAwsAccount, withAws } from '../support/aws/suite.ts'
+import { addBackend } from '../support/guest/cloud.ts'
+import { startHetzner } from '../support/hetzner/server.ts'
+import { sandbox } from './run-cli.ts'
+
+const world = (env = {}, login = async () => null) => {
+  const box = sandbox('none')
+  onTestFinished(box.remove)
+  for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value)
+  const spawnInBox = (_access, [program, ...words], { stdio, cwd }) =>
+    spawn(program, words, { cwd, stdio: stdio === 'pipe' ? stdio : 'ignore' })
+  const door = async () => ({ login, spawnInBox })
+  return (line) => box.run(typeof line === 'string' ? line.split(' ') : line, { door, now: Date.now })
+}
+
+it('says that an unguarded box is billed until stop, and writes its labels twice in a later run', async () => {
+  const cloud = await startHetzner()
+  onTestFinished(() => cloud.stop())
+  const run = world(cloud.env)
+  await run(addBackend('hetzner', cloud.settings))
+  const { status, err } = await run('run --provider hetzner --slug box --download absent -- true')
+  expect([status, err]).toEqual([125, expect.stringContaining('Nothing will end its box, which is billed until "leasehold stop box"')])
+  cloud.calls.length = 0
+  expect((await run('run --id box -- true')).status).toBe(0)
+  expect(cloud.calls.filter(({ method }) => method === 'PUT').map(({ body }) => body.labels.state)).toEqual(['running', 'ready'])
+})
+
+it('says what to use on macOS, where the default provider does not work', async () => {
+  const { platform } = process
+  Object.defineProperty(process, 'platform', { value: 'darwin' })
+  onTestFinished(() => void Object.defineProperty(process, 'platform', { value: platform }))
+  const run = world()
+  expect(await run('run -- true')).toMatchObject({ status: 2, err: expect.stringContaining('Pass --provider with one of docker, aws') })
+  await run('backend add sim --provider simulated --default')
+  expect((await run('run -- true')).err).not.toContain('--provider')
+})
+
+withAws('aws', () => {
+  it('stops waiting for SSH once the instance is terminated, and verifies its deletion', async () => {
+    const proxy = await newAwsAccount()
+    onTestFinished(() => proxy.stop())
+    let id
+    proxy.onLaunch = async (launched) => void (id = launched.id)
+    const run = world(proxy.env, async () => {
+      await awsCli(proxy, 'ec2', 'terminate-instances', '--instance-ids', id)
+      return { why: 'no answer', retry: true }
+    })
+    await run(addBackend('aws', { visibilitySeconds: 0, batchMilliseconds: 0 }))
+    const { status, err } = await run('run -q --provider aws -- true')
+    expect([status, err]).toEqual([125, expect.stringMatching(/cannot enter .* is gone, and Leasehold did not delete it.*\n$/)])
+    expect(JSON.parse((await run('list --all --json')).out)).toMatchObject([{ state: 'failed', cleanup: { state: 'gone' } }])
+  })
+})
