@@ -19,6 +19,7 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
     { number: 1, cloudId: 'qk3v8xw2m1tz-1', verdict: 'take-back' },
   ],
   'attempt.failed': [{ number: 1, error: 'eu-west-1 (type m5.large): insufficient capacity' }],
+  'attempt.waiting': [{ number: 1, reason: 'pod calm-otter is not ready: no node has enough CPU' }],
   'attempt.absent': [{ number: 1 }],
   'attempt.late': [{ number: 1, cloudId: 'qk3v8xw2m1tz-1' }],
   'removal.opened': [{ cause: 'released' }],

@@ -152,10 +152,11 @@ const defineAdd = (command: Command, cli: Cli): void => {
       ...(set.length === 0 ? {} : { config: Object.fromEntries(set) as Record<string, unknown> }),
       ...(flags['default'] ? { isDefault: true } : {}),
     }
-    const { backend } = (await client.call<{ backend: BackendView }>('POST', '/v1/backends', { body })).body
+    const { backend, warnings } = (await client.call<{ backend: BackendView; warnings?: string[] }>('POST', '/v1/backends', { body })).body
+    for (const warning of warnings ?? []) cli.warn(warning)
     cli.show(
       flags,
-      backend,
+      { ...backend, warnings },
       () => `Added backend ${backend.name} to project ${backend.project}${backend.isDefault ? ' as its default' : ''}.\n`,
     )
   })

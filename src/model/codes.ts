@@ -59,6 +59,7 @@ export const eventCodes = {
     (p) => `Attempt ${p.number} found by its ref as ${p.cloudId}: ${p.verdict === 'adopt' ? 'adopted' : 'to be deleted'}`,
   ),
   'attempt.failed': entry<{ number: number; error: string }>('warning', (p) => `Attempt ${p.number} failed: ${p.error}`),
+  'attempt.waiting': entry<{ number: number; reason: string }>('warning', (p) => `Attempt ${p.number} is waiting: ${p.reason}`),
   'attempt.absent': entry<{ number: number }>(
     'info',
     (p) => `Attempt ${p.number} ended: no resource appeared within the provider's consistency window`,

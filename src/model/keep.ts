@@ -94,6 +94,12 @@ export const keepLabel = (labels: Readonly<Record<string, string>>): string | nu
   return null
 }
 
+/** One warning for each of a backend's `tags` that acts as a keep label. */
+export const keepTagWarnings = (tags: Readonly<Record<string, string>> = {}): string[] =>
+  Object.entries(tags)
+    .filter(([key, value]) => keepLabel({ [key]: value }) !== null)
+    .map(([key]) => `the tag "${key}" acts as a keep label, so sweeps will not delete this backend's orphans`)
+
 /** What a lease says of its box in the way of such a label, whatever is written on the box (decisions 4); null: nothing. @param lease `labels` as JSON */
 export const keepOfLease = (lease: { keep: number; labels: string }): string | null =>
   lease.keep === 1 ? 'keep' : keepLabel(JSON.parse(lease.labels) as Record<string, string>)

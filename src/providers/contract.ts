@@ -9,7 +9,7 @@
  * 3. `inspect` and `read`, then `remove` for each member, then `read` until that member is absent.
  * 4. `list` in each sweep.
  *
- * Return outcomes as values: an exception counts as `uncertain` or `unknown`. Turn off the client library's retries; the engine retries.
+ * Return outcomes as values: an exception counts as `uncertain` or `unknown`. Turn off the client library's retries: retry only reads.
  */
 import type { Ref } from '../model/ids.ts'
 import type { MachineChoices, MachineSpec, Placement } from '../model/machine.ts'
@@ -97,6 +97,8 @@ export interface Provider extends Timing {
   parseConfig(config: unknown): Config
   /** Fills in defaults that come from the environment, such as a region. Called before a configuration is stored. Throws `ConfigError`. */
   completeConfig?(config: Config, context: CallContext): Promise<Config>
+  /** The stored settings that an existing backend keeps if its declaration omits them, such as a default that has since changed. */
+  keptSettings?(stored: Config): Config
   /** The locations of one backend, the preferred one first. Default: `locations`. */
   locationsOf?(config: Config): readonly string[]
   /** Asks the service which account the credentials belong to. If it has no account id, create a marker, but only for a new backend. */
@@ -114,7 +116,7 @@ export interface Provider extends Timing {
   price?(placement: Placement, config: Config, context: CallContext): Promise<ListPrice | null>
   readonly hosts?: DedicatedHosts
   /** Why the service would refuse these user labels; null if it accepts them. Checked before a lease is reserved. */
-  labelProblem?(labels: Readonly<Record<string, string>>): string | null
+  labelProblem?(labels: Readonly<Record<string, string>>, config?: Config): string | null
   /** Slow work before `create` that leaves nothing to delete, such as pulling an image. It is aborted when the box is no longer wanted. */
   prepare?(machine: MachineSpec, config: Config, context: PrepareContext): Promise<PrepareOutcome>
   create(request: CreateRequest, context: CreateContext): Promise<CreateOutcome>

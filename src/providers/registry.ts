@@ -51,7 +51,7 @@ const descriptors: ProviderDescriptor[] = [
     name: 'azure',
     cloud: true,
     smallest: { type: 'Standard_B2ts_v2', diskGB: 30 },
-    callsPerSecond: 40,
+    callsPerSecond: 20,
     sweepIntervalSeconds: 3600,
     load: async () => (await import('./azure/index.ts')).createAzureProvider(),
   },

@@ -40,8 +40,16 @@ const setup = async (): Promise<ConformanceWorld> => {
       const restore = world.useOtherAccount()
       return async () => restore()
     },
+    failOnce: () => void proxy.refuse(/./, 'BadGateway', { status: 502, times: 1 }),
     dispose: world.dispose,
   }
 }
 
-withAws('on moto,', () => providerConformance('aws', setup, { tokenless: ['volume', 'network-interface'], unattached: ['key-pair'] }))
+withAws('on moto,', () =>
+  providerConformance('aws', setup, {
+    tags: true,
+    retriesReads: true,
+    tokenless: ['volume', 'network-interface'],
+    unattached: ['key-pair'],
+  }),
+)

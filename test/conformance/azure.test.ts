@@ -1,10 +1,10 @@
 import { azureWorld } from '../providers/azure/support.ts'
-import { subscription } from '../support/azure/fake.ts'
+import { refusal, subscription } from '../support/azure/fake.ts'
 import { providerConformance } from '../../src/plugin/conformance/suite.ts'
 import type { ConformanceWorld } from '../../src/plugin/conformance/world.ts'
 
 const setup = async (): Promise<ConformanceWorld> => {
-  const { fake, provider, config, launch, refuse } = await azureWorld()
+  const { fake, provider, config, launch, inject, refuse } = await azureWorld()
   fake.pageSize = 3
   const vms = () => [...fake.resources.values()].filter(({ properties }) => properties.vmId)
   return {
@@ -30,8 +30,11 @@ const setup = async (): Promise<ConformanceWorld> => {
     tagged: async (ref) => launch({ leasehold_ref: ref }).name,
     breakListing: async () => refuse(/^GET .*\/virtualMachines$/, 500, 'InternalServerError'),
     loseAccount: async () => (fake.groups.clear(), async () => void fake.groups.add('leasehold-leases')),
+    failOnce() {
+      const restore = inject(() => (restore(), refusal(500, 'InternalServerError')))
+    },
     dispose: async () => {},
   }
 }
 
-providerConformance('azure', setup)
+providerConformance('azure', setup, { tags: true, retriesReads: true })

@@ -33,8 +33,11 @@ const setup = async (): Promise<ConformanceWorld> => {
     tagged: async (ref) => launch('tagged', { leasehold_ref: ref }).name,
     breakListing: () => fail(({ path }) => path.endsWith('aggregated/instances') && refusal(503, 'backendError', 'Internal error.')),
     loseAccount: () => fail(() => notFound(`projects/${project}`)),
+    failOnce() {
+      const restore = gcp.inject(() => (restore(), refusal(503, 'backendError', 'Internal error.')))
+    },
     dispose: () => gcp.stop(),
   }
 }
 
-providerConformance('gcp', setup)
+providerConformance('gcp', setup, { tags: true, retriesReads: true })

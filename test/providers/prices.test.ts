@@ -79,6 +79,19 @@ it("reads the spot price of the machine's zone on AWS", async () => {
   expect(requests[0].body).toContain('AvailabilityZone=eu-west-1a')
 })
 
+it("reads the spot price of a subnet's zone on AWS", async () => {
+  answer = '<Response><subnetSet><item><availabilityZone>eu-west-1c</availabilityZone></item></subnetSet></Response>'
+  await price('aws', { type: 'm5.large', market: 'spot', subnet: 'subnet-0123abcd' })
+  expect(requests.at(-1).body).toContain('AvailabilityZone=eu-west-1c')
+})
+
+it('reads the price of a Mac from its dedicated host', async () => {
+  const host = (usagetype, USD) => JSON.stringify({ ...JSON.parse(product(USD)), product: { attributes: { usagetype } } })
+  answer = { PriceList: [host('EU-HostUsage:mac2', '0.716'), host('EU-ReservedHostUsage:mac2', '0')] }
+  expect(await price('aws', { type: 'mac2.metal' })).toEqual({ perHour: 0.716, currency: 'USD' })
+  expect(JSON.parse(requests[0].body).Filters.map(({ Value }) => Value)).toEqual(['Dedicated Host', 'mac2', 'eu-west-1'])
+})
+
 it('picks the current Linux price on Azure', async () => {
   const base = { currencyCode: 'USD', unitOfMeasure: '1 Hour', productName: 'Virtual Machines Dsv5 Series', skuName: 'D2s v5' }
   const items = [

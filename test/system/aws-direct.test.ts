@@ -44,6 +44,15 @@ withAws('a direct create on aws', () => {
     expect(await left()).toEqual([])
   })
 
+  it('prints the cause of a failure before the rollback has ended', async () => {
+    world.proxy.refuse(/^RunInstances$/, 'InvalidParameterValue')
+    const { child, ended } = box.start([box.prefix[0], 'warmup', '--provider', 'aws'])
+    child.stdin.end()
+    const told = new Promise((resolve) => child.stderr.on('data', (text) => String(text).includes('rolling back') && resolve(null)))
+    world.proxy.inject(async ({ action }) => void (action === 'DeleteKeyPair' && (await told)))
+    expect((await ended).err).toMatch(/rolling back, because .*InvalidParameterValue.*\n.*no resources remain/)
+  })
+
   it('restores the SSH rule with a heartbeat', async () => {
     await warmup()
     const group = async () => (await world.ec2.describeSecurityGroups()).SecurityGroups.find((one) => one.GroupName.startsWith('leasehold'))

@@ -92,13 +92,18 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
         tags,
         querystring: nothing,
         body: backendBody,
-        response: answers({ 201: answer('The backend.', { backend: ref(Backend) }) }),
+        response: answers({
+          201: answer('The backend.', {
+            backend: ref(Backend),
+            warnings: may(Type.Array(text(), { description: 'One for each tag that acts as a keep label.' })),
+          }),
+        }),
       },
     },
     async (request, reply) => {
-      const backend = await addBackend(context, request.actor, withoutNulls(request.body))
+      const { warnings, ...backend } = await addBackend(context, request.actor, withoutNulls(request.body))
       reply.code(201)
-      return { backend }
+      return { backend, ...(warnings ? { warnings } : {}) }
     },
   )
   app.get(
@@ -135,7 +140,12 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
         response: answers({
           200: answer('The backend.', {
             backend: ref(Backend),
-            warnings: may(Type.Array(text(), { description: 'One for each removed region that still has leases or undeleted resources.' })),
+            warnings: may(
+              Type.Array(text(), {
+                description:
+                  'One for each removed region that still has leases or undeleted resources, and for each tag that acts as a keep label.',
+              }),
+            ),
           }),
         }),
       },

@@ -44,9 +44,11 @@ export const createLease = async (flags: Flags, options: CreateOptions): Promise
       await sleep(progressMs, undefined, { signal: done.signal })
       const before = progress?.split(': ')[0]
       const answer = await client.get<LeaseAnswer>(leasePath(id), { signal: done.signal }).catch(() => null)
-      progress = answer?.lease.progress
+      // A direct create reports its failure only after the rollback, which can take minutes.
+      const failure = direct ? answer?.lease.failureError : null
+      progress = failure ? `rolling back, because ${failure.replaceAll(': ', ' - ')}` : answer?.lease.progress
       const step = progress?.split(': ')[0]
-      if (step !== undefined && step !== before) cli.say(step)
+      if (step !== undefined && step !== before) cli.say(printable(step))
     }
   }
   const following = flags['quiet'] ? null : follow().catch(() => {})

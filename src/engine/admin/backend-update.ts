@@ -13,7 +13,7 @@ import type { EngineContext } from '../context.ts'
 import { refuseBackend } from '../known.ts'
 import { ensureScope } from '../leases/backend.ts'
 import { event } from '../record.ts'
-import { backendTarget, backendView, providerNamed, scopeOf, storedConfig } from './backends.ts'
+import { backendTarget, backendView, providerNamed, scopeOf, storedConfig, tagWarningsOf } from './backends.ts'
 
 export interface BackendChange {
   /** Merged into the stored settings. Null restores a setting's default. */
@@ -77,7 +77,7 @@ export const updateBackend = async (
     await appendEvents(tx, [
       event(tx, 'backend.updated', { settings: settings.join(', ') }, { project, actor: actor.name, targets: [backendTarget(before)] }),
     ])
-    const warnings = await droppedRegionWarnings(tx, provider, before, config)
+    const warnings = [...(await droppedRegionWarnings(tx, provider, before, config)), ...tagWarningsOf(config)]
     return { ...backendView((await findBackend(tx, project, name)) as BackendRow), ...(warnings.length > 0 ? { warnings } : {}) }
   })
 }

@@ -1,8 +1,10 @@
 /** Backends: a project's configuration of a provider. The account behind one is read back from the provider before it is taken in. */
 import { parsePriceTable } from '../../model/cost.ts'
 import { withDeadline } from '../../lib/deadline.ts'
+import { isMapping } from '../../lib/mapping.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import { keepTagWarnings } from '../../model/keep.ts'
 import { missingMemberPolicies } from '../../model/removal/missing-member.ts'
 import type { BackendView } from '../../model/wire/index.ts'
 import type { Config, Provider, ScopeOutcome } from '../../providers/contract.ts'
@@ -79,6 +81,8 @@ export const storedConfig = async (provider: Provider, config: Config): Promise<
   }
 }
 
+export const tagWarningsOf = ({ tags }: Config): string[] => keepTagWarnings(isMapping(tags) ? (tags as Record<string, string>) : {})
+
 export const scopeOf = (
   provider: Provider,
   config: Record<string, unknown>,
@@ -92,7 +96,11 @@ export const scopeOf = (
   ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }))
 
 /** @throws LeaseholdError forbidden, bad_request, not_found, already_exists, backend_unavailable when the account can't be read */
-export const addBackend = async (context: EngineContext, actor: Actor, input: BackendInput): Promise<BackendView> => {
+export const addBackend = async (
+  context: EngineContext,
+  actor: Actor,
+  input: BackendInput,
+): Promise<BackendView & { warnings?: string[] }> => {
   requireAdmin(actor)
   checkName('backend', input.name)
   const project = projectFor(actor, input.project)
@@ -128,7 +136,8 @@ export const addBackend = async (context: EngineContext, actor: Actor, input: Ba
     await appendEvents(tx, [event(tx, 'backend.created', payload, { project, actor: actor.name, targets: [backendTarget(values)] })])
     return (await findBackend(tx, project, input.name)) as BackendRow
   })
-  return backendView(row)
+  const warnings = tagWarningsOf(config)
+  return { ...backendView(row), ...(warnings.length > 0 ? { warnings } : {}) }
 }
 
 export const listBackends = async (context: EngineContext, actor: Actor, project?: string): Promise<BackendView[]> => {

@@ -25,11 +25,12 @@ const applyBackend = async (context: EngineContext, declared: DeclaredBackend): 
   const asDefault = declared.default === undefined ? {} : { isDefault: declared.default }
   if (!(await context.store.read((session) => findProject(session, project)))) await createProject(context, actor, project)
   const stored = await context.store.read((session) => findBackend(session, project, name))
-  if (!stored) return addBackend(context, actor, { project, name, provider, config, ...asDefault }).then(() => [])
+  if (!stored) return addBackend(context, actor, { project, name, provider, config, ...asDefault }).then(({ warnings = [] }) => warnings)
   if (stored.deleted_at !== null) throw new Error('it was removed, and its name cannot be reused; declare it under another name')
   if (stored.provider !== provider)
     throw new Error(`it uses provider ${stored.provider}, which cannot change; declare it under another name`)
-  const changes = changedKeys(JSON.parse(stored.config) as Config, await storedConfig(providerNamed(context, provider), config))
+  const [before, own] = [JSON.parse(stored.config) as Config, providerNamed(context, provider)]
+  const changes = changedKeys(before, await storedConfig(own, { ...own.keptSettings?.(before), ...config }))
   const movesDefault = declared.default !== undefined && declared.default !== (stored.is_default === 1)
   if (Object.keys(changes).length === 0 && !movesDefault) return []
   return (await updateBackend(context, actor, name, { config: changes, ...(movesDefault ? asDefault : {}) }, project)).warnings ?? []

@@ -136,6 +136,7 @@ const concludePending = (owner: Owner, now: number): Conclusion => {
     heldBack: [
       ...(waits === null ? [] : [waiting(waits)]),
       ...(open ? [{ what: `create attempt ${open.number} in progress`, until: stuck ? null : until }] : []),
+      ...(owner.lease?.progress ? [{ what: owner.lease.progress, until: null }] : []),
     ],
     change: `${open ? `the end of attempt ${open.number}` : 'its first attempt'}${ends}`,
     outlook: {
@@ -182,7 +183,8 @@ export const concludeOwner = (owner: Owner, stops: readonly HeldBack[], mode: Sw
     case 'provisioning':
     case 'idle':
     case 'busy': {
-      const active = concludeActive(owner)
+      const booting = lease?.state === 'provisioning' && lease.progress !== null ? { text: `The box is booting: ${lease.progress}.` } : {}
+      const active = { ...concludeActive(owner), ...booting }
       const outlook = active.outlook && stops.length > 0 ? whileBlocked(stops, active.outlook) : active.outlook
       return { ...active, outlook, heldBack: [...active.heldBack, ...stops] }
     }

@@ -75,7 +75,7 @@ export const requireAllowed = (
   labels: Record<string, string>,
 ): void => {
   const provider = providerOf(context, backend.provider)
-  const problem = provider.labelProblem?.(labels) ?? null
+  const problem = provider.labelProblem?.(labels, configOf(backend)) ?? null
   if (problem !== null) throw new LeaseholdError('bad_request', `labels: ${problem}`)
   if (Object.keys(machine).length === 0) return
   const offer = {

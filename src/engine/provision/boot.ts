@@ -88,8 +88,11 @@ export const pollBoot = async (context: EngineContext, held: Held, work: Provisi
       const next = nextPlacement(await placementsOf(tx, provider, rejected, attempt), rejectedPlacements(rejected), [])
       return replaceBox(tx, rejected, next !== undefined, rejection, error)
     }
-    if (seen.kind === 'starting')
-      await showReason(tx, fresh, seen.why ? `waiting for ${identity.kind} ${identity.nativeId}: ${seen.why}` : null)
+    if (seen.kind === 'starting') {
+      const reason = seen.why ? redact(`${identity.kind} ${identity.nativeId} is not ready: ${seen.why}`) : null
+      if ((await showReason(tx, fresh, reason)) && reason !== null)
+        await appendEvents(tx, [attemptEvent(tx, current, 'attempt.waiting', { number: attempt.number, reason })])
+    }
     if (operation?.kind === 'done') await updateAttempt(tx, attempt.id, { operation: null })
     if (ready?.address)
       await updateAttempt(tx, attempt.id, { access: JSON.stringify(remoteAccess(context, provider.name, attempt, ready.address)) })

@@ -29,7 +29,7 @@ import { takeBackBound } from './bound.ts'
 import { postponeHeld } from './held.ts'
 import { bootRead, pollBoot } from './boot.ts'
 import { choosePlacement, needsHost, rejectedPlacements } from './place.ts'
-import { prepareBox, showProgress } from './prepare.ts'
+import { prepareBox, showProgress, showReason } from './prepare.ts'
 import { requestOf } from './request.ts'
 
 const throttled: RateReport = { throttled: true, retryAfterMs: null, limit: null, remaining: null, resetMs: null }
@@ -126,7 +126,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
       writesMac: provider.writesMac === true,
     }
     const begun = await store.write(async (tx) => {
-      await showProgress(tx, work, null)
+      await showReason(tx, work)
       return beginCall(tx, held, work, caller, placement)
     })
     const now = await store.now()

@@ -1,6 +1,6 @@
 /** Runs a provider's `prepare` before an attempt's first call, and shows its progress on the lease. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { errorText, redact } from '../../lib/redact.ts'
+import { errorText } from '../../lib/redact.ts'
 import type { PrepareOutcome, Provider } from '../../providers/contract.ts'
 import { machineOf } from '../../store/instances.ts'
 import type { Tx } from '../../store/store.ts'
@@ -17,9 +17,22 @@ export const showProgress = async ({ db }: Tx, { lease }: ProvisionWork, progres
   if (lease !== null && lease.progress !== progress) await db.updateTable('leases').set({ progress }).where('id', '=', lease.id).execute()
 }
 
-/** Like `showProgress`, for a text that a client prints whole. Without a terminal it prints only the part before the first ": ". */
-export const showReason = (tx: Tx, work: ProvisionWork, reason: string | null): Promise<void> =>
-  showProgress(tx, work, reason && redact(reason).replaceAll(': ', ' - '))
+/** Why the attempt before the current one failed. */
+const retryReason = ({ attempts }: ProvisionWork): string | null => {
+  const { number, error = null } = attempts.at(-2) ?? {}
+  return error === null ? null : `attempt ${number} failed, trying again: ${error}`
+}
+
+/**
+ * Shows what the box waits for, or else why it is being created again. Without a terminal, a client prints only the part before the first
+ * ": ", so the text has none.
+ * @returns whether the text has changed
+ */
+export const showReason = async (tx: Tx, work: ProvisionWork, waitsFor: string | null = null): Promise<boolean> => {
+  const text = (waitsFor ?? retryReason(work))?.replaceAll(': ', ' - ') ?? null
+  await showProgress(tx, work, text)
+  return work.lease !== null && work.lease.progress !== text
+}
 
 /** @returns whether to call `create` now. Otherwise the row has been unlocked. */
 export const prepareBox = async ({ store }: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<boolean> => {

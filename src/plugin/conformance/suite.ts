@@ -4,6 +4,7 @@ import { letterFirst } from '../../lib/ids.ts'
 import type { Ref } from '../../model/ids.ts'
 import type { CreateRequest, FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { shapeOf } from '../../model/removal/topology.ts'
+import { companyConformance } from './company.ts'
 import { directConformance } from './direct.ts'
 import { listingConformance } from './listing.ts'
 import { wipeConformance } from './wiping.ts'
@@ -15,6 +16,7 @@ export type Conformance = (name: string, setup: () => Promise<ConformanceWorld>,
 export const providerConformance: Conformance = (name, setup, traits = {}) => {
   listingConformance(name, setup, traits)
   wipeConformance(name, setup, traits)
+  companyConformance(name, setup, traits)
   if (traits.direct !== false) directConformance(name, setup)
   describe(`${name}: the provider`, () => {
     let world: ConformanceWorld

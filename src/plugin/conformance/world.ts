@@ -30,6 +30,8 @@ export interface ConformanceWorld {
   leave?(resource: ResourceIdentity): Promise<void>
   /** Makes the tags of a resource unreadable. Only with `tagsCanHide`. */
   hideTags?(resource: ResourceIdentity): Promise<void>
+  /** Makes the next request to the service fail with a server error, and the later ones succeed. Only with `retriesReads`. */
+  failOnce?(): void
   dispose(): Promise<void>
 }
 
@@ -42,6 +44,10 @@ export interface ConformanceTraits {
   versions?: boolean
   /** The world has `leave`, and leftovers can be deleted with verification. */
   wipes?: boolean
+  /** The provider has the settings `tags` and `ownerTag`. */
+  tags?: boolean
+  /** The world has `failOnce`. */
+  retriesReads?: boolean
   /** Kinds without a `fixedAttemptToken`. The owner must take them along, which is how the engine comes to record them. */
   tokenless?: readonly string[]
   /** Kinds that are attached to nothing. */

@@ -1,20 +1,14 @@
-/** Resolves a backend's credentials, identifies their account, and sends EC2 requests with exactly those credentials. */
+/** Identifies the account of a backend's credentials, and sends EC2 requests only with credentials of that account. */
 import type * as Sdk from '@aws-sdk/client-ec2'
 import { withDeadline } from '../../lib/deadline.ts'
-import { errorText } from '../../lib/redact.ts'
 import type { OperationClass } from '../../model/budget.ts'
 import type { ScopeId } from '../../model/ids.ts'
-import { CloudError } from '../cloud/errors.ts'
-import { lazySdk } from '../cloud/sdk.ts'
+import { CloudError, isFailure } from '../cloud/errors.ts'
+import { createReadRetry, retryRead } from '../cloud/retry.ts'
 import type { CallContext } from '../contract.ts'
-import { fallbackRegion, type AwsConfig } from './config.ts'
-import { awsError, signInAdvice } from './errors.ts'
-
-const loadSdk = lazySdk('AWS', ['@aws-sdk/client-ec2', '@aws-sdk/client-sts', '@aws-sdk/credential-provider-ini'], async () => ({
-  ec2: await import('@aws-sdk/client-ec2'),
-  sts: await import('@aws-sdk/client-sts'),
-  ini: await import('@aws-sdk/credential-provider-ini'),
-}))
+import type { AwsConfig } from './config.ts'
+import { defaultRegion, fromVariables, loadSdk, outboundHandler, sourcesOf, type Credentials } from './credentials.ts'
+import { awsError } from './errors.ts'
 
 type Commands = typeof Sdk
 export type Action = { [Name in keyof Commands]: Name extends `${infer A}Command` ? A : never }[keyof Commands]
@@ -28,7 +22,7 @@ export interface Ec2 {
   region: string
   scope: ScopeId
   config: AwsConfig
-  /** Sends one request, without retries. @throws CloudError */
+  /** Retries only a read, and a request whose credentials were rejected and have been replaced. @throws CloudError */
   send<A extends Action>(action: A, input: Input<A>, context: CallContext): Promise<Output<A>>
 }
 
@@ -44,13 +38,6 @@ export interface Account {
   signPost(service: string, region: string, url: URL, headers: Record<string, string>, body: string): Promise<Record<string, string>>
 }
 
-interface Credentials {
-  accessKeyId: string
-  secretAccessKey: string
-  sessionToken?: string
-  expiration?: Date
-}
-
 /** Replaces the SDK's HTTP client. */
 export type Transport = NonNullable<Sdk.EC2ClientConfig['requestHandler']>
 
@@ -60,44 +47,14 @@ const classOf = (action: string, input: { DryRun?: boolean }): OperationClass =>
   return /^(?:Terminate|Release|Cancel|Delete(?!Tags))/.test(action) ? 'delete' : 'read'
 }
 
-const profileOf = ({ profile, credentialsFile }: AwsConfig): { profile?: string; filepath?: string } => ({
-  ...(profile === null ? {} : { profile }),
-  ...(credentialsFile === null ? {} : { filepath: credentialsFile, profile: profile ?? 'default' }),
-})
-
-/** The region of the environment or the profile. */
-export const defaultRegion = async (config: AwsConfig): Promise<string> => {
-  const client = new (await loadSdk()).ec2.EC2Client(profileOf(config))
-  return process.env['AWS_REGION'] || process.env['AWS_DEFAULT_REGION'] || client.config.region().catch(() => fallbackRegion)
+interface Session {
+  config: AwsConfig
+  transport: Transport | undefined
+  /** Reads the credentials again after AWS has rejected those of this account. */
+  replace: (rejected: Account, signal: AbortSignal) => Promise<Account>
 }
 
-const fromVariables = (prefix: string): Credentials => {
-  const [accessKeyId, secretAccessKey, sessionToken] = ['ACCESS_KEY_ID', 'SECRET_ACCESS_KEY', 'SESSION_TOKEN'].map(
-    (name) => process.env[`${prefix}_${name}`],
-  )
-  if (accessKeyId && secretAccessKey) return { accessKeyId, secretAccessKey, ...(sessionToken ? { sessionToken } : {}) }
-  const advice = `Set ${prefix}_ACCESS_KEY_ID and ${prefix}_SECRET_ACCESS_KEY where the coordinator runs`
-  throw new CloudError('credentials', 'NoCredentials', `no AWS credentials were found. ${advice}`)
-}
-
-/** A named profile or file never falls back to the default chain, which could belong to another account. */
-const resolveCredentials = async (config: AwsConfig, region: string): Promise<Credentials> => {
-  const { ec2, ini } = await loadSdk()
-  const source = { ...profileOf(config), ignoreCache: true }
-  const provider = source.profile
-    ? ini.fromIni({ ...source, clientConfig: { region } })
-    : new ec2.EC2Client({ ...source, region }).config.credentials
-  try {
-    return await provider()
-  } catch (error) {
-    const profile = source.profile ?? process.env['AWS_PROFILE']
-    const what = profile ? ` for profile ${profile}` : ''
-    const cause = errorText(error).replace(/\.$/, '')
-    throw new CloudError('credentials', 'NoCredentials', `no usable AWS credentials were found${what} (${cause}). ${signInAdvice}`)
-  }
-}
-
-const identify = async (config: AwsConfig, home: string, credentials: Credentials, signal: AbortSignal, transport?: Transport) => {
+const identify = async ({ config, transport, replace }: Session, home: string, credentials: Credentials, signal: AbortSignal) => {
   const { ec2, sts } = await loadSdk()
   const options = (region: string) => ({
     region,
@@ -105,7 +62,7 @@ const identify = async (config: AwsConfig, home: string, credentials: Credential
     maxAttempts: 1,
     ...(config.profile === null ? {} : { profile: config.profile }),
     ...(config.endpoint === null ? {} : { endpoint: config.endpoint }),
-    ...(transport ? { requestHandler: transport } : {}),
+    requestHandler: transport ?? outboundHandler(),
   })
   // Any region can name the account, so an outage of the first does not stop work in the others.
   const ask = async ([region = home, ...rest]: string[]): Promise<{ Account?: string | undefined; Arn?: string | undefined }> =>
@@ -114,12 +71,13 @@ const identify = async (config: AwsConfig, home: string, credentials: Credential
       if (error.failure === 'failed' && rest.length > 0) return ask(rest)
       throw error
     })
-  const { Account: id, Arn: arn = '' } = await ask(config.regions)
+  const { Account: id, Arn: arn = '' } = await retryRead(signal, () => ask(config.regions))
   if (!id) throw new CloudError('failed', 'NoAccount', 'sts:GetCallerIdentity returned no account id')
   const scope = `aws:${id}` as ScopeId
   const connect = (region: string): Ec2 => {
     const client = new ec2.EC2Client(options(region))
-    const send = async (action: Action, input: object, context: CallContext): Promise<unknown> => {
+    const retry = createReadRetry()
+    const once = async (action: Action, input: object, context: CallContext): Promise<unknown> => {
       await context.charge?.(classOf(action, input), region)
       const Command = ec2[`${action}Command` as 'DescribeRegionsCommand']
       try {
@@ -127,6 +85,16 @@ const identify = async (config: AwsConfig, home: string, credentials: Credential
         return await client.send(new Command(input), { abortSignal: context.signal })
       } catch (error) {
         throw awsError(error, `ec2:${action}`, region)
+      }
+    }
+    const send = async (action: Action, input: object, context: CallContext, isRepeat = false): Promise<unknown> => {
+      const request = (): Promise<unknown> => once(action, input, context)
+      try {
+        return await (action.startsWith('Describe') ? retry(context.signal, request) : request())
+      } catch (error) {
+        const next = isFailure(error, 'credentials') && !isRepeat ? await replace(account, context.signal).catch(() => account) : account
+        if (next === account || next.id !== id) throw error
+        return (next.in(region).send as unknown as typeof send)(action, input, context, true)
       }
     }
     return { region, scope, config, send: send as unknown as Ec2['send'] }
@@ -157,28 +125,53 @@ const renewEarlyMs = 300_000
 /** Returns the account behind a backend's credentials. STS is asked once for each set of credentials, or again if `fresh` is set. */
 export type SignIn = (signal: AbortSignal, fresh?: 'fresh') => Promise<Account>
 
+const textOf = ({ accessKeyId, secretAccessKey, sessionToken }: Credentials): string => `${accessKeyId} ${secretAccessKey} ${sessionToken}`
+
+interface Known {
+  credentials: Credentials
+  account: Account
+}
+
 export const createSignIn = (config: AwsConfig, transport?: Transport): SignIn => {
-  let known: { credentials: Credentials; account: Account; until: number } | undefined
+  let current: (Known & { until: number }) | undefined
+  /** The latest credentials of each source. */
+  let identified: Known[] = []
   let pending: Promise<Account> | undefined
-  const isKnown = ({ accessKeyId, secretAccessKey, sessionToken }: Credentials): boolean =>
-    known?.credentials.accessKeyId === accessKeyId &&
-    known.credentials.secretAccessKey === secretAccessKey &&
-    known.credentials.sessionToken === sessionToken
-  const renew = async (signal: AbortSignal): Promise<Account> => {
+  const replace: Session['replace'] = (rejected, signal) => {
+    if (current?.account === rejected) current = undefined
+    return signIn(signal)
+  }
+  /** The first source that reaches the backend's account, or else the outcome of the first. */
+  const choose = async (signal: AbortSignal): Promise<Known> => {
     const home = config.regions[0] ?? (await defaultRegion(config))
-    const credentials = config.envPrefix === null ? await resolveCredentials(config, home) : fromVariables(config.envPrefix)
-    const account = known && isKnown(credentials) ? known.account : await identify(config, home, credentials, signal, transport)
-    const until = Math.max(Date.now() + rereadMs, (credentials.expiration?.getTime() ?? 0) - renewEarlyMs)
-    known = { credentials, account, until }
-    return account
+    let first: Promise<Known> | undefined
+    for (const [index, source] of sourcesOf(config, home).entries()) {
+      const trying = source().then(async (credentials) => {
+        const before = identified[index]
+        const isKnown = before && textOf(before.credentials) === textOf(credentials)
+        const account = isKnown ? before.account : await identify({ config, transport, replace }, home, credentials, signal)
+        return (identified[index] = { credentials, account })
+      })
+      first ??= trying
+      if ((await trying.catch(() => null))?.account.id === config.account) return trying
+    }
+    return first as Promise<Known>
+  }
+  const renew = async (signal: AbortSignal): Promise<Account> => {
+    const known = await choose(signal)
+    current = { ...known, until: Math.max(Date.now() + rereadMs, (known.credentials.expiration?.getTime() ?? 0) - renewEarlyMs) }
+    return known.account
   }
   const deadlineMs = config.callDeadlineSeconds * 1000
-  return async (signal, fresh) => {
+  const signIn: SignIn = async (signal, fresh) => {
     signal.throwIfAborted()
-    if (fresh) known = undefined
-    if (known && Date.now() < known.until && (config.envPrefix === null || isKnown(fromVariables(config.envPrefix)))) return known.account
+    if (fresh) [current, identified] = [undefined, []]
+    const { envPrefix } = config
+    if (current && Date.now() < current.until && (envPrefix === null || textOf(fromVariables(envPrefix)) === textOf(current.credentials)))
+      return current.account
     pending ??= withDeadline('signing in to AWS', deadlineMs, new AbortController().signal, renew).finally(() => (pending = undefined))
     const shared = pending
     return withDeadline('signing in to AWS', deadlineMs, signal, () => shared)
   }
+  return signIn
 }

@@ -1,6 +1,7 @@
 /** The settings of an `aws` backend. `docs/guide/aws.md` describes each. */
+import { readTagSettings, type TagRules, type TagSettings } from '../cloud/backend-tags.ts'
 import { readMachineSettings, readSizeSettings, type MachineSettings, type SizeSettings } from '../cloud/machines.ts'
-import { readSettings, urlFormat, type Format } from '../cloud/settings.ts'
+import { ifSet, readSettings, urlFormat, type Format } from '../cloud/settings.ts'
 import { ConfigError, type Timing } from '../contract.ts'
 
 export const defaultTiming: Required<Timing> = {
@@ -14,7 +15,19 @@ export const defaultTiming: Required<Timing> = {
 
 export const fallbackRegion = 'us-east-1'
 
-export interface AwsConfig extends Required<Timing>, MachineSettings, SizeSettings {
+/** None is burstable, because CPU credits are billed beyond the list price. The Free Plan allows the first two; the third is for other regions. */
+export const defaultTypes = ['c7i-flex.large', 'm7i-flex.large', 'c6i.large']
+export const formerTypes = ['t3.medium', 't3a.medium']
+
+/** EC2 allows 50 tags, and Leasehold needs up to 30. It restricts the keys of an instance that reads its tags from the metadata service. */
+export const tagRules: TagRules = {
+  key: [/^(?!aws:|\.\.?$|_index$)[\w+,.@:-]{1,127}$/i, 'up to 127 letters, digits and + , . @ : _ -, without the prefix aws:'],
+  value: [/^\P{Cc}{0,256}$/u, 'one line of up to 256 characters'],
+  most: 20,
+  written: ['Name'],
+}
+
+export interface AwsConfig extends Required<Timing>, MachineSettings, SizeSettings, TagSettings {
   /** Empty until `completeConfig` has pinned the default. */
   regions: string[]
   /** Pinned by `completeConfig`. Credentials of any other account are refused. */
@@ -30,6 +43,10 @@ export interface AwsConfig extends Required<Timing>, MachineSettings, SizeSettin
   securityGroups: string[]
   elasticIp: boolean
   macHosts: boolean
+  /** One key ARN for each region. */
+  kmsKey?: string[]
+  instanceProfile?: string
+  connectById?: boolean
   metadataUrl: string
   pageSize: number
   batchMilliseconds: number
@@ -58,6 +75,8 @@ export const inRegion = (config: AwsConfig, entries: readonly string[], name: st
 export const zonesIn = (config: AwsConfig, name: string): string[] =>
   config.zones.filter((one) => one.startsWith(name) && !/\d/.test(one.charAt(name.length)))
 
+export const keyIn = ({ kmsKey }: AwsConfig, name: string): string | undefined => kmsKey?.find((arn) => arn.split(':')[3] === name)
+
 const checkCombination = (config: AwsConfig): void => {
   const refuse = (wrong: boolean, message: string): void => {
     if (wrong) throw new ConfigError(message)
@@ -68,6 +87,8 @@ const checkCombination = (config: AwsConfig): void => {
   if (config.regions.length === 0) return
   for (const one of config.zones)
     refuse(!config.regions.some((name) => zonesIn(config, name).includes(one)), `zone ${one} is in none of the regions; add its region`)
+  for (const name of config.kmsKey ? config.regions : [])
+    refuse(!keyIn(config, name), `kmsKey has no key in region ${name}; list one for each region`)
   for (const key of ['subnets', 'securityGroups'] as const)
     for (const name of config[key].length === 0 ? [] : config.regions)
       refuse(inRegion(config, config[key], name).length === 0, `${key} has no entry for region ${name}; add one as ${name}/ID`)
@@ -84,17 +105,19 @@ export const parseAwsConfig = (given: unknown): AwsConfig => {
     envPrefix: read.text('envPrefix', [/^(?!AKIA|ASIA)[A-Z][A-Z0-9_]{0,63}$/, 'the prefix of variable names, such as CI_AWS']),
     endpoint: read.text('endpoint', urlFormat),
     priceEndpoint: read.text('priceEndpoint', urlFormat),
-    ...readMachineSettings(
-      read,
-      { type, image: imageFormat },
-      { types: ['t3.medium', 't3a.medium'], image: 'ubuntu-24.04', user: 'ubuntu' },
-    ),
+    ...readMachineSettings(read, { type, image: imageFormat }, { types: defaultTypes, image: 'ubuntu-24.04', user: 'ubuntu' }),
     ...readSizeSettings(read),
     zones: read.list('zones', zone) ?? [],
     subnets: read.list('subnets', regional('subnet')) ?? [],
     securityGroups: read.list('securityGroups', regional('sg')) ?? [],
     elasticIp: read.flag('elasticIp') ?? false,
     macHosts: read.flag('macHosts') ?? false,
+    ...readTagSettings(read, tagRules),
+    ...ifSet({
+      kmsKey: read.list('kmsKey', [/^arn:aws[a-z-]*:kms:[a-z\d-]+:\d{12}:key\/[\w-]+$/, 'the ARN of a KMS key, not of an alias']),
+      instanceProfile: read.text('instanceProfile', [/^[\w+=,.@-]{1,128}$/, 'the name of an instance profile']),
+      connectById: read.flag('connectById'),
+    }),
     metadataUrl: read.text('metadataUrl', urlFormat) ?? 'http://169.254.169.254',
     pageSize: read.integer('pageSize', 5, 500) ?? 500,
     batchMilliseconds: read.integer('batchMilliseconds', 0, 10_000) ?? 4000,

@@ -3,6 +3,7 @@ import type { Image, Instance, ResourceType, RunInstancesRequest, TagSpecificati
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../../lib/redact.ts'
 import type { MachineSpec, Placement } from '../../model/machine.ts'
+import { withBackendTags } from '../cloud/backend-tags.ts'
 import { hasCode, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { backstopTags, guardTags, machineTags } from '../cloud/guest-tags.ts'
 import { placementsIn } from '../cloud/machines.ts'
@@ -10,7 +11,7 @@ import { attemptTags, type Tags } from '../cloud/tags.ts'
 import { cloudInit } from '../cloud/user-data.ts'
 import type { CreateContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import type { Account, Ec2 } from './client.ts'
-import { inRegion, zonesIn, type AwsConfig } from './config.ts'
+import { inRegion, keyIn, zonesIn, type AwsConfig } from './config.ts'
 import { guestOf } from './guest.ts'
 import { disksOf, resolveImage } from './image.ts'
 import { allocateHost, macImage } from './hosts.ts'
@@ -37,7 +38,10 @@ export interface Launch {
   instanceTags: Tags
 }
 
-export const launchRequest = ({ config }: Ec2, { choice, image, diskGB, groups, tags, instanceTags }: Launch): RunInstancesRequest => {
+export const launchRequest = (
+  { config, region }: Ec2,
+  { choice, image, diskGB, groups, tags, instanceTags }: Launch,
+): RunInstancesRequest => {
   const spot = choice['market'] === 'spot'
   const onHost = choice['host'] === undefined ? {} : { HostId: choice['host'], Tenancy: 'host' as const }
   return {
@@ -45,7 +49,8 @@ export const launchRequest = ({ config }: Ec2, { choice, image, diskGB, groups, 
     MaxCount: 1,
     ImageId: image.ImageId,
     InstanceType: choice['type'] as never,
-    BlockDeviceMappings: disksOf(image, diskGB),
+    BlockDeviceMappings: disksOf(image, diskGB, keyIn(config, region)),
+    IamInstanceProfile: config.instanceProfile === undefined ? undefined : { Name: config.instanceProfile },
     NetworkInterfaces: [
       {
         DeviceIndex: 0,
@@ -136,7 +141,7 @@ const prepare = async (ec2: Ec2, request: CreateRequest, context: CreateContext)
   const UserData = Buffer.from((isMac(choice['type']) ? macUserData : cloudInit)(request, guestOf(config))).toString('base64')
   const image = await resolveImage(ec2, choice['type'] ?? '', machine.image ?? (isMac(choice['type']) ? macImage : config.image), context)
   const groups = await groupsFor(ec2, choice['subnet'], context)
-  const tags = { Name: request.name, ...attemptTags(request) }
+  const tags = withBackendTags(config, { Name: request.name, ...attemptTags(request) })
   const instanceTags = direct ? guardTags({}, direct.nowMs) : backstopTags(request.maximumLifetimeSeconds)
   const launch = { choice, image, diskGB: machine.diskGB ?? config.diskGB, groups, tags, instanceTags }
   return { input: { ...launchRequest(ec2, launch), UserData }, tags }

@@ -1,18 +1,22 @@
 /** Tries the permissions of the `full` policy, and names those that cannot be tried. No request here can change anything. */
+import type { Image } from '@aws-sdk/client-ec2'
 import { errorText } from '../../lib/redact.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
+import { tagWarnings, withBackendTags } from '../cloud/backend-tags.ts'
 import { checksOf } from '../cloud/checks.ts'
 import { CloudError, hasCode } from '../cloud/errors.ts'
 import { ownerTag } from '../cloud/tags.ts'
 import type { CallContext, ResourceIdentity } from '../contract.ts'
-import { defaultRegion, type Account, type Action, type Ec2 } from './client.ts'
+import type { Account, Action, Ec2 } from './client.ts'
 import { inRegion, type AwsConfig } from './config.ts'
 import { launchRequest, placementsOf, tagged } from './create.ts'
+import { defaultRegion } from './credentials.ts'
 import { macImage } from './hosts.ts'
 import { resolveImage } from './image.ts'
 import { findGroup, groupRequest, ruleRequest, vpcOf } from './network.ts'
 import { createdKinds } from './policy.ts'
 import { priceOf, readsPrices } from './price.ts'
+import { checkQuotas } from './quota.ts'
 import { idPrefixes, taggedPages } from './read.ts'
 import { deletions } from './remove.ts'
 import { kinds, tagList } from './resources.ts'
@@ -65,6 +69,19 @@ const untried = ({ macHosts, spot }: AwsConfig): DoctorCheck[] => {
   ]
 }
 
+/** The first placement whose type the region offers, as a create would reach it. */
+const firstOffered = async (ec2: Ec2, context: CallContext): Promise<{ choice: Record<string, string>; image?: Image }> => {
+  let unknown: unknown
+  for (const { choice } of placementsOf({ region: ec2.region }, ec2.config))
+    try {
+      return { choice, image: await resolveImage(ec2, choice['type'] ?? '', ec2.config.image, context) }
+    } catch (error) {
+      if (!hasCode(error, /^UnknownType$/)) throw error
+      unknown ??= error
+    }
+  throw unknown
+}
+
 const checkRegion = async (ec2: Ec2, installation: string, context: CallContext): Promise<DoctorCheck[]> => {
   const { config, region } = ec2
   const denied = new Set<string>()
@@ -72,7 +89,7 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
   const errors = new Map<string, unknown>()
   const attempt = <T>(work: Promise<T>): Promise<T | undefined> =>
     work.catch((error: unknown) => {
-      if (error instanceof CloudError && error.failure === 'denied') denied.add(error.action)
+      if (error instanceof CloudError && error.failure === 'denied' && error.code !== 'PolicyDenied') denied.add(error.action)
       else errors.set(error instanceof CloudError && error.failure === 'failed' ? error.code : errorText(error), error)
       return undefined
     })
@@ -86,9 +103,8 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
       if (own && kind === 'dedicated-host') hosts.push(own.resource)
     }),
   )
-  const { choice = {} } = placementsOf({ region }, config)[0] ?? {}
   const groups = inRegion(config, config.securityGroups, region)
-  const image = await attempt(resolveImage(ec2, choice['type'] ?? '', config.image, context))
+  const { choice, image } = (await attempt(firstOffered(ec2, context))) ?? { choice: placementsOf({ region }, config)[0]?.choice ?? {} }
   const vpc = groups.length > 0 ? undefined : await attempt(vpcOf(ec2, choice['subnet'], context))
   const group = vpc === undefined ? undefined : (await attempt(findGroup(ec2, vpc, context)))?.GroupId
   if (group !== undefined) samples.set('sg', group)
@@ -119,7 +135,7 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
     if (mayNameReal && again?.failure === 'denied') throw again
     if (again !== null) unconfirmed.add(again.action)
   }
-  const tags = { [ownerTag.ref]: 'doctor' }
+  const tags = withBackendTags(config, { Name: 'doctor', owner: 'doctor', [ownerTag.ref]: 'doctor' })
   const retag = (id: (prefix: string) => string) => ({ Resources: [id('i')], Tags: tagList({ leasehold_doctor: 'true' }) })
   const key = { KeyName: 'leasehold-doctor', PublicKeyMaterial: Buffer.from(sampleKey), TagSpecifications: [tagged('key-pair', tags)] }
   const runs = [
@@ -217,7 +233,14 @@ export const checkBackend = async (
   const regions = await Promise.all([
     ...names.map((region) => checkRegion(account.in(region), installation, context)),
     ...names.slice(0, 1).map((region) => checkPrices(account, region, context)),
+    checkQuotas(account, names, context),
   ])
   const open = config.securityGroups.length === 0 && !config.privateAddress ? openSsh(config.sshCidrs) : []
-  return [ok('account', `signed in as ${account.arn}`), ...regions.flat(), ...untried(config), ...open]
+  return [
+    ok('account', `signed in as ${account.arn}`),
+    ...regions.flat(),
+    ...untried(config),
+    ...open,
+    ...tagWarnings(checksOf('aws'), config),
+  ]
 }

@@ -1,6 +1,7 @@
 /** Classifies the errors of AWS requests, and rewrites the common ones with a next step. */
 import { errorText } from '../../lib/redact.ts'
 import { CloudError, type Failure } from '../cloud/errors.ts'
+import { connectionProblem } from '../cloud/outbound.ts'
 
 const failures: readonly [RegExp, Failure][] = [
   [/^(?:RequestLimitExceeded|Throttling(?:Exception)?|RequestThrottled|RequestResourceCountExceeded)$/, 'throttled'],
@@ -16,8 +17,15 @@ const failures: readonly [RegExp, Failure][] = [
 export const signInAdvice =
   'Run "aws login" or "aws sso login", or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, where the coordinator or the direct command runs'
 
+const keyAdvice = "Check the backend's kmsKey, and that the key is enabled"
+const advice: Record<string, string> = {
+  TagPolicyViolation: "Correct the backend's tags, and set ownerTag to false if the policy is about the key Owner",
+  'InvalidKMSKey.Id': keyAdvice,
+  'InvalidKMSKey.InvalidState': keyAdvice,
+  PendingVerification: 'Wait until AWS has verified the new account, which can take some hours',
+}
+
 const explain = (failure: Failure, code: string, text: string, action: string, region: string): string => {
-  if (failure === 'denied') return `permission ${action} is missing in ${region}. Attach the policy from "leasehold backend policy"`
   if (failure === 'credentials')
     return code.includes('Expired')
       ? `the AWS credentials have expired (${code}). ${signInAdvice}`
@@ -25,8 +33,20 @@ const explain = (failure: Failure, code: string, text: string, action: string, r
   if (failure === 'quota')
     return `an EC2 quota is exhausted in ${region} (${code}): ${text}. Release machines, or request an increase in the Service Quotas console`
   if (failure === 'capacity') return `EC2 has no capacity for this machine in ${region} (${code}): ${text}. Try another type or region`
-  if (code === 'ENOTFOUND') return `cannot reach AWS in ${region}: ${text}. Check the region's name and the network`
-  return `${action} failed in ${region} (${code}): ${text}`
+  return `${action} failed in ${region} (${code}): ${text}${code in advice ? `. ${advice[code]}` : ''}`
+}
+
+/** AWS's message names the permission, which may be of another service, the resource, and the kind of policy that denied it. */
+const denial = (code: string, text: string, request: string, region: string): CloudError => {
+  const said = /not authorized to perform: (.*?)(?:\.? Encoded authorization.*)?$/s.exec(text)?.[1]
+  const action = said?.split(' ')[0] ?? request
+  const blocker = /explicit deny.*|no (?!identity-based|resource-based).* allows/.exec(said ?? '')?.[0]
+  if (blocker === undefined) {
+    const message = `permission ${action} is missing in ${region}${said ? ` (${said})` : ''}. Attach the policy from "leasehold backend policy"`
+    return new CloudError('denied', code, message, action)
+  }
+  const next = "Attaching a policy will not help: meet that policy's conditions with the backend's tags, regions or types, or ask its owner"
+  return new CloudError('denied', 'PolicyDenied', `AWS denied ${said}. ${next}`, `${action} (${blocker})`)
 }
 
 export const awsError = (error: unknown, action: string, region: string): CloudError => {
@@ -39,7 +59,17 @@ export const awsError = (error: unknown, action: string, region: string): CloudE
     const message = `${action} in ${region} got HTTP ${status} with a body that is not from AWS. Check the region's name, the endpoint and any proxy`
     return new CloudError('failed', 'InvalidResponse', message, action)
   }
+  if (status === 0) {
+    const why = connectionProblem(error, "Check the region's name and the network")
+    return new CloudError('failed', code, `${action} got no answer from AWS in ${region}: ${why}`, action)
+  }
+  const text = errorText(error).replace(/\.$/, '')
+  if (text.includes('not eligible for Free Tier')) {
+    const next = "Choose c7i-flex.large or t3.small with --type or the backend's types, or upgrade the account's plan"
+    return new CloudError('quota', code, `the account's Free Plan does not allow this instance type (${code}). ${next}`, action)
+  }
   const isRefusal = status >= 400 && status < 500 && status !== 408
   const failure = failures.find(([pattern]) => pattern.test(code))?.[1] ?? (isRefusal ? 'refused' : 'failed')
-  return new CloudError(failure, code, explain(failure, code, errorText(error).replace(/\.$/, ''), action, region), action)
+  if (failure === 'denied') return denial(code, text, action, region)
+  return new CloudError(failure, code, explain(failure, code, text, action, region), action)
 }

@@ -1,6 +1,7 @@
 /** Mac dedicated hosts, and what is different about an instance on one. */
 import { errorText } from '../../lib/redact.ts'
 import type { MachineSpec, Placement } from '../../model/machine.ts'
+import { withBackendTags } from '../cloud/backend-tags.ts'
 import { hasCode, rejection, wasRefused } from '../cloud/errors.ts'
 import { attemptTags } from '../cloud/tags.ts'
 import type { CallContext, CreateOutcome, CreateRequest, DedicatedHosts, RemoveOutcome, ResourceIdentity } from '../contract.ts'
@@ -49,7 +50,7 @@ export const allocateHost = async (
   let ec2: Ec2 | undefined
   try {
     ec2 = (await signIn()).in(request.location)
-    const Tags = tagList({ Name: request.name, ...attemptTags(request) })
+    const Tags = tagList(withBackendTags(ec2.config, { Name: request.name, ...attemptTags(request) }))
     const input = { InstanceType: type, AvailabilityZone: zone, Quantity: 1, AutoPlacement: 'off' as const }
     const tagged = {
       ...input,

@@ -1,5 +1,5 @@
 /** Resolves a type and an image name to an AMI and its disks. */
-import type { BlockDeviceMapping, DescribeImagesRequest, Image } from '@aws-sdk/client-ec2'
+import type { BlockDeviceMapping, DescribeImagesRequest, Image, InstanceTypeInfo } from '@aws-sdk/client-ec2'
 import { CloudError, hasCode } from '../cloud/errors.ts'
 import { allPages, pagesOf } from '../cloud/pages.ts'
 import type { CallContext } from '../contract.ts'
@@ -19,13 +19,12 @@ const queryFor = (name: string, region: string): DescribeImagesRequest => {
   return { Owners: [owner], Filters: [{ Name: 'name', Values: [pattern.join('/')] }] }
 }
 
-const architecturesOf = async (ec2: Ec2, type: string, context: CallContext): Promise<string[]> => {
+export const describeType = async (ec2: Ec2, type: string, context: CallContext): Promise<InstanceTypeInfo> => {
   const answer = await ec2.send('DescribeInstanceTypes', { InstanceTypes: [type as never] }, context).catch((error: unknown) => {
     if (hasCode(error, /^InvalidInstanceType/)) return null
     throw error
   })
-  const architectures = answer?.InstanceTypes?.[0]?.ProcessorInfo?.SupportedArchitectures
-  if (architectures) return architectures
+  if (answer?.InstanceTypes?.[0]) return answer.InstanceTypes[0]
   const advice = `List the types with "aws ec2 describe-instance-types --region ${ec2.region}"`
   throw new CloudError('capacity', 'UnknownType', `instance type ${type} does not exist in ${ec2.region}. ${advice}`)
 }
@@ -33,7 +32,7 @@ const architecturesOf = async (ec2: Ec2, type: string, context: CallContext): Pr
 const findImage = async (ec2: Ec2, type: string, name: string, context: CallContext): Promise<Image> => {
   const unknown = (why: string): CloudError => new CloudError('refused', 'UnknownImage', `image ${name} ${why}`)
   if (!imageFormat[0].test(name)) throw unknown(`is not valid. Use ${imageFormat[1]}`)
-  const architectures = await architecturesOf(ec2, type, context)
+  const architectures: string[] = (await describeType(ec2, type, context)).ProcessorInfo?.SupportedArchitectures ?? []
   const pages = pagesOf(async (NextToken) => {
     const answer = await ec2.send('DescribeImages', { ...queryFor(name, ec2.region), NextToken }, context)
     return { items: answer.Images ?? [], next: answer.NextToken }
@@ -72,10 +71,12 @@ export const resolveImage = async (ec2: Ec2, type: string, name: string, context
   return image
 }
 
-/** Every disk of the image is deleted on termination, whatever the image says. The root disk is never smaller than the image. */
-export const disksOf = (image: Image, diskGB: number): BlockDeviceMapping[] =>
+/** Every disk of the image is encrypted and deleted on termination, whatever the image says. The root disk is never smaller than the image. */
+export const disksOf = (image: Image, diskGB: number, KmsKeyId?: string): BlockDeviceMapping[] =>
   (image.BlockDeviceMappings ?? []).flatMap(({ DeviceName, Ebs }) => {
     if (!Ebs) return []
-    const root = { VolumeSize: Math.max(diskGB, Ebs.VolumeSize ?? 0), VolumeType: 'gp3', Encrypted: true } as const
-    return [{ DeviceName, Ebs: { DeleteOnTermination: true, ...(DeviceName === image.RootDeviceName ? root : {}) } }]
+    const root = { VolumeSize: Math.max(diskGB, Ebs.VolumeSize ?? 0), VolumeType: 'gp3' } as const
+    return [
+      { DeviceName, Ebs: { DeleteOnTermination: true, Encrypted: true, KmsKeyId, ...(DeviceName === image.RootDeviceName ? root : {}) } },
+    ]
   })

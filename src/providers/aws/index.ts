@@ -1,12 +1,15 @@
 /** Amazon EC2. Importing this module loads no SDK and contacts nothing; the first call for a backend does. */
 import type { InstallationId } from '../../model/ids.ts'
+import { tooManyLabels } from '../cloud/backend-tags.ts'
 import { CloudError, isFailure } from '../cloud/errors.ts'
-import { choicesOf } from '../cloud/machines.ts'
+import { choicesOf, keptTypes } from '../cloud/machines.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
+import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
-import { createSignIn, defaultRegion, type Account, type Transport } from './client.ts'
-import { defaultTiming, fallbackRegion, parseAwsConfig } from './config.ts'
+import { createSignIn, type Account, type Transport } from './client.ts'
+import { defaultTiming, defaultTypes, fallbackRegion, formerTypes, parseAwsConfig, tagRules, type AwsConfig } from './config.ts'
 import { createInstance, placementsOf } from './create.ts'
+import { defaultRegion } from './credentials.ts'
 import { checkBackend } from './doctor.ts'
 import { dedicatedHosts, needsHost, onHosts } from './hosts.ts'
 import { policiesOf } from './policy.ts'
@@ -21,14 +24,11 @@ export interface AwsProviderOptions {
   transport?: Transport
 }
 
-/** EC2 allows 50 tags on a resource, and Leasehold needs up to 30. */
-const mostLabels = 20
-
-const labelProblem = (labels: Readonly<Record<string, string>>): string | null => {
-  const keys = Object.keys(labels)
-  if (keys.length > mostLabels) return `an EC2 instance can have at most ${mostLabels} labels, got ${keys.length}`
-  const invalid = keys.find((key) => key.includes('/'))
-  return invalid === undefined ? null : `EC2 does not allow "/" in the key "${invalid}"; use "." or "_"`
+const labelProblem = (labels: Readonly<Record<string, string>>, config: AwsConfig): string | null => {
+  const invalid = Object.keys(labels).find((key) => key.includes('/'))
+  return invalid === undefined
+    ? tooManyLabels(labels, config, tagRules.most)
+    : `EC2 does not allow "/" in the key "${invalid}"; use "." or "_"`
 }
 
 const checkRegions = async (account: Account, regions: readonly string[], context: CallContext): Promise<void> => {
@@ -67,14 +67,15 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
     writesLabels: true,
     countsRequests: true,
 
-    parseConfig: (given) => ({ ...configOf(given) }),
+    parseConfig: (given) => withoutDefaults(configOf(given)),
     async completeConfig(given, context) {
       const config = configOf(given)
       const located = { ...config, regions: config.regions.length > 0 ? config.regions : [await defaultRegion(config)] }
       const account = await open(located, context, 'fresh')
       await checkRegions(account, located.regions, context)
-      return { ...located, account: account.id }
+      return withoutDefaults({ ...located, account: account.id })
     },
+    keptSettings: (stored) => ({ account: stored['account'], ...keptTypes(stored, formerTypes) }),
     locationsOf: (given) => (configOf(given).regions.length > 0 ? configOf(given).regions : [fallbackRegion]),
     async scope(given, { signal }) {
       const { id, scope } = await clientOf(given)(signal)
@@ -83,14 +84,18 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
     doctor: (given, context) => checkBackend(() => open(given, context, 'fresh'), configOf(given), installation, context),
     policy: (given) => policiesOf(configOf(given)),
 
-    machineChoices: (given) => choicesOf(configOf(given)),
+    machineChoices(given) {
+      const config = configOf(given)
+      const former = config.types.join() === defaultTypes.join() ? formerTypes : []
+      return choicesOf({ ...config, allowedTypes: [...new Set([...config.allowedTypes, ...former])] })
+    },
     placements(machine, given, freeHosts) {
       const placements = placementsOf(machine, configOf(given))
       return needsHost(machine, configOf(given)) ? onHosts(placements, freeHosts) : placements
     },
     hosts: dedicatedHosts(configOf),
     price: async (placement, given, context) => priceOf(await open(given, context), placement, context),
-    labelProblem,
+    labelProblem: (labels, given) => labelProblem(labels, given ? configOf(given) : parseAwsConfig({})),
     create: (request, context) => createInstance(() => open(request.config, context), request, context),
     async find(ref, given, context, attempt) {
       const found = await findInstances(await open(given, context), configOf(given).regions, ref, attempt, context)

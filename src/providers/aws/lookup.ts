@@ -33,8 +33,20 @@ export const sharedLookup = <T>(
 const byFilter = (ec2: Ec2, kind: Kind, filter: string, valueOf: (item: Described) => string | undefined): Lookup<Described> =>
   sharedLookup(ec2, `${kind} ${filter}`, (values, context) => allPages(describePages(ec2, kind, filter, values, context)), valueOf)
 
-export const byId = async (ec2: Ec2, kind: Kind, id: string, context: CallContext): Promise<Described | undefined> =>
-  (await byFilter(ec2, kind, sources[kind].idFilter, ({ found }) => found.resource.immutableId)(id, context))[0]
+/** While one zone is disrupted, EC2 fails the filtered reads of the whole region, but answers those that name ids in the other zones. */
+export const byId = async (ec2: Ec2, kind: Kind, id: string, context: CallContext): Promise<Described | undefined> => {
+  const { idFilter, idList } = sources[kind]
+  try {
+    return (await byFilter(ec2, kind, idFilter, ({ found }) => found.resource.immutableId)(id, context))[0]
+  } catch (error) {
+    if (idList === undefined || !hasCode(error, /Unavailable$|^Internal(?:Error|Failure)$/)) throw error
+    const named = await sources[kind].page(ec2, { Filters: [], [idList]: [id] }, context).catch((cause: unknown) => {
+      if (hasCode(cause, /^Invalid\w+\.NotFound$/)) return null
+      throw cause
+    })
+    return named?.items.find(({ found }) => found.resource.immutableId === id)
+  }
+}
 
 /** Finds an attempt's instance, key pair or host, whatever its tags are. */
 export const byToken = (

@@ -44,7 +44,7 @@ export const groupRequest = (ec2: Ec2, VpcId: string) => ({
   VpcId,
   GroupName: groupName(ec2),
   Description: 'SSH access to Leasehold machines',
-  TagSpecifications: [{ ResourceType: 'security-group' as const, Tags: tagList({ [sharedTag]: 'true' }) }],
+  TagSpecifications: [{ ResourceType: 'security-group' as const, Tags: tagList({ ...ec2.config.tags, [sharedTag]: 'true' }) }],
 })
 
 export const ruleRequest = (GroupId: string, CidrIp: string) => ({
@@ -60,8 +60,13 @@ export const ensureGroup = (ec2: Ec2, vpc: string, context: CallContext): Promis
     const open = (group?.IpPermissions ?? [])
       .filter(({ IpProtocol, FromPort, ToPort }) => IpProtocol === 'tcp' && FromPort === 22 && ToPort === 22)
       .flatMap(({ IpRanges = [] }) => IpRanges.map(({ CidrIp }) => CidrIp))
+    // The policy admits a rule by the group's tag, which IAM may not see yet if the group is new.
+    const authorize = (cidr: string): Promise<unknown> => {
+      const send = (): Promise<unknown> => ec2.send('AuthorizeSecurityGroupIngress', ruleRequest(id, cidr), context)
+      return open.length === 0 ? eventually(/^UnauthorizedOperation$/, context, send) : send()
+    }
     for (const cidr of ec2.config.sshCidrs.filter((one) => !open.includes(one)))
-      await ec2.send('AuthorizeSecurityGroupIngress', ruleRequest(id, cidr), context).catch((error: unknown) => {
+      await authorize(cidr).catch((error: unknown) => {
         if (!hasCode(error, /^InvalidPermission\.Duplicate$/)) throw error
       })
     return id

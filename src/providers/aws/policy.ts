@@ -11,10 +11,47 @@ import { kinds, sources, type Kind } from './resources.ts'
 export const createdKinds = (config: AwsConfig): Kind[] =>
   kinds.filter((kind) => kind !== 'dedicated-host' && (kind !== 'elastic-ip' || config.elasticIp))
 
+/** By the start of a region's name. */
+const partitions = {
+  'us-gov-': '-us-gov',
+  'cn-': '-cn',
+  'eusc-': '-eusc',
+  'us-iso-': '-iso',
+  'us-isob-': '-iso-b',
+  'eu-isoe-': '-iso-e',
+  'us-isof-': '-iso-f',
+}
+
 export const partitionOf = (region = ''): string =>
-  region.startsWith('us-gov-') ? 'aws-us-gov' : region.startsWith('cn-') ? 'aws-cn' : 'aws'
+  `aws${Object.entries(partitions).find(([start]) => region.startsWith(start))?.[1] ?? ''}`
 
 const conditionOf = (Condition: object): object => (Object.keys(Condition).length === 0 ? {} : { Condition })
+
+/** The statements for `kmsKey`, `instanceProfile` and `connectById`. */
+const optionalStatements = ({ kmsKey, instanceProfile, connectById, account, regions }: AwsConfig): object[] => {
+  const arn = `arn:${partitionOf(regions[0])}`
+  const allow = (Sid: string, Action: string[], Resource: string[], Condition = {}): object => ({
+    Sid,
+    Effect: 'Allow',
+    Action,
+    Resource,
+    ...conditionOf(Condition),
+  })
+  const useKey = ['CreateGrant', 'Decrypt', 'DescribeKey', 'GenerateDataKeyWithoutPlaintext', 'ReEncrypt*'].map((name) => `kms:${name}`)
+  const [role, toEc2] = [`${arn}:iam::${account ?? '*'}:role/${instanceProfile}`, { StringLike: { 'iam:PassedToService': 'ec2.*' } }]
+  const sessions = [
+    allow('ConnectToTagged', ['ssm:StartSession'], [`${arn}:ec2:*:*:instance/*`], {
+      Null: { [`aws:ResourceTag/${ownerTag.ref}`]: 'false' },
+    }),
+    allow('ConnectWithSsh', ['ssm:StartSession'], [`${arn}:ssm:*:*:document/AWS-StartSSHSession`]),
+    allow('OpenSession', ['ssmmessages:OpenDataChannel'], [`${arn}:ssm:*:*:session/*`]),
+  ]
+  return [
+    ...(kmsKey ? [allow('UseDiskKey', useKey, kmsKey, { StringLike: { 'kms:ViaService': 'ec2.*' } })] : []),
+    ...(instanceProfile ? [allow('PassInstanceRole', ['iam:PassRole'], [role], toEc2)] : []),
+    ...(connectById ? sessions : []),
+  ]
+}
 
 export const policiesOf = (config: AwsConfig): AccessPolicy[] => {
   const allow = (Sid: string, actions: Action[], types: string[] | '*', condition: Record<string, object> = {}): object => ({
@@ -42,7 +79,8 @@ export const policiesOf = (config: AwsConfig): AccessPolicy[] => {
       [
         'DescribeImages',
         'DescribeInstanceTypes',
-        ...ifGroup<Action>(config.subnets.length > 0 ? 'DescribeSubnets' : 'DescribeVpcs', 'DescribeSecurityGroups'),
+        ...(config.subnets.length > 0 ? ['DescribeSubnets' as const] : ifGroup<Action>('DescribeVpcs')),
+        ...ifGroup<Action>('DescribeSecurityGroups'),
       ],
       '*',
     ),
@@ -78,6 +116,8 @@ export const policiesOf = (config: AwsConfig): AccessPolicy[] => {
       allow('UseTaggedHosts', ['RunInstances', 'ReleaseHosts'], ['dedicated-host'], has('ResourceTag', ownerTag.ref)),
     ),
     { Sid: 'ReadPrices', Effect: 'Allow', Action: ['pricing:GetProducts', 'ec2:DescribeSpotPriceHistory'], Resource: '*' },
+    { Sid: 'ReadQuotas', Effect: 'Allow', Action: ['servicequotas:GetServiceQuota'], Resource: '*' },
+    ...optionalStatements(config),
     {
       Sid: 'FirstSpotLaunch',
       Effect: 'Allow',

@@ -1,4 +1,5 @@
 /** Reads of one resource, of an attempt's group, and of a whole region. */
+import { isUntagged } from '../../model/removal/internal-member.ts'
 import { CloudError, listingFailure } from '../cloud/errors.ts'
 import { listCell } from '../cloud/pages.ts'
 import { ownerTag } from '../cloud/tags.ts'
@@ -89,6 +90,12 @@ const inspectOnce = async (account: Account, group: InspectRequest, context: Cal
     if (unseen !== undefined && owner.existence === 'exists') throw unsettled(`${unseen} of ${id} is not visible yet`)
     const there = living(read)
     members.push(...there.filter(({ tags }) => tags.attempt === group.attemptToken))
+    // A launch always creates its primary interface, which cannot be detached or replaced. So the instance's token is evidence for it too.
+    const { instance } = items.find((item) => item?.found === owner) ?? {}
+    const primary = instance?.NetworkInterfaces?.find(({ Attachment }) => Attachment?.DeviceIndex === 0)?.NetworkInterfaceId
+    const bare = [...members, ...there].find((one) => one.resource.nativeId === primary && isUntagged(one))
+    if (bare && owner.existence === 'exists')
+      members[members.includes(bare) ? members.indexOf(bare) : members.length] = { ...bare, fixedAttemptToken: owner.fixedAttemptToken }
     const ended = rest.filter((one) => !there.some(({ resource }) => resource.nativeId === one))
     if (owner.existence !== 'exists')
       members[members.indexOf(owner)] = { ...owner, takesAlong: along.filter((one) => !ended.includes(one)) }
@@ -97,7 +104,7 @@ const inspectOnce = async (account: Account, group: InspectRequest, context: Cal
 }
 
 /**
- * The recorded members, the attempt's instance and key pair, and the tagged resources that the instance takes along. A resource that only
+ * The recorded members, the attempt's instance and key pair, its primary interface, and the tagged resources that it takes along. A resource that only
  * has the same tags, such as a copy, is not a member.
  */
 export const inspectGroup = (account: Account, group: InspectRequest, context: CallContext): Promise<FoundResource[]> =>

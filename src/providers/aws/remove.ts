@@ -7,7 +7,7 @@ import type { AwsConfig } from './config.ts'
 import { releaseHost } from './hosts.ts'
 import { byId } from './lookup.ts'
 import { clientTokens, locate, tokenKey } from './read.ts'
-import { isKind, type Kind } from './resources.ts'
+import { isKind, tokenName, type Kind } from './resources.ts'
 
 /** The request that deletes each kind, and the same as arguments of `aws ec2`. */
 export const deletions: Record<Kind, { action: Action; input: (id: string) => object; command: string }> = {
@@ -44,6 +44,12 @@ const withoutTerminating = async (ec2: Ec2, resource: ResourceIdentity, context:
   return found.existence === 'gone' ? { kind: 'gone', requestId: null } : null
 }
 
+/** EC2 confirms the id of a deleted key pair. moto does not, and deletes only by name, which is unique to the attempt. */
+const deleteByName = async (ec2: Ec2, id: string, context: CallContext): Promise<void> => {
+  const token = (await byId(ec2, 'key-pair', id, context))?.found.fixedAttemptToken
+  if (token) await ec2.send('DeleteKeyPair', { KeyName: tokenName(token) }, context)
+}
+
 export const removeResource = async (account: Account, resource: ResourceIdentity, context: CallContext): Promise<RemoveOutcome> => {
   const { ec2, kind } = locate(account, resource)
   if (kind === 'dedicated-host') return releaseHost(ec2, resource.immutableId, context)
@@ -51,7 +57,8 @@ export const removeResource = async (account: Account, resource: ResourceIdentit
   if (settled) return settled
   const { action, input } = deletions[kind]
   try {
-    const { $metadata } = await ec2.send(action as 'DeleteKeyPair', input(resource.immutableId), context)
+    const { $metadata, KeyPairId } = await ec2.send(action as 'DeleteKeyPair', input(resource.immutableId), context)
+    if (kind === 'key-pair' && KeyPairId === undefined) await deleteByName(ec2, resource.immutableId, context)
     const isImmediate = kind === 'key-pair' || kind === 'elastic-ip' || kind === 'network-interface'
     return { kind: isImmediate ? 'gone' : 'accepted', requestId: $metadata.requestId ?? null }
   } catch (error) {

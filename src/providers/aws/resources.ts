@@ -15,8 +15,8 @@ export const kinds = ['instance', 'spot-request', 'network-interface', 'elastic-
 export type Kind = (typeof kinds)[number]
 export const isKind = (kind: string): kind is Kind => kinds.includes(kind as Kind)
 
-/** Which companions exist depends on the lease, so none is required. */
-export const topology: Topology = { order: kinds, companions: [], disks: ['volume'] }
+/** Which companions exist depends on the lease, so none is required. An emulator may leave the primary interface untagged. */
+export const topology: Topology = { order: kinds, companions: [], internal: ['network-interface'], disks: ['volume'] }
 
 /** The client token of an attempt's instance and the name of its key pair. Neither can be edited, and a copy gets its own. */
 export const tokenName = (attemptToken: string): string => `leasehold-${attemptToken}`
@@ -87,7 +87,7 @@ export const isMac = (type = ''): boolean => /^mac.*\.metal$/.test(type)
 const macLogin = { user: 'ec2-user', folder: '/Users/ec2-user/work' }
 
 export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described => {
-  const { privateAddress } = ec2.config
+  const { privateAddress, connectById } = ec2.config
   const login = isMac(instance.InstanceType) ? macLogin : { user: ec2.config.user, folder: workFolder(ec2.config.user) }
   const state = instance.State?.Name ?? 'unknown'
   const volumes = (instance.BlockDeviceMappings ?? []).map(({ Ebs }) => ({ id: Ebs?.VolumeId, cascades: Ebs?.DeleteOnTermination }))
@@ -98,7 +98,7 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
   const attached = [...volumes, ...interfaces]
   // Everything that a create attaches is deleted on termination, so anything else was attached or changed later.
   const kept = attached.find(({ cascades }) => cascades === false)
-  const host = privateAddress ? instance.PrivateIpAddress : instance.PublicIpAddress
+  const host = connectById ? instance.InstanceId : privateAddress ? instance.PrivateIpAddress : instance.PublicIpAddress
   const readiness = state === 'running' ? (host ? 'ready' : 'starting') : state === 'pending' ? 'starting' : 'failed'
   const endReason = readiness === 'failed' ? endReasonOf(instance) : null
   const { found } = describe(ec2, 'instance', {
@@ -121,14 +121,16 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
 
 export interface Query {
   Filters: Sdk.Filter[]
-  MaxResults: number
-  NextToken: string | undefined
+  MaxResults?: number
+  NextToken?: string | undefined
 }
 
 interface Source {
   action: Action
   /** The filter that selects by id. Unlike a list of ids, a filter does not fail when one of them is missing. */
   idFilter: string
+  /** Of a kind that lives in a zone: the parameter that lists ids. */
+  idList?: string
   page(ec2: Ec2, query: Query, context: CallContext): Promise<Page<Described>>
 }
 
@@ -136,6 +138,7 @@ export const sources: Record<Kind, Source> = {
   instance: {
     action: 'DescribeInstances',
     idFilter: 'instance-id',
+    idList: 'InstanceIds',
     async page(ec2, query, context) {
       const { Reservations = [], NextToken } = await ec2.send('DescribeInstances', query, context)
       return { items: Reservations.flatMap(({ Instances = [] }) => Instances.map((one) => describeInstance(ec2, one))), next: NextToken }
@@ -155,6 +158,7 @@ export const sources: Record<Kind, Source> = {
   'network-interface': {
     action: 'DescribeNetworkInterfaces',
     idFilter: 'network-interface-id',
+    idList: 'NetworkInterfaceIds',
     async page(ec2, query, context) {
       const { NetworkInterfaces = [], NextToken } = await ec2.send('DescribeNetworkInterfaces', query, context)
       const items = NetworkInterfaces.map(({ NetworkInterfaceId: id, TagSet: tags, Status = 'unknown', Attachment }) =>
@@ -220,6 +224,7 @@ export const sources: Record<Kind, Source> = {
   volume: {
     action: 'DescribeVolumes',
     idFilter: 'volume-id',
+    idList: 'VolumeIds',
     async page(ec2, query, context) {
       const { Volumes = [], NextToken } = await ec2.send('DescribeVolumes', query, context)
       const items = Volumes.map(({ VolumeId: id, Tags: tags, State = 'unknown', CreateTime, Attachments = [] }) =>

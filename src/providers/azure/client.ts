@@ -1,13 +1,15 @@
-/** Requests to Azure Resource Manager, with pinned API versions and without retries or redirects. */
+/** Requests to Azure Resource Manager, with pinned API versions and without redirects. Only reads and requests with a rejected token are retried. */
 import type { Client } from '@azure-rest/core-client'
 import { errorText } from '../../lib/redact.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { CloudError, hasCode } from '../cloud/errors.ts'
+import { connectionProblem, outboundAgent } from '../cloud/outbound.ts'
 import { pagesOf } from '../cloud/pages.ts'
+import { createReadRetry, retryRejectedToken } from '../cloud/retry.ts'
 import { lazySdk } from '../cloud/sdk.ts'
 import type { CallContext } from '../contract.ts'
-import type { AzureConfig } from './config.ts'
-import { cachedTokens, packages, type TokenSource } from './credentials.ts'
+import { subscriptionOf, type AzureConfig } from './config.ts'
+import { cachedTokens, connectionOptions, packages, type TokenSource } from './credentials.ts'
 import { armError, type ArmError } from './errors.ts'
 
 const loadClient = lazySdk('Azure', packages, () => import('@azure-rest/core-client'))
@@ -36,6 +38,8 @@ export interface Arm {
 }
 
 const apiVersions: readonly [RegExp, string][] = [
+  [/^Microsoft\.\w+$/i, '2021-04-01'],
+  [/^Microsoft\.Compute\/skus/i, '2021-07-01'],
   [/^Microsoft\.Compute\/disks/i, '2026-03-02'],
   [/^Microsoft\.Compute\//i, '2026-03-01'],
   [/^Microsoft\.Network\//i, '2025-07-01'],
@@ -50,9 +54,6 @@ const typeOf = (path: string): string => {
   const [namespace, ...rest] = (at < 0 ? `Microsoft.Resources${path}` : path.slice(at + '/providers/'.length)).split('/')
   return [namespace, ...rest.filter((_, index) => index % 2 === 0)].join('/')
 }
-
-export const subscriptionOf = ({ subscription }: AzureConfig): string | undefined =>
-  subscription ?? (process.env['AZURE_SUBSCRIPTION_ID']?.toLowerCase() || undefined)
 
 const urlOf = ({ endpoint }: AzureConfig, subscription: string, target: string): URL => {
   const url = new URL(target, endpoint)
@@ -72,12 +73,12 @@ export const connect = (config: AzureConfig, source: TokenSource): Connection =>
   const tokens = cachedTokens(config, source)
   let client: Client | undefined
   const options = { retryOptions: { maxRetries: 0 }, redirectOptions: { maxRetries: 0 }, allowInsecureConnection: true }
+  const retry = createReadRetry()
   const open = ({ signal, charge }: CallContext, location: string): Arm => {
     const subscription = subscriptionOf(config) ?? ''
-    const send = async <T>(method: Method, target: string, body?: object, headers = {}): Promise<Answer<T>> => {
-      const url = urlOf(config, subscription, target)
+    const once = async <T>(method: Method, url: URL, body: object | undefined, headers: object): Promise<Answer<T>> => {
       const action = `${typeOf(url.pathname)}/${method === 'get' ? 'read' : method === 'delete' ? 'delete' : 'write'}`
-      client ??= (await loadClient()).getClient(config.endpoint, options)
+      client ??= (await loadClient()).getClient(config.endpoint, { ...options, ...connectionOptions(outboundAgent(url.protocol)) })
       const authorization = `Bearer ${await tokens.get(signal)}`
       await charge?.(method === 'put' ? 'create' : method === 'delete' ? 'delete' : 'read', location)
       let response
@@ -85,7 +86,7 @@ export const connect = (config: AzureConfig, source: TokenSource): Connection =>
         signal.throwIfAborted()
         response = await client.pathUnchecked(url.href)[method]({ body, headers: { ...headers, authorization }, abortSignal: signal })
       } catch (error) {
-        const message = `${action} got no answer from ${url.origin}: ${errorText(error)}. Check the network and the endpoint`
+        const message = `${action} got no answer from ${url.origin}: ${connectionProblem(error)}`
         throw new CloudError('failed', 'NoAnswer', message, action)
       }
       const status = Number(response.status)
@@ -99,6 +100,11 @@ export const connect = (config: AzureConfig, source: TokenSource): Connection =>
         throw new CloudError('failed', 'InvalidResponse', message, action)
       }
       throw armError(status, error, action, Number(response.headers['retry-after']) * 1000 || null)
+    }
+    const send = async <T>(method: Method, target: string, body?: object, headers = {}): Promise<Answer<T>> => {
+      const url = urlOf(config, subscription, target)
+      const request = (): Promise<Answer<T>> => retryRejectedToken(() => once<T>(method, url, body, headers))
+      return method === 'get' ? retry(signal, request) : request()
     }
     const scope = `azure:${subscription}:${config.resourceGroup.toLowerCase()}` as ScopeId
     const group = `/subscriptions/${subscription}/resourceGroups/${config.resourceGroup}`

@@ -1,6 +1,7 @@
 /** The settings of an `azure` backend. `docs/guide/azure.md` describes each. */
+import { readTagSettings, type TagRules, type TagSettings } from '../cloud/backend-tags.ts'
 import { readMachineSettings, readSizeSettings, type MachineSettings, type SizeSettings } from '../cloud/machines.ts'
-import { readSettings, urlFormat, type Format } from '../cloud/settings.ts'
+import { ifSet, readSettings, urlFormat, type Format } from '../cloud/settings.ts'
 import { ConfigError, type Timing } from '../contract.ts'
 
 export const defaultTiming: Required<Timing> = {
@@ -15,7 +16,22 @@ export const defaultTiming: Required<Timing> = {
 export const publicEndpoint = 'https://management.azure.com'
 export const defaultRegion = 'eastus'
 
-export interface AzureConfig extends Required<Timing>, MachineSettings, SizeSettings {
+export const formerTypes = ['Standard_D2s_v5', 'Standard_D2as_v5']
+/** A subscription may have no quota for a whole generation. */
+const defaultTypes = [...formerTypes, 'Standard_D2s_v4']
+
+/** Azure allows 50 tags, and Leasehold needs up to 30. */
+export const tagRules: TagRules = {
+  key: [
+    /^(?!microsoft|azure|windows)[^<>%&\\?/=\p{Cc}]{1,128}$/iu,
+    'up to 128 characters without < > % & \\ ? / = and the prefixes microsoft, azure and windows',
+  ],
+  value: [/^\P{Cc}{0,256}$/u, 'one line of up to 256 characters'],
+  most: 20,
+  ignoresCase: true,
+}
+
+export interface AzureConfig extends Required<Timing>, MachineSettings, SizeSettings, TagSettings {
   /** Null until `completeConfig` has pinned it. */
   subscription: string | null
   resourceGroup: string
@@ -29,6 +45,8 @@ export interface AzureConfig extends Required<Timing>, MachineSettings, SizeSett
   securityGroups: string[]
   diskType: string
   ephemeralDisk: boolean
+  /** The purchase plans of marketplace images, each as `PUBLISHER:PRODUCT:NAME`. */
+  plan?: string[]
   /** The managed identity with which a VM deallocates itself. */
   backstopIdentity: string | null
   metadataUrl: string
@@ -49,6 +67,9 @@ export const imageFormat: Format = [
 ]
 const endpoint: Format = [/^(?:https:\/\/[\w.-]+|http:\/\/127\.0\.0\.1)(?::\d+)?\/?$/, 'an https URL without a path']
 
+export const subscriptionOf = ({ subscription }: AzureConfig): string | undefined =>
+  subscription ?? (process.env['AZURE_SUBSCRIPTION_ID']?.toLowerCase() || undefined)
+
 /** The resource id among `entries` that is for this region. */
 export const idIn = ({ regions }: AzureConfig, entries: readonly string[], name: string): string | undefined =>
   entries.find((entry) => (entry.split('/')[0] || regions[0]) === name)?.replace(/^[^/]*/, '')
@@ -68,7 +89,7 @@ export const parseAzureConfig = (given: unknown): AzureConfig => {
     ...readMachineSettings(
       read,
       { type: [/^Standard_[\w-]+$/, 'a VM size such as Standard_D2s_v5'], image: imageFormat },
-      { types: ['Standard_D2s_v5', 'Standard_D2as_v5'], image: 'ubuntu-24.04', user: 'azureuser' },
+      { types: defaultTypes, image: 'ubuntu-24.04', user: 'azureuser' },
     ),
     ...readSizeSettings(read),
     zones: read.list('zones', [/^[1-9]$/, 'a zone number such as 1']) ?? [],
@@ -80,6 +101,8 @@ export const parseAzureConfig = (given: unknown): AzureConfig => {
       'backstopIdentity',
       resourceId('', String.raw`Microsoft\.ManagedIdentity/userAssignedIdentities`, 'a user-assigned managed identity'),
     ),
+    ...readTagSettings(read, tagRules),
+    ...ifSet({ plan: read.list('plan', [/^[\w.-]+(?::[\w.-]+){2}$/, 'PUBLISHER:PRODUCT:NAME']) }),
     metadataUrl: read.text('metadataUrl', urlFormat) ?? 'http://169.254.169.254',
     pollMilliseconds: read.integer('pollMilliseconds', 1, 60_000) ?? 5000,
     ...read.timing(defaultTiming),

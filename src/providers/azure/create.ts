@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { errorText } from '../../lib/redact.ts'
 import { sshKeyPair } from '../../lib/ssh-key.ts'
 import type { MachineSpec, Placement } from '../../model/machine.ts'
+import { withBackendTags } from '../cloud/backend-tags.ts'
 import { CloudError, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { backstopTags, guardTags, machineTags } from '../cloud/guest-tags.ts'
 import { placementsIn } from '../cloud/machines.ts'
@@ -47,6 +48,17 @@ const imageOf = (image: string, size: string): object => {
   return { publisher, offer, sku, version }
 }
 
+/** Azure refuses a plan for an image that has none. A plan is for the images of its product, or for the backend's image if that is custom. */
+const planOf = ({ plan: plans = [], image: own }: AzureConfig, image: string): object => {
+  const startsImage = (text: string): boolean => image.toLowerCase().startsWith(text.toLowerCase())
+  const plan =
+    image === own && image.startsWith('/')
+      ? plans[0]
+      : (plans.find((one) => startsImage(`${one}:`)) ?? plans.find((one) => startsImage(one.replace(/[^:]+$/, ''))))
+  const [publisher, product, name] = plan?.split(':') ?? []
+  return plan === undefined ? {} : { plan: { publisher, product, name } }
+}
+
 /** No option here lets Azure delete a member: nothing cascades, and an evicted spot VM is deallocated. */
 const vmBody = (arm: Arm, request: CreateRequest, base: string, tags: Tags): object => {
   const { config, location } = arm
@@ -65,6 +77,7 @@ const vmBody = (arm: Arm, request: CreateRequest, base: string, tags: Tags): obj
   const ending = direct ? guardTags({}, direct.nowMs) : backstopTags(request.maximumLifetimeSeconds)
   return {
     tags: { ...tags, ...ending, ...machineTags(idOf(arm, 'vm', base).toLowerCase()) },
+    ...planOf(config, image),
     ...(zone === undefined ? {} : { zones: [zone] }),
     ...(config.backstopIdentity === null
       ? {}
@@ -118,7 +131,7 @@ const adoptDisk = async (arm: Arm, base: string, tags: Tags, vm: ArmResource): P
 export const createVm = async (arm: Arm, request: CreateRequest, { record }: CreateContext): Promise<CreateOutcome> => {
   const { config, location } = arm
   const base = baseName(request.ref, request.attemptToken)
-  const tags = { [nameTag]: request.name, ...attemptTags(request) }
+  const tags = withBackendTags(config, { [nameTag]: request.name, ...attemptTags(request) })
   let stage: 'preparing' | 'creating' | 'launched' = 'preparing'
   let resource = null
   const create = async (kind: Kind, body: object): Promise<Ensured & { identity: ResourceIdentity }> => {

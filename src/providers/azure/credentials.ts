@@ -1,9 +1,12 @@
-/** Access tokens for Azure Resource Manager, from a service principal, a managed identity or the `az` CLI. */
+/** Access tokens for Azure Resource Manager, from a service principal, a workload or managed identity or the `az` CLI. */
+import type { ClientOptions } from '@azure-rest/core-client'
+import type { Agent } from 'node:http'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { CloudError } from '../cloud/errors.ts'
+import { directAgent, outboundAgent } from '../cloud/outbound.ts'
 import { lazySdk } from '../cloud/sdk.ts'
-import type { AzureConfig } from './config.ts'
+import { subscriptionOf, type AzureConfig } from './config.ts'
 import { signInAdvice } from './errors.ts'
 
 export const packages = ['@azure-rest/core-client', '@azure/identity']
@@ -15,10 +18,23 @@ interface Token {
 }
 export type TokenSource = (config: AzureConfig, signal: AbortSignal) => Promise<Token>
 
+/** Replaces the SDK's proxy support, which would send a managed identity's token through the proxy, and knows few forms of NO_PROXY. */
+export const connectionOptions = (agent: Agent): Pick<ClientOptions, 'agent' | 'proxyOptions'> => ({
+  agent,
+  // The agent takes precedence. Without this the SDK would still parse the variables, and fail on a value without a scheme.
+  proxyOptions: { host: 'http://127.0.0.1', port: 0 },
+})
+
+const principalVariables = ['AZURE_CLIENT_SECRET', 'AZURE_CLIENT_CERTIFICATE_PATH', 'AZURE_FEDERATED_TOKEN_FILE']
+
 /** `auto` picks one source from the environment. It never probes the metadata service, and never falls back to a second identity. */
 export const sourceOf = ({ credential }: AzureConfig): string => {
   if (credential !== 'auto') return credential
-  return process.env['AZURE_CLIENT_SECRET'] ? 'environment' : process.env['IDENTITY_ENDPOINT'] ? 'managed-identity' : 'cli'
+  return principalVariables.some((name) => process.env[name])
+    ? 'environment'
+    : process.env['IDENTITY_ENDPOINT']
+      ? 'managed-identity'
+      : 'cli'
 }
 
 const required = (name: string): string => {
@@ -28,15 +44,26 @@ const required = (name: string): string => {
 }
 
 export const sdkToken: TokenSource = async (config, abortSignal) => {
-  const { AzureCliCredential, ClientSecretCredential, ManagedIdentityCredential } = await loadIdentity()
+  const sdk = await loadIdentity()
   const source = sourceOf(config)
   const credential = () => {
-    if (source === 'cli') return new AzureCliCredential()
-    const clientId = process.env['AZURE_CLIENT_ID']
-    if (source === 'managed-identity') return new ManagedIdentityCredential(clientId ? { clientId } : {})
+    const subscription = subscriptionOf(config)
+    // The subscription selects the tenant, whatever "az account set" has chosen since.
+    if (source === 'cli') return new sdk.AzureCliCredential(subscription ? { subscription } : {})
+    const { AZURE_CLIENT_ID: id, AZURE_CLIENT_SECRET: secret, AZURE_FEDERATED_TOKEN_FILE: tokenFilePath } = process.env
+    const { AZURE_CLIENT_CERTIFICATE_PATH: certificatePath, AZURE_CLIENT_CERTIFICATE_PASSWORD: certificatePassword } = process.env
+    const local = directAgent(process.env['IDENTITY_ENDPOINT']?.startsWith('https:') ? 'https:' : 'http:')
+    const isFederated =
+      source === 'managed-identity' ? Boolean(tokenFilePath && id && process.env['AZURE_TENANT_ID']) : !secret && !certificatePath
+    if (source === 'managed-identity' && !isFederated)
+      return new sdk.ManagedIdentityCredential({ ...(id ? { clientId: id } : {}), ...connectionOptions(local) })
     // Instance discovery would contact the public cloud, whatever AZURE_AUTHORITY_HOST says.
-    const options = { disableInstanceDiscovery: true }
-    return new ClientSecretCredential(required('AZURE_TENANT_ID'), required('AZURE_CLIENT_ID'), required('AZURE_CLIENT_SECRET'), options)
+    const options = { disableInstanceDiscovery: true, ...connectionOptions(outboundAgent('https:')) }
+    const [tenantId, clientId] = [required('AZURE_TENANT_ID'), required('AZURE_CLIENT_ID')]
+    if (isFederated && tokenFilePath) return new sdk.WorkloadIdentityCredential({ ...options, tenantId, clientId, tokenFilePath })
+    if (secret || !certificatePath) return new sdk.ClientSecretCredential(tenantId, clientId, required('AZURE_CLIENT_SECRET'), options)
+    const certificate = { certificatePath, ...(certificatePassword ? { certificatePassword } : {}) }
+    return new sdk.ClientCertificateCredential(tenantId, clientId, certificate, options)
   }
   try {
     return await credential().getToken(`${config.endpoint}/.default`, { abortSignal })

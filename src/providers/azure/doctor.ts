@@ -1,13 +1,15 @@
 /** Compares the caller's effective permissions with the `full` role. Azure has no dry run, and every request here is a read. */
 import type { DoctorCheck } from '../../model/wire/index.ts'
+import { tagWarnings } from '../cloud/backend-tags.ts'
 import { checksOf } from '../cloud/checks.ts'
 import { hasCode } from '../cloud/errors.ts'
 import { allPages } from '../cloud/pages.ts'
 import { listPages, type Arm } from './client.ts'
 import { sourceOf } from './credentials.ts'
 import { neededActions } from './policy.ts'
+import { checkQuotas, checkRegistration } from './quota.ts'
 
-const { ok, problem, failed, openSsh } = checksOf('azure')
+const { ok, problem, failed, unchecked, openSsh } = checksOf('azure')
 
 interface Permission {
   actions?: string[]
@@ -32,7 +34,18 @@ const checkScope = async (arm: Arm, scope: string, needed: readonly string[]): P
   }
 }
 
-export const checkBackend = async (arm: Arm, identify: () => Promise<string>): Promise<DoctorCheck[]> => {
+const checkExists = (arm: Arm, id: string): Promise<DoctorCheck[]> =>
+  arm.send('get', id).then(
+    () => [],
+    (error: unknown) => [
+      hasCode(error, /NotFound$/)
+        ? problem('error', 'network', `${id} does not exist`, "correct the backend's subnets or securityGroups")
+        : unchecked('network', error),
+    ],
+  )
+
+/** @param hurried has an earlier deadline, for the slow reads */
+export const checkBackend = async (arm: Arm, hurried: Arm, identify: () => Promise<string>): Promise<DoctorCheck[]> => {
   const { config } = arm
   let account: string
   try {
@@ -40,10 +53,19 @@ export const checkBackend = async (arm: Arm, identify: () => Promise<string>): P
   } catch (error) {
     return [failed('account', error)]
   }
+  const checks = await Promise.all([
+    ...neededActions(config).map(([scope, actions]) => checkScope(arm, scope, actions)),
+    ...['Microsoft.Compute', 'Microsoft.Network'].map((name) =>
+      checkRegistration(arm, name).catch((error: unknown) => unchecked(name, error)),
+    ),
+    checkQuotas(hurried).catch((error: unknown) => unchecked('quota', error)),
+    ...[...config.subnets, ...config.securityGroups].map((entry) => checkExists(arm, entry.replace(/^[^/]*/, ''))),
+  ])
   const stopped = 'without a coordinator or cleanup, an expired VM only powers off, and Azure still bills it in full'
   return [
     ok('account', `signed in to ${account} through ${sourceOf(config)}`),
-    ...(await Promise.all(neededActions(config).map(([scope, actions]) => checkScope(arm, scope, actions)))),
+    ...checks.flat(),
+    ...tagWarnings(checksOf('azure'), config),
     ...(config.backstopIdentity === null
       ? [problem('warning', 'backstop', stopped, 'set backstopIdentity, so that it deallocates itself')]
       : []),

@@ -6,9 +6,13 @@ export interface ArmError {
   code?: string
   message?: string
   target?: string
+  details?: ArmError[]
 }
 
 export const signInAdvice = `Run "az login" or set AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET where the coordinator or the direct command runs, or set the backend's credential to managed-identity`
+
+/** A failed operation has no status, so its code must show that the error will repeat. */
+const isPermanent = /^(?:BadRequest|InvalidParameter|RequestDisallowedByPolicy|Unknown(?:Type|Image))$|Marketplace|Purchase/
 
 const failureOf = (status: number, code: string, text: string): Failure => {
   if (status === 429) return 'throttled'
@@ -16,7 +20,7 @@ const failureOf = (status: number, code: string, text: string): Failure => {
   if (code.endsWith('AuthorizationFailed')) return 'denied'
   if (/AllocationFailed$|^Overconstrained|^SkuNotAvailable$|NotAvailableForSubscription$|^SubnetIsFull$/.test(code)) return 'capacity'
   if (/Quota|LimitReached$/.test(code) || (code === 'OperationNotAllowed' && /quota/i.test(text))) return 'quota'
-  return status >= 400 && status < 500 && status !== 408 ? 'refused' : 'failed'
+  return (status === 0 ? isPermanent.test(code) : status >= 400 && status < 500 && status !== 408) ? 'refused' : 'failed'
 }
 
 const ownCode = ({ code = 'Unknown', target = '' }: ArmError): string => {
@@ -24,10 +28,17 @@ const ownCode = ({ code = 'Unknown', target = '' }: ArmError): string => {
   return code.endsWith('ImageNotFound') || target.startsWith('imageReference') ? 'UnknownImage' : code
 }
 
+const planAdvice = `Set the backend's plan to the one from "az vm image show", and accept its terms with "az vm image terms accept"`
+
 const advice: Record<string, string> = {
   credentials: signInAdvice,
   capacity: 'Try another size, zone or region',
-  quota: 'Release machines, or request an increase on the Quotas page of the Azure portal',
+  quota: 'Release machines, choose another size with --type, or request an increase on the Quotas page of the Azure portal',
+  RequestDisallowedByPolicy: "Meet the policy with the backend's tags, regions, types or privateAddress, or ask its owner for an exemption",
+  DenyAssignmentAuthorizationFailed: 'Assigning a role will not help: use another resource group, or ask the owner of the deny assignment',
+  VMMarketplaceInvalidInput: planAdvice,
+  MarketplacePurchaseEligibilityFailed: planAdvice,
+  ResourcePurchaseValidationFailed: planAdvice,
   UnknownType: 'List the sizes with "az vm list-skus --location REGION"',
   UnknownImage: 'List the images with "az vm image list"',
   ResourceGroupNotFound: 'The next lease creates it, or run "az group create"',
@@ -37,10 +48,11 @@ const advice: Record<string, string> = {
 
 /** @param status 0 for the error of a failed operation */
 export const armError = (status: number, error: ArmError, action: string, retryAfterMs: number | null = null): CloudError => {
-  const text = redact(error.message ?? '').replace(/\.?\s*$/, '')
+  const details = Array.isArray(error.details) ? error.details.map((one) => one.message) : []
+  const text = redact([...new Set([error.message, ...details])].join(' ')).replace(/\.?\s*$/, '')
   const code = ownCode(error)
   const failure = failureOf(status, code, text)
-  if (failure === 'denied') {
+  if (failure === 'denied' && !(code in advice)) {
     // With a linked resource, such as a subnet, the message names the missing permission last.
     const missing = [...text.matchAll(/action(?:\(s\))? '([^']+)'/g)].at(-1)?.[1] ?? action
     return new CloudError(failure, code, `permission ${missing} is missing. Assign the role from "leasehold backend policy"`, missing)

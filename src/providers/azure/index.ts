@@ -1,11 +1,22 @@
 /** Azure virtual machines. Importing this module loads no SDK and contacts nothing; the first call for a backend does. */
+import { tooManyLabels } from '../cloud/backend-tags.ts'
 import { isFailure } from '../cloud/errors.ts'
-import { choicesOf } from '../cloud/machines.ts'
+import { choicesOf, keptTypes } from '../cloud/machines.ts'
 import { allPages } from '../cloud/pages.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
+import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
-import { connect, listPages, subscriptionOf, type Arm } from './client.ts'
-import { defaultRegion, defaultTiming, parseAzureConfig, subscriptionFormat } from './config.ts'
+import { connect, listPages, type Arm } from './client.ts'
+import {
+  defaultRegion,
+  defaultTiming,
+  formerTypes,
+  parseAzureConfig,
+  subscriptionFormat,
+  subscriptionOf,
+  tagRules,
+  type AzureConfig,
+} from './config.ts'
 import { createVm, placementsOf } from './create.ts'
 import { sdkToken, type TokenSource } from './credentials.ts'
 import { checkBackend } from './doctor.ts'
@@ -16,16 +27,14 @@ import { removeResource } from './remove.ts'
 import { kinds, topology } from './resources.ts'
 import { grant, rearm, refreshAccess, relabel } from './update.ts'
 
-/** Azure allows 50 tags on a resource, and Leasehold needs up to 30. */
-const mostLabels = 20
-
-const labelProblem = (labels: Readonly<Record<string, string>>): string | null => {
+const labelProblem = (labels: Readonly<Record<string, string>>, config: AzureConfig): string | null => {
   const keys = Object.keys(labels).map((key) => key.toLowerCase())
-  if (keys.length > mostLabels) return `an Azure VM can have at most ${mostLabels} labels, got ${keys.length}`
   const twice = keys.find((key, index) => keys.indexOf(key) !== index)
   if (twice !== undefined) return `Azure ignores the case of keys, so "${twice}" is given twice; remove one`
   const invalid = keys.find((key) => /\/|^(?:microsoft|azure|windows)/.test(key))
-  return invalid === undefined ? null : `Azure does not allow the key "${invalid}"; avoid "/" and the prefixes microsoft, azure and windows`
+  return invalid === undefined
+    ? tooManyLabels(labels, config, tagRules.most)
+    : `Azure does not allow the key "${invalid}"; avoid "/" and the prefixes microsoft, azure and windows`
 }
 
 interface Subscription {
@@ -42,12 +51,19 @@ const onlySubscription = async (arm: Arm): Promise<string> => {
   throw new Error(`the credentials do not have exactly one subscription: ${names}. Set AZURE_SUBSCRIPTION_ID or the backend's subscription`)
 }
 
+type Described = (Partial<Subscription> & { id?: string }) | undefined
+
 const identify = async (arm: Arm): Promise<string> => {
   if (!subscriptionFormat[0].test(arm.subscription)) throw new Error('no valid subscription id is set. Set AZURE_SUBSCRIPTION_ID')
-  const { body } = await arm.send<Partial<Subscription> | undefined>('get', `/subscriptions/${arm.subscription}`)
-  if (body?.subscriptionId?.toLowerCase() !== arm.subscription)
+  // A role on the resource group may not include reading the subscription. The group's id names it too.
+  const { body } = await arm.send<Described>('get', `/subscriptions/${arm.subscription}`).catch((error: unknown) => {
+    if (isFailure(error, 'denied')) return arm.send<Described>('get', arm.group)
+    throw error
+  })
+  if ((body?.subscriptionId ?? body?.id?.split('/')[2])?.toLowerCase() !== arm.subscription)
     throw new Error(`the endpoint did not confirm subscription ${arm.subscription}`)
-  return `Azure subscription ${body.displayName} (${arm.subscription}), resource group ${arm.config.resourceGroup}`
+  const name = body?.displayName ? `${body.displayName} (${arm.subscription})` : arm.subscription
+  return `Azure subscription ${name}, resource group ${arm.config.resourceGroup}`
 }
 
 const checkRegions = async (arm: Arm): Promise<void> => {
@@ -60,6 +76,9 @@ const checkRegions = async (arm: Arm): Promise<void> => {
   const unknown = offered && arm.config.regions.find((region) => !offered.some(({ name }) => name === region))
   if (unknown) throw new Error(`region ${unknown} does not exist in the subscription. List the regions with "az account list-locations"`)
 }
+
+/** A region's list of sizes is several megabytes, and must not use up the deadline of the whole check. */
+const quotaDeadlineMs = 15_000
 
 export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider => {
   const { timing, configOf, clientOf } = cloudBackends(defaultTiming, parseAzureConfig, (config) => connect(config, tokens))
@@ -81,13 +100,14 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
     writesLabels: true,
     countsRequests: true,
 
-    parseConfig: (given) => ({ ...configOf(given) }),
+    parseConfig: (given) => withoutDefaults(configOf(given)),
     async completeConfig(given, context) {
       const config = { ...configOf(given), subscription: subscriptionOf(configOf(given)) ?? (await onlySubscription(open(given, context))) }
       await identify(open(config, context))
       await checkRegions(open(config, context))
-      return config
+      return withoutDefaults(config)
     },
+    keptSettings: (stored) => keptTypes(stored, formerTypes),
     locationsOf: (given) => configOf(given).regions,
     async scope(given, context) {
       const arm = open(given, context)
@@ -99,14 +119,15 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
     doctor(given, context) {
       clientOf(given).signOut()
       const arm = open(given, context)
-      return checkBackend(arm, () => identify(arm))
+      const hurried = open(given, { ...context, signal: AbortSignal.any([context.signal, AbortSignal.timeout(quotaDeadlineMs)]) })
+      return checkBackend(arm, hurried, () => identify(arm))
     },
     policy: (given) => policiesOf(configOf(given)),
 
     machineChoices: (given) => choicesOf(configOf(given)),
     placements: (machine, given) => placementsOf(machine, configOf(given)),
     price: (placement, given, context) => priceOf(placement, configOf(given), context),
-    labelProblem,
+    labelProblem: (labels, given) => labelProblem(labels, given ? configOf(given) : parseAzureConfig({})),
     create: (request, context) => createVm(open(request.config, context, request), request, context),
     find: async (ref, given, context, attempt) => ({
       kind: 'complete',

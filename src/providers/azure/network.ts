@@ -6,14 +6,14 @@ import { idIn } from './config.ts'
 import { ensure, provisioned } from './ensure.ts'
 
 export const groupPrefix = 'leasehold-ssh-'
-const tags = { leasehold_shared: 'true' }
+const sharedTags = ({ config }: Arm): object => ({ ...config.tags, leasehold_shared: 'true' })
 
 const ensureResourceGroup = async (arm: Arm): Promise<void> => {
   try {
     await arm.send('get', arm.group)
   } catch (error) {
     if (!hasCode(error, /^ResourceGroupNotFound$/)) throw error
-    await arm.send('put', arm.group, { location: arm.location, tags })
+    await arm.send('put', arm.group, { location: arm.location, tags: sharedTags(arm) })
   }
 }
 
@@ -21,7 +21,7 @@ const ensureSubnet = async (arm: Arm): Promise<string> => {
   const id = `${arm.group}/providers/Microsoft.Network/virtualNetworks/leasehold-${arm.location}`
   const addressPrefix = '10.42.0.0/16'
   const properties = { addressSpace: { addressPrefixes: [addressPrefix] }, subnets: [{ name: 'boxes', properties: { addressPrefix } }] }
-  await provisioned(arm, id, (await ensure(arm, id, { tags, properties })).resource)
+  await provisioned(arm, id, (await ensure(arm, id, { tags: sharedTags(arm), properties })).resource)
   return `${id}/subnets/boxes`
 }
 
@@ -39,7 +39,7 @@ export const ensureSecurityGroup = async (arm: Arm): Promise<string> => {
     { name: 'ssh', properties: ssh },
     { name: 'deny-inbound', properties: rest },
   ]
-  const group = await provisioned(arm, id, (await ensure(arm, id, { tags, properties: { securityRules } })).resource)
+  const group = await provisioned(arm, id, (await ensure(arm, id, { tags: sharedTags(arm), properties: { securityRules } })).resource)
   const present = (group.properties['securityRules'] ?? []) as { name: string }[]
   for (const rule of securityRules)
     if (!present.some((one) => one.name === rule.name))

@@ -1,7 +1,6 @@
 /** Least-privilege custom roles for one backend. */
 import type { AccessPolicy } from '../contract.ts'
-import { subscriptionOf } from './client.ts'
-import type { AzureConfig } from './config.ts'
+import { subscriptionOf, type AzureConfig } from './config.ts'
 import { kinds, members } from './resources.ts'
 
 const network = 'Microsoft.Network'
@@ -38,6 +37,9 @@ export const neededActions = (config: AzureConfig): [scope: string, actions: str
   ]
 }
 
+/** Without these a lease still works, but learns of a failed operation only from the resource's state. */
+const polling = ['Microsoft.Compute', network].map((namespace) => `${namespace}/locations/operations/read`)
+
 export const policiesOf = (config: AzureConfig): AccessPolicy[] => {
   const role = (name: AccessPolicy['name'], description: string, needed: [string, string[]][]): AccessPolicy => ({
     name,
@@ -52,6 +54,9 @@ export const policiesOf = (config: AzureConfig): AccessPolicy[] => {
   })
   return [
     role('report', 'Read-only: sweeps report orphans, and nothing can be created or deleted.', [[groupOf(config), listing]]),
-    role('full', 'Also creates and deletes VMs, network interfaces, public IPs and disks in the resource group.', neededActions(config)),
+    role('full', 'Also creates and deletes VMs, network interfaces, public IPs and disks in the resource group.', [
+      ...neededActions(config),
+      [groupOf(config), polling],
+    ]),
   ]
 }

@@ -1,4 +1,5 @@
 /** Reads of one resource, of an attempt's group, of an operation, and of the whole resource group. */
+import { bootFailure, failedReadiness } from '../cloud/errors.ts'
 import { listAcross } from '../cloud/pages.ts'
 import { ownerTag } from '../cloud/tags.ts'
 import { workFolder } from '../cloud/user-data.ts'
@@ -55,9 +56,12 @@ export const addressOf = async (arm: Arm, base: string): Promise<Contract.SshAdd
 const bootOf = async (arm: Arm, base: string, vm: ArmResource): Promise<Partial<Contract.FoundResource>> => {
   const { provisioningState, instanceView } = vm.properties
   const down = Resources.whyDown(vm)
-  const error = instanceView?.statuses?.find(({ level }) => level === 'Error')?.message
-  const failure = provisioningState === 'Failed' ? (error ?? 'provisioning failed') : down
-  if (failure !== null) return { readiness: 'failed', readinessReason: failure }
+  if (provisioningState === 'Failed') {
+    // The code is `ProvisioningState/failed/CODE`.
+    const { code = '', message = 'no reason was given' } = instanceView?.statuses?.find(({ level }) => level === 'Error') ?? {}
+    return failedReadiness(bootFailure(armError(0, { code: code.split('/')[2] ?? 'Unknown', message }, 'provisioning')))
+  }
+  if (down !== null) return failedReadiness({ why: down })
   const address = provisioningState === 'Creating' ? undefined : await addressOf(arm, base)
   return address ? { readiness: 'ready', address } : { readiness: 'starting' }
 }
@@ -102,8 +106,7 @@ export const pollOperation = async (arm: Arm, operation: string): Promise<Contra
   const { status, body } = await arm.send<{ status?: string; error?: ArmError } | undefined>('get', new URL(operation).href)
   const state = body?.status ?? (status === 202 ? 'InProgress' : 'Succeeded')
   if (state !== 'Failed' && state !== 'Canceled') return { kind: state === 'Succeeded' ? 'done' : 'running' }
-  const { message: why, failure } = armError(0, body?.error ?? { code: state }, 'the operation')
-  return { kind: 'failed', why, ...(failure === 'capacity' || failure === 'quota' ? { tryElsewhere: failure } : {}) }
+  return { kind: 'failed', ...bootFailure(armError(0, body?.error ?? { code: state }, 'the operation')) }
 }
 
 export async function* listGroup(arm: Arm, regions: readonly string[]): AsyncGenerator<Contract.ListingItem> {

@@ -1,5 +1,5 @@
 /** The settings `tags` and `ownerTag`: what a company's policies require on every resource of a backend. */
-import { keepLabel } from '../../model/keep.ts'
+import { keepTagWarnings } from '../../model/keep.ts'
 import { isReserved, isWrittenByUs } from '../../model/labels.ts'
 import { movingKeys } from '../../model/direct/labels.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
@@ -60,13 +60,10 @@ export const withBackendTags = ({ tags, ownerTag }: TagSettings, own: Readonly<T
 
 /** A warning for each tag that would act as a keep label. */
 export const tagWarnings = ({ problem }: Checks, { tags }: TagSettings): DoctorCheck[] =>
-  Object.entries(tags)
-    .filter(([key, value]) => keepLabel({ [key]: value }) !== null)
-    .map(([key]) =>
-      problem(
-        'warning',
-        'tags',
-        `the tag "${key}" acts as a keep label, so sweeps will not delete this backend's orphans`,
-        "rename the tag or change its value in the backend's tags, unless that is intended",
-      ),
-    )
+  keepTagWarnings(tags).map((message) => problem('warning', 'tags', message, 'rename the tag or change its value, unless that is intended'))
+
+/** For `labelProblem`. @param most how many fit beside Leasehold's own tags */
+export const tooManyLabels = (labels: Readonly<Tags>, { tags }: TagSettings, most: number): string | null => {
+  const { length } = Object.keys({ ...tags, ...labels })
+  return length > most ? `a machine can have at most ${most} labels, including the backend's tags; got ${length}` : null
+}

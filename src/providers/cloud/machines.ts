@@ -1,7 +1,7 @@
 /** The settings that backends of virtual machines have in common. */
 import { isIPv4 } from 'node:net'
 import type { MachineChoices, MachineSpec, Placement } from '../../model/machine.ts'
-import { ConfigError } from '../contract.ts'
+import { ConfigError, type Config } from '../contract.ts'
 import type { Format, SettingsReader } from './settings.ts'
 import { loginNamePattern } from './user-data.ts'
 
@@ -56,6 +56,10 @@ export const readSizeSettings = (read: SettingsReader): SizeSettings => ({
   maxDiskGB: read.integer('maxDiskGB', 1, 16_384) ?? 200,
   spot: read.flag('spot') ?? false,
 })
+
+/** For `keptSettings`: a backend that has the default types of an earlier version keeps them. */
+export const keptTypes = (stored: Config, former: readonly string[]): Config =>
+  JSON.stringify(stored['types']) === JSON.stringify(former) ? { types: former } : {}
 
 export const choicesOf = (settings: MachineSettings & SizeSettings): MachineChoices => ({
   types: [...settings.types, ...settings.allowedTypes],

@@ -63,6 +63,9 @@ const agents = new Map<string, Agent>()
 export const outboundAgent = (protocol: string): Agent =>
   agents.get(protocol) ?? (agents.set(protocol, createAgent(protocol)).get(protocol) as Agent)
 
+/** For a metadata or identity endpoint of this machine, whatever its address is. */
+export const directAgent = (protocol: string): Agent => new (moduleOf(protocol).Agent)()
+
 /** Why a connection failed. A name with several addresses fails with one error for each. */
 const causeOf = (error: unknown): string => errorText(error instanceof AggregateError ? error.errors[0] : error).trim()
 

@@ -17,6 +17,8 @@ export interface Guest {
   hasOwnBackstop?: true
   /** Publishes the status of a timed guard, which is its argument. */
   report?: string
+  /** Text to append to configuration files of the image, by path. */
+  append?: Record<string, string>
 }
 
 /** The `folder` of a machine's address. It is created on entry. */
@@ -100,7 +102,10 @@ export const cloudInit = (request: CreateRequest, guest: Guest | Pick<Guest, 'us
     disable_root: user !== 'root',
     ssh_deletekeys: true,
     ssh_keys: { ed25519_private: ssh.hostKey.privateKey, ed25519_public: ssh.hostKey.publicKey },
-    write_files: Object.entries(files).map(([path, content]) => ({ path, content })),
+    write_files: [
+      ...Object.entries(files).map(([path, content]) => ({ path, content })),
+      ...Object.entries(('append' in guest && guest.append) || {}).map(([path, content]) => ({ path, content, append: true })),
+    ],
     ...(agent ? { runcmd: [['systemctl', 'enable', '--now', '--no-block', agent.unit]] } : {}),
   }
   // JSON is YAML, and keeps every value a string.

@@ -1,4 +1,4 @@
-/** Sends REST requests to Google with application default credentials, without retries. */
+/** Sends REST requests to Google with application default credentials. Only reads and requests with a rejected token are retried. */
 import type { GoogleAuth } from 'google-auth-library'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { withDeadline } from '../../lib/deadline.ts'
@@ -6,12 +6,19 @@ import { errorText } from '../../lib/redact.ts'
 import type { OperationClass } from '../../model/budget.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { CloudError, hasCode } from '../cloud/errors.ts'
+import { connectionProblem, directAgent, outboundAgent, outboundFetch } from '../cloud/outbound.ts'
+import { createReadRetry, retryRejectedToken } from '../cloud/retry.ts'
 import { lazySdk } from '../cloud/sdk.ts'
 import type { CallContext } from '../contract.ts'
 import { regionOf, regionsOf, type GcpConfig } from './config.ts'
 import { gcpError, signInAdvice } from './errors.ts'
 
-const loadSdk = lazySdk('Google Cloud', ['google-auth-library'], () => import('google-auth-library'))
+const loadSdk = lazySdk('Google Cloud', ['google-auth-library'], async () => {
+  const sdk = await import('google-auth-library')
+  // The library asks the metadata server through this shared client, which would otherwise send the token through the proxy.
+  sdk.gaxios.instance.defaults.agent = ({ protocol }) => (protocol === 'http:' ? directAgent : outboundAgent)(protocol)
+  return sdk
+})
 
 export interface Request {
   /** The permission that the request needs. */
@@ -52,6 +59,8 @@ interface Answer {
 const classOf = ({ method, permission }: Request): OperationClass =>
   method === 'DELETE' ? 'delete' : permission.endsWith('.create') ? 'create' : 'read'
 
+const isRead = ({ method, path }: Request): boolean => method === undefined || /\/wait$|:(?:get|test)\w+$/.test(path)
+
 /** Honours the variables that redirect `gcloud`. */
 const originOf = (service: string): string =>
   new URL(process.env[`CLOUDSDK_API_ENDPOINT_OVERRIDES_${service.toUpperCase()}`] || `https://${service}.googleapis.com`).origin
@@ -77,6 +86,7 @@ export const connect = (config: GcpConfig): Gcp => {
     const sdk = await loadSdk()
     const current = (auth ??= new sdk.GoogleAuth({
       scopes: 'https://www.googleapis.com/auth/cloud-platform',
+      clientOptions: { transporterOptions: { agent: ({ protocol }) => outboundAgent(protocol) } },
       ...(project ? { projectId: project } : {}),
       ...(config.credentialsFile === null ? {} : { keyFilename: config.credentialsFile }),
     }))
@@ -89,6 +99,24 @@ export const connect = (config: GcpConfig): Gcp => {
       throw new CloudError('credentials', 'NoCredentials', `no usable Google credentials were found (${cause}). ${signInAdvice}`)
     }
   }
+  const once = async <T>(request: Request, { signal, charge }: CallContext): Promise<T> => {
+    const { permission, method = 'GET', path, query = {}, body, service } = request
+    const { headers } = await withDeadline('signing in to Google', config.callDeadlineSeconds * 1000, signal, signIn)
+    const zone = /\/zones\/([^/]+)/.exec(path)?.[1]
+    await charge?.(classOf(request), zone === undefined ? (regionsOf(config)[0] ?? '') : regionOf(zone))
+    const origin =
+      (service === 'cloudbilling' ? config.priceEndpoint : config.endpoint)?.replace(/\/$/, '') ?? originOf(service ?? 'compute')
+    const url = new URL(`${origin}/${service === undefined ? 'compute/' : ''}v1/${path}`)
+    for (const [key, value] of Object.entries(query)) if (value !== undefined) url.searchParams.set(key, value)
+    if (body) headers.set('content-type', 'application/json')
+    const options = { method, headers, signal, ...(body ? { body: JSON.stringify(body) } : {}) } as const
+    const response = await outboundFetch(url, options).catch((error: unknown) => {
+      throw new CloudError('failed', 'Unreachable', `${permission} got no answer from ${url.host}: ${connectionProblem(error)}`, permission)
+    })
+    if (response.status === 401) auth = undefined
+    return (await answerOf(response, request)) as T
+  }
+  const retry = createReadRetry()
   return {
     config,
     root: `projects/${config.project}`,
@@ -98,23 +126,9 @@ export const connect = (config: GcpConfig): Gcp => {
         throw new CloudError('refused', 'NoProject', 'no Google Cloud project is set. Set GOOGLE_CLOUD_PROJECT, or pass --set project=ID')
       })
     },
-    async send<T>(request: Request, { signal, charge }: CallContext): Promise<T> {
-      const { permission, method = 'GET', path, query = {}, body, service } = request
-      const { headers } = await withDeadline('signing in to Google', config.callDeadlineSeconds * 1000, signal, signIn)
-      const zone = /\/zones\/([^/]+)/.exec(path)?.[1]
-      await charge?.(classOf(request), zone === undefined ? (regionsOf(config)[0] ?? '') : regionOf(zone))
-      const origin =
-        (service === 'cloudbilling' ? config.priceEndpoint : config.endpoint)?.replace(/\/$/, '') ?? originOf(service ?? 'compute')
-      const url = new URL(`${origin}/${service === undefined ? 'compute/' : ''}v1/${path}`)
-      for (const [key, value] of Object.entries(query)) if (value !== undefined) url.searchParams.set(key, value)
-      if (body) headers.set('content-type', 'application/json')
-      const options = { method, headers, signal, redirect: 'error', ...(body ? { body: JSON.stringify(body) } : {}) } as const
-      const response = await fetch(url, options).catch((error: unknown) => {
-        const cause = errorText((error as Error).cause ?? error)
-        throw new CloudError('failed', 'Unreachable', `${permission} got no answer from ${url.host}: ${cause}`, permission)
-      })
-      if (response.status === 401) auth = undefined
-      return (await answerOf(response, request)) as T
+    send<T>(request: Request, context: CallContext): Promise<T> {
+      const send = (): Promise<T> => retryRejectedToken(() => once<T>(request, context))
+      return isRead(request) ? retry(context.signal, send) : send()
     },
   }
 }
@@ -122,7 +136,7 @@ export const connect = (config: GcpConfig): Gcp => {
 /** Null only if Google says that exactly this resource does not exist. A missing project is also a 404. */
 export const orMissing = <T>(gcp: Gcp, request: Request, context: CallContext): Promise<T | null> =>
   gcp.send<T>(request, context).catch((error: unknown) => {
-    if (hasCode(error, /^notFound$/) && errorText(error).includes(`'${request.path}'`)) return null
+    if (hasCode(error, /^(?:notFound|UnknownNetwork)$/) && errorText(error).includes(`'${request.path}'`)) return null
     throw error
   })
 

@@ -1,6 +1,7 @@
 /** The settings of a `gcp` backend. `docs/guide/gcp.md` describes each. */
+import { readTagSettings, type TagRules, type TagSettings } from '../cloud/backend-tags.ts'
 import { readMachineSettings, readSizeSettings, type MachineSettings, type SizeSettings } from '../cloud/machines.ts'
-import { readSettings, urlFormat, type Format } from '../cloud/settings.ts'
+import { ifSet, readSettings, urlFormat, type Format } from '../cloud/settings.ts'
 import { ConfigError, type Timing } from '../contract.ts'
 
 export const defaultTiming: Required<Timing> = {
@@ -14,7 +15,14 @@ export const defaultTiming: Required<Timing> = {
 
 export const fallbackRegion = 'us-central1'
 
-export interface GcpConfig extends Required<Timing>, MachineSettings, SizeSettings {
+/** The tags become labels. Compute Engine allows 64, and Leasehold needs up to 24. */
+export const tagRules: TagRules = {
+  key: [/^[a-z][a-z0-9_-]{0,62}$/, 'up to 63 lower-case letters, digits, "_" and "-", starting with a letter'],
+  value: [/^[a-z0-9_-]{0,63}$/, 'up to 63 lower-case letters, digits, "_" and "-"'],
+  most: 40,
+}
+
+export interface GcpConfig extends Required<Timing>, MachineSettings, SizeSettings, TagSettings {
   /** Null until `completeConfig` has pinned the default. */
   project: string | null
   regions: string[]
@@ -28,6 +36,9 @@ export interface GcpConfig extends Required<Timing>, MachineSettings, SizeSettin
   subnet: string | null
   networkProject: string | null
   networkTags: string[]
+  shieldedVm?: boolean
+  /** `inherit` leaves OS Login as the project has it. Default: `off`. */
+  osLogin?: string
   endpoint: string | null
   priceEndpoint: string | null
   guestEndpoint: string
@@ -78,6 +89,8 @@ export const parseGcpConfig = (given: unknown): GcpConfig => {
     subnet: read.text('subnet', name),
     networkProject: read.text('networkProject', project),
     networkTags: read.list('networkTags', name) ?? [],
+    ...readTagSettings(read, tagRules),
+    ...ifSet({ shieldedVm: read.flag('shieldedVm'), osLogin: read.text('osLogin', [/^(?:off|inherit)$/, 'off or inherit']) }),
     endpoint: read.text('endpoint', urlFormat),
     priceEndpoint: read.text('priceEndpoint', urlFormat),
     guestEndpoint: read.text('guestEndpoint', urlFormat) ?? 'https://compute.googleapis.com',

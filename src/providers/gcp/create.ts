@@ -3,6 +3,7 @@ import { errorText } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { directLifetimeSeconds } from '../../model/direct/lifetime.ts'
 import type { MachineSpec, Placement } from '../../model/machine.ts'
+import { tooManyLabels, withBackendTags } from '../cloud/backend-tags.ts'
 import { CloudError, hasCode, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { guardTags } from '../cloud/guest-tags.ts'
 import { placementsIn } from '../cloud/machines.ts'
@@ -10,7 +11,7 @@ import { attemptTags, type Tags } from '../cloud/tags.ts'
 import { cloudInit } from '../cloud/user-data.ts'
 import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import { failureOf, finished, type Gcp, type Operation } from './client.ts'
-import { imageFormat, regionsOf, typeFormat, zonesIn, type GcpConfig } from './config.ts'
+import { imageFormat, regionsOf, tagRules, typeFormat, zonesIn, type GcpConfig } from './config.ts'
 import { guestOf } from './guest.ts'
 import { ensureRule, interfaceOf, managesRule, ruleName } from './network.ts'
 import { get, placeOf } from './read.ts'
@@ -19,10 +20,10 @@ import { describe, nameOf } from './resources.ts'
 export const placementsOf = (machine: MachineSpec, config: GcpConfig): Placement[] =>
   placementsIn(machine, config, (region) => zonesIn(config, region).map((zone) => ({ zone })))
 
-export const labelProblem = (labels: Readonly<Tags>): string | null => {
-  const [key] = Object.entries(labels).find(([name, value]) => !/^[a-z][a-z0-9_-]*$/.test(name) || !/^[a-z0-9_-]{0,63}$/.test(value)) ?? []
+export const labelProblem = (labels: Readonly<Tags>, config: GcpConfig): string | null => {
+  const [key] = Object.entries(labels).find(([name, value]) => !tagRules.key[0].test(name) || !tagRules.value[0].test(value)) ?? []
   return key === undefined
-    ? null
+    ? tooManyLabels(labels, config, tagRules.most)
     : `Compute Engine does not allow the label "${key}"; use up to 63 lower-case letters, digits, "_" and "-", and start keys with a letter`
 }
 
@@ -42,11 +43,19 @@ export const imagePath = (image: string, type: string): string => {
 const requestIdOf = (attemptToken: string): string =>
   sha256(attemptToken).replace(/^(.{8})(.{4}).(.{3}).(.{3})(.{12}).*$/, '$1-$2-4$3-8$4-$5')
 
+/** Google's own default is the slow `pd-standard`. From the fourth generation on, and on bare metal, a type takes only Hyperdisk. */
+export const diskTypeOf = ({ diskType }: GcpConfig, type: string): string =>
+  diskType ?? (/^[a-z][4-9]|^a3-ultra|-metal$/.test(type) ? 'hyperdisk-balanced' : 'pd-balanced')
+
+/** Types with GPUs, the HPC types and bare metal cannot be live-migrated, which is the default. */
+const cannotMigrate = /^[agh]\d|-metal$/
+
 /** Compute Engine deletes the instance after `maxRunDuration`, which is at least 30 s and cannot be changed while it runs. */
-const schedulingOf = ({ direct, labels, maximumLifetimeSeconds }: CreateRequest, isSpot: boolean): object => {
+const schedulingOf = ({ direct, labels, maximumLifetimeSeconds }: CreateRequest, type: string, isSpot: boolean): object => {
   const seconds = direct ? directLifetimeSeconds(labels) : Math.max(30, Math.ceil(maximumLifetimeSeconds))
   return {
-    ...(isSpot ? { provisioningModel: 'SPOT', automaticRestart: false, onHostMaintenance: 'TERMINATE' } : {}),
+    ...(isSpot ? { provisioningModel: 'SPOT', automaticRestart: false } : {}),
+    ...(isSpot || cannotMigrate.test(type) ? { onHostMaintenance: 'TERMINATE' } : {}),
     ...(seconds === null ? {} : { maxRunDuration: { seconds: String(seconds) } }),
     ...(isSpot || seconds !== null ? { instanceTerminationAction: 'DELETE' } : {}),
   }
@@ -57,11 +66,11 @@ const instanceOf = (gcp: Gcp, request: CreateRequest, { type = '', zone = '', ma
   const { machine, direct, attemptToken } = request
   if (!typeFormat[0].test(type)) throw new CloudError('refused', 'UnknownType', `"${type}" is not valid. Use ${typeFormat[1]}`)
   const name = nameOf('instance', attemptToken, zone)
-  const labels = asLabels(attemptTags(request))
+  const labels = asLabels(withBackendTags(config, attemptTags(request)))
   const metadata = {
     'user-data': cloudInit(request, guestOf(gcp, zone, name, direct !== undefined)),
     'block-project-ssh-keys': 'TRUE',
-    'enable-oslogin': 'FALSE',
+    ...(config.osLogin === 'inherit' ? {} : { 'enable-oslogin': 'FALSE' }),
     ...(direct ? { 'enable-guest-attributes': 'TRUE' } : {}),
   }
   const initializeParams = {
@@ -69,7 +78,7 @@ const instanceOf = (gcp: Gcp, request: CreateRequest, { type = '', zone = '', ma
     description: request.name,
     sourceImage: imagePath(machine.image ?? config.image, type),
     diskSizeGb: String(machine.diskGB ?? config.diskGB),
-    ...(config.diskType === null ? {} : { diskType: `zones/${zone}/diskTypes/${config.diskType}` }),
+    diskType: `zones/${zone}/diskTypes/${diskTypeOf(config, type)}`,
     labels,
   }
   const email = direct ? config.guardServiceAccount : null
@@ -82,7 +91,8 @@ const instanceOf = (gcp: Gcp, request: CreateRequest, { type = '', zone = '', ma
     networkInterfaces: [interfaceOf(gcp, request.location)],
     tags: { items: managesRule(config) ? [ruleName(config)] : config.networkTags },
     metadata: { items: Object.entries(metadata).map(([key, value]) => ({ key, value })) },
-    scheduling: schedulingOf(request, market === 'spot'),
+    scheduling: schedulingOf(request, type, market === 'spot'),
+    ...(config.shieldedVm ? { shieldedInstanceConfig: { enableSecureBoot: true, enableVtpm: true, enableIntegrityMonitoring: true } } : {}),
     serviceAccounts: email === null ? [] : [{ email, scopes: ['https://www.googleapis.com/auth/compute'] }],
   }
 }

@@ -1,12 +1,14 @@
 /** Asks Google which permissions the credentials have. No request here can change anything. */
 import { errorText } from '../../lib/redact.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
+import { tagWarnings } from '../cloud/backend-tags.ts'
 import { checksOf } from '../cloud/checks.ts'
 import type { CallContext } from '../contract.ts'
 import type { Gcp, Request } from './client.ts'
 import { imagePath } from './create.ts'
 import { managesRule, readRule } from './network.ts'
 import { fullPermissions } from './policy.ts'
+import { preflight } from './preflight.ts'
 
 const { ok, problem, failed, openSsh } = checksOf('gcp')
 
@@ -70,7 +72,8 @@ export const checkBackend = async (open: () => Promise<Gcp>, context: CallContex
     checkPermissions(gcp, 'permissions', project, context),
     checkImage(gcp, context).catch((error: unknown) => failed('image', error)),
     checkGuard(gcp, context),
+    preflight(gcp, context),
     checkSsh(gcp, context).catch((error: unknown) => failed('ssh', error)),
   ])
-  return [ok('project', `signed in to project ${gcp.config.project}`), ...checks.flat()]
+  return [ok('project', `signed in to project ${gcp.config.project}`), ...checks.flat(), ...tagWarnings(checksOf('gcp'), gcp.config)]
 }

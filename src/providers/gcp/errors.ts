@@ -5,6 +5,14 @@ import { CloudError, type Failure } from '../cloud/errors.ts'
 export const signInAdvice =
   'Run "gcloud auth application-default login", or set GOOGLE_APPLICATION_CREDENTIALS, where the coordinator or the direct command runs'
 
+/** The organization policies that a setting can meet. */
+export const constraintAdvice = {
+  'compute.requireOsLogin':
+    "Set the backend's osLogin to inherit; the image must then still accept a local user's key, so two-factor OS Login does not work",
+  'compute.requireShieldedVm': "Set the backend's shieldedVm to true",
+  'compute.vmExternalIpAccess': "Set the backend's privateAddress to true, and connect through a VPN or a jump host",
+}
+
 /** @param code the `reason` of a response, or the `code` of an operation's error */
 export const gcpError = (status: number, code: string, message: string, permission: string, retryAfterMs: number | null): CloudError => {
   const text = redact(message).replace(/\.\s*$/, '')
@@ -24,6 +32,13 @@ export const gcpError = (status: number, code: string, message: string, permissi
   if (status === 403 && /^(?:forbidden|insufficientPermissions|PERMISSION_DENIED)$/.test(code))
     return error('denied', `${permission} was denied: ${text}. Grant the role from "leasehold backend policy"`)
   const isRefusal = status >= 400 && status < 500 && status !== 408
+  const constraint = /\b(?:constraints\/|customConstraints\/)([\w.]*\w)/.exec(text)?.[1]
+  if (isRefusal && constraint !== undefined) {
+    const next =
+      (constraintAdvice as Record<string, string>)[constraint] ??
+      "Meet it with the backend's tags, regions, types or image, or ask its owner for an exception"
+    return error('refused', `an organization policy refused ${permission}: ${text}. ${next}`)
+  }
   // Zones offer different types, so another zone may have this one.
   if (isRefusal && text.includes("field 'resource.machineType'"))
     return error(

@@ -9,6 +9,9 @@ import type { Gcp } from './client.ts'
 export const keyAttribute = 'leasehold-key'
 const statusAttribute = 'leasehold/guard'
 
+/** By default Google's guest agent replaces the host keys at first boot, after cloud-init has installed the pinned one. */
+const append = { '/etc/default/instance_configs.cfg': '\n[InstanceSetup]\nset_host_keys = false\n' }
+
 /** The scripts parse JSON with Python, which every image with cloud-init has. */
 export const guestOf = ({ config, root }: Gcp, zone: string, name: string, isDirect: boolean): Guest => {
   const metadata = `fetch() { curl -q -fsS --noproxy '*' --max-time 15 "$@"; }
@@ -16,7 +19,7 @@ metadata() { path=$1; shift; fetch -H 'Metadata-Flavor: Google' "$@" "${config.m
 `
   if (!isDirect) {
     const readTags = `${metadata}key=$(metadata attributes/${keyAttribute})\nprintf '${guestTag.key}00=%s\\n' "$key"\n`
-    return { user: config.user, hasOwnBackstop: true, readTags, selfDelete: '' }
+    return { user: config.user, hasOwnBackstop: true, append, readTags, selfDelete: '' }
   }
   // printf is a shell builtin, so the token is in no process's arguments.
   const api = `${metadata}id=$(metadata id)
@@ -27,6 +30,7 @@ api() { printf 'Authorization: Bearer %s\\n' "$token" | fetch -H @- "$@" "${conf
   return {
     user: config.user,
     hasOwnBackstop: true,
+    append,
     // A copy inherits this script. Its id is not found in this zone, or has another name.
     readTags: `${api}api | python3 -I -c 'import json, sys
 instance = json.load(sys.stdin)

@@ -2,6 +2,7 @@
 import type { ScopeId } from '../../model/ids.ts'
 import { choicesOf } from '../cloud/machines.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
+import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
 import { connect, type Gcp } from './client.ts'
 import { defaultTiming, fallbackRegion, parseGcpConfig, regionOf, regionsOf, zoneFormat } from './config.ts'
@@ -38,7 +39,7 @@ export const createGcpProvider = (): Provider => {
     const project = config.project ?? (await clientOf(given).defaultProject())
     const regions = config.regions.length > 0 ? config.regions : [process.env['CLOUDSDK_COMPUTE_REGION'] || fallbackRegion]
     const located = { ...config, project, regions }
-    return { ...located, knownZones: await checkedZones(clientOf(located), context) }
+    return withoutDefaults({ ...located, knownZones: await checkedZones(clientOf(located), context) })
   }
   const projects = new Map<Gcp, { id: string; until: number }>()
   /** Google never reuses a project id. */
@@ -64,7 +65,7 @@ export const createGcpProvider = (): Provider => {
     writesLabels: true,
     countsRequests: true,
 
-    parseConfig: (given) => ({ ...configOf(given) }),
+    parseConfig: (given) => withoutDefaults(configOf(given)),
     completeConfig,
     locationsOf: (given) => regionsOf(configOf(given)),
     async scope(given, context) {
@@ -77,7 +78,7 @@ export const createGcpProvider = (): Provider => {
 
     machineChoices: (given) => choicesOf(configOf(given)),
     placements: (machine, given) => placementsOf(machine, configOf(given)),
-    labelProblem,
+    labelProblem: (labels, given) => labelProblem(labels, given ? configOf(given) : parseGcpConfig({})),
     create: (request, context) => createInstance(clientOf(request.config), request, context),
     find: async (ref, given, context, attempt) => ({
       kind: 'complete',

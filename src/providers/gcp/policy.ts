@@ -18,6 +18,9 @@ export const fullPermissions = (config: GcpConfig): string[] => [
   ...(config.guardServiceAccount === null ? [] : compute('instances.setServiceAccount', 'instances.getGuestAttributes')),
 ]
 
+/** Leases work without these. `doctor` reads quotas, the network and organization policies with them. */
+const doctorPermissions = [...compute('regions.get', 'networks.get', 'subnetworks.get'), 'orgpolicy.policy.get']
+
 const role = (name: AccessPolicy['name'], description: string, permissions: string[]): AccessPolicy => ({
   name,
   description,
@@ -26,5 +29,8 @@ const role = (name: AccessPolicy['name'], description: string, permissions: stri
 
 export const policiesOf = (config: GcpConfig): AccessPolicy[] => [
   role('report', 'Read-only: sweeps report orphans, and nothing can be created or deleted.', reportPermissions),
-  role('full', 'Also creates and deletes instances and disks. A role cannot be limited by labels.', fullPermissions(config)),
+  role('full', 'Also creates and deletes instances and disks. A role cannot be limited by labels.', [
+    ...fullPermissions(config),
+    ...doctorPermissions,
+  ]),
 ]

@@ -41,7 +41,9 @@ describe('the settings of an aws backend', () => {
 
   it('has policies that fit the 6,144 characters of a managed policy', () => {
     const regions = ['us-east-1', 'us-east-2', 'us-west-2', 'eu-west-1', 'eu-central-1', 'ap-southeast-2']
-    expect(JSON.stringify(provider.policy({ regions, elasticIp: true }).at(-1).document).length).toBeLessThan(6144)
+    expect(
+      JSON.stringify(provider.policy({ regions, elasticIp: true, instanceProfile: 'boxes', connectById: true }).at(-1).document).length,
+    ).toBeLessThan(6144)
   })
 
   it('refuses labels that the metadata service cannot serve', () => {

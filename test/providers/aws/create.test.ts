@@ -21,7 +21,7 @@ withAws('creating an EC2 instance', () => {
     const { request: sent, tags, userData } = world.proxy.instances.get(resource.nativeId)
     expect(Object.fromEntries(sent)).toMatchObject({
       ImageId: ubuntu,
-      InstanceType: 't3.medium',
+      InstanceType: 'c7i-flex.large',
       ClientToken: `leasehold-${request.attemptToken}`,
       'MetadataOptions.HttpTokens': 'required',
       'MetadataOptions.InstanceMetadataTags': 'enabled',

@@ -92,9 +92,9 @@ withAws('leases on aws', () => {
     w.proxy.refuse(/^RunInstances$/, 'InsufficientInstanceCapacity', { status: 500, when: ({ region }) => region === 'us-east-1' })
     const launches = () => w.proxy.calls.filter(({ action }) => action === 'RunInstances').map(({ params }) => params.get('ClientToken'))
     expect(await w.lease()).toMatchObject({ state: 'active', location: 'us-east-2' })
-    expect(new Set(launches()).size).toBe(5)
+    expect(new Set(launches()).size).toBe(7)
     expect(await w.lease()).toMatchObject({ state: 'active', location: 'us-east-2' })
-    expect(launches()).toHaveLength(6)
+    expect(launches()).toHaveLength(8)
     await elapseUntil(w.engine, 5000, 'the key pairs of the rejected attempts are deleted', async () => (await w.leftovers()).length === 0)
   })
 

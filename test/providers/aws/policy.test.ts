@@ -48,7 +48,12 @@ withAws('the IAM policies and doctor', () => {
     expect(calls.filter(({ action, params }) => !/^(Describe|Get)/.test(action) && params.get('DryRun') !== 'true')).toEqual([])
     const tried = calls.map(({ action }) => `ec2:${action}`)
     const untried = policy('full').Statement.flatMap((one) => one.Action.filter((action) => !tried.includes(action)))
-    expect(untried).toEqual(['pricing:GetProducts', 'ec2:DescribeSpotPriceHistory', 'iam:CreateServiceLinkedRole'])
+    expect(untried).toEqual([
+      'pricing:GetProducts',
+      'ec2:DescribeSpotPriceHistory',
+      'servicequotas:GetServiceQuota',
+      'iam:CreateServiceLinkedRole',
+    ])
     expect(await world.leftovers()).toEqual(before)
   })
 

@@ -145,7 +145,7 @@ describe('a create that fails half-way', () => {
     arrange(w)
     const leases = [await w.lease(), await w.lease()]
     expect(leases.map(({ location }) => location)).toEqual(['westeurope', 'westeurope'])
-    expect(w.calls.filter(({ line }) => putVm.test(line))).toHaveLength(6)
+    expect(w.calls.filter(({ line }) => putVm.test(line))).toHaveLength(8)
     await w.leaves(leases.flatMap(({ cloudID }) => groupOf(cloudID)))
     expect(await w.findings()).toEqual([])
   })

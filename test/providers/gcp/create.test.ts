@@ -64,11 +64,11 @@ describe('creating a GCP instance', () => {
     ['throttling', {}, refusal(403, 'rateLimitExceeded', 'Rate Limit Exceeded'), { rate: { throttled: true } }],
     ['a server error', {}, refusal(503, 'backendError', 'Try again.'), { kind: 'uncertain' }],
     ["a proxy's page", {}, { status: 403, body: '<html>' }, { kind: 'uncertain' }],
-  ])('after %s', async (_name, machine, answer, outcome) => {
+  ])('after %s', async (name, machine, answer, outcome) => {
     const { gcp, provider, request } = await testWorld()
     gcp.inject((call) => isInsert(call) && answer)
     expect(await provider.create(request({ machine }), context())).toMatchObject({ kind: 'rejected', ...outcome })
-    expect(gcp.calls.filter(isInsert).length).toBeLessThan(2)
+    expect(gcp.calls.filter(isInsert).length).toBeLessThan(name === 'expired credentials' ? 3 : 2)
   })
 
   it('is uncertain if the operation cannot be read, even when that is a refusal', async () => {

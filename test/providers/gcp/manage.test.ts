@@ -135,7 +135,9 @@ describe('the roles of a gcp backend', () => {
     const { gcp, provider, config } = world
     world.grant()
     expect(await world.doctor()).toEqual([])
-    expect(gcp.calls.filter(({ method, path }) => method !== 'GET' && !path.endsWith(':testIamPermissions'))).toEqual([])
+    expect(gcp.calls.filter(({ method, path }) => method !== 'GET' && !/:(testIamPermissions|getEffectiveOrgPolicy)$/.test(path))).toEqual(
+      [],
+    )
     const direct = directBoxes(world)
     const resource = await direct.make()
     await provider.grant(resource, 'ssh-ed25519 AAAA', config, context())

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
+import { explainKey } from '../../../src/engine/explain/index.ts'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
-import { ann } from '../../support/engine.ts'
+import { ann, root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
 import { cloudCases, give, machines, report, request, settled } from './support.ts'
 
@@ -79,6 +80,29 @@ eachStore('booting a machine', (open) => {
       const one = await start({ startSeconds: 120 })
       report(one, () => ({ readiness: 'failed', readinessReason: 'the image is corrupt' }))
       expect((await settled(one, await request(one))).failureError).toContain('the image is corrupt')
+    })
+
+    it('reports what a box waits for at once, in the lease, one event and explain, and again in the failure', async () => {
+      const one = await start({ startSeconds: 3000 }, { bootDeadlineSeconds: 100 })
+      report(one, () => ({ readiness: 'starting', readinessReason: 'no node fits: password=hunter2', readinessRetry: 'never' }))
+      const lease = await request(one)
+      await one.advanceInSteps(5, 5)
+      const explained = async () => JSON.stringify(await explainKey(one.engine.context, root, lease.id, AbortSignal.timeout(30_000)))
+      expect((await one.leaseView(lease.id)).progress).toMatch(/is not ready - no node fits - password=\*+$/)
+      expect([(await one.events('attempt.waiting')).length, await explained()]).toEqual([
+        1,
+        expect.stringMatching(/The box is booting: [^"]*no node fits/),
+      ])
+      expect((await settled(one, lease, 15)).failureError).toMatch(/not ready within .*: no node fits/)
+      expect([one.count('create'), await explained()]).toEqual([1, expect.stringMatching(/^(?!.*hunter2).*failed to boot.*no node fits/)])
+    })
+
+    it('shows why an attempt failed while the next one boots', async () => {
+      const one = await start({ startSeconds: 120 })
+      const lease = await request(one)
+      report(one, ({ resource }) => (resource.nativeId === lease.cloudID ? { readiness: 'failed', readinessReason: 'a bad host' } : {}))
+      await one.advanceInSteps(5, 5)
+      expect((await one.leaseView(lease.id)).progress).toMatch(/^attempt 1 failed, trying again - .*a bad host$/)
     })
 
     it('keeps a machine that cannot be read, even past the deadline', async () => {

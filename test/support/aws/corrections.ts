@@ -82,7 +82,9 @@ export const correctedRegion = (region: string, moto: Send, instances: Map<strin
       const id = params.get('KeyPairId')
       if (id === null) return moto(params)
       const pair = itemsOf((await call('DescribeKeyPairs')).body, 'keySet').find((one) => textOf(one, 'keyPairId') === id)
-      return pair ? call('DeleteKeyPair', { KeyName: textOf(pair, 'keyName') ?? '' }) : errorReply('', 400, 'InvalidKeyPair.NotFound')
+      if (!pair) return errorReply('', 400, 'InvalidKeyPair.NotFound')
+      await call('DeleteKeyPair', { KeyName: textOf(pair, 'keyName') ?? '' })
+      return reply('DeleteKeyPair', `<return>true</return><keyPairId>${id}</keyPairId>`)
     },
     async DescribeSpotInstanceRequests(params) {
       const ids = filtersOf(params).get('spot-instance-request-id')

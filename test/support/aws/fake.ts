@@ -132,7 +132,7 @@ export const fakeEc2 = (regionNames: readonly string[], { shutdownMs = 0 } = {})
         return ok()
       case 'DeleteKeyPair':
         keys.delete(suffixOf(params.get('KeyPairId')))
-        return ok()
+        return ok({ keyPairId: params.get('KeyPairId') })
       case 'DescribeInstances':
         return page('reservationSet', (one) => item({ instancesSet: instanceXml(one) }), true)
       case 'DescribeVolumes':

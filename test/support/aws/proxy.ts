@@ -29,10 +29,16 @@ export interface AwsProxy {
   addressOf: (instance: Launched) => string
   /** Awaited after each launch, before it is answered. */
   onLaunch: (instance: Launched) => void | Promise<void>
+  /** Set before the first request to leave moto uncorrected. Addresses are still replaced. */
+  isPlain: boolean
   /** Returns a function that removes the fault. */
   inject(fault: Fault): () => void
   /** Refuses the matching actions with an AWS error. */
-  refuse(actions: RegExp, code: string, options?: { status?: number; times?: number; when?: (call: Call) => boolean }): () => void
+  refuse(
+    actions: RegExp,
+    code: string,
+    options?: { status?: number; message?: string; times?: number; when?: (call: Call) => boolean },
+  ): () => void
   /** Resolves once every request received so far has been carried out. */
   idle(): Promise<unknown>
   stop(): Promise<void>
@@ -68,7 +74,8 @@ export const startAwsProxy = async (motoUrl: string): Promise<AwsProxy> => {
   const forward = async ({ action, region, accessKey, params }: Call): Promise<Reply> => {
     const id = accessKey === otherAccountKey ? other : account
     const key = `${id} ${region}`
-    const send = regions.get(key) ?? correctedRegion(region, (own) => toMoto(id, region, own), id === account ? proxy.instances : new Map())
+    const plain = (own: URLSearchParams) => toMoto(id, region, own)
+    const send = proxy.isPlain ? plain : (regions.get(key) ?? correctedRegion(region, plain, id === account ? proxy.instances : new Map()))
     regions.set(key, send)
     const turn = queue.then(async () => {
       const before = proxy.instances.size
@@ -112,14 +119,15 @@ export const startAwsProxy = async (motoUrl: string): Promise<AwsProxy> => {
     instances: new Map(),
     addressOf: () => '127.0.0.1',
     onLaunch: () => {},
+    isPlain: false,
     inject(fault) {
       faults.add(fault)
       return () => void faults.delete(fault)
     },
-    refuse(actions, code, { status = 400, times = Infinity, when = () => true } = {}) {
+    refuse(actions, code, { status = 400, message = code, times = Infinity, when = () => true } = {}) {
       let left = times
       return proxy.inject((call) =>
-        actions.test(call.action) && when(call) && left-- > 0 ? errorReply(call.action, status, code) : undefined,
+        actions.test(call.action) && when(call) && left-- > 0 ? errorReply(call.action, status, code, message) : undefined,
       )
     },
     idle: () => queue,

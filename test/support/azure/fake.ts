@@ -8,6 +8,7 @@ export const refusal = (status, code, message = code, more = {}) => ({ status, b
 const lower = (text) => text?.toLowerCase()
 const last = (id) => id.slice(id.lastIndexOf('/') + 1)
 const parent = (id, levels = 1) => id.split('/').slice(0, -levels).join('/')
+const families = { Standard_D2s_v5: 'standardDSv5Family', Standard_D2as_v5: 'standardDASv5Family', Standard_D2s_v4: 'standardDSv4Family' }
 const guidKeys = { virtualMachines: 'vmId', disks: 'uniqueId' }
 
 export const fakeArm = () => {
@@ -30,6 +31,13 @@ export const fakeArm = () => {
     launches: new Map(),
     permissions: [{ actions: ['*'], notActions: [] }],
     subscriptions: [{ subscriptionId: subscription, displayName: 'Test', state: 'Enabled' }],
+    /** The key that Azure Policy requires on every new resource and resource group. */
+    requiredTag: undefined,
+    /** The vCPU limit of each family; the default is 10. */
+    quotas: {},
+    /** Sizes that the subscription may not use. */
+    restricted: [],
+    unregistered: [],
     named: (name) => [...resources.values()].find((one) => one.name === name),
     /** Completes every running operation. */
     finishAll: () => [...pending.values()].forEach(finish),
@@ -85,7 +93,12 @@ export const fakeArm = () => {
     const { hardwareProfile, storageProfile, networkProfile, osProfile } = body.properties
     if (!/^Standard_[A-Z]\d/.test(hardwareProfile.vmSize))
       return refusal(400, 'InvalidParameter', 'The size is not valid.', { target: 'vmSize' })
-    if (storageProfile.imageReference.publisher !== 'Canonical') return refusal(404, 'PlatformImageNotFound', 'The image is not available.')
+    const { publisher, offer, sku } = storageProfile.imageReference
+    if (fake.quotas[families[hardwareProfile.vmSize]] === 0)
+      return refusal(409, 'OperationNotAllowed', 'Operation could not be completed as it results in exceeding approved Cores quota.')
+    if (publisher === 'vendor' ? body.plan?.product !== offer || body.plan.name !== sku : body.plan)
+      return refusal(400, 'VMMarketplaceInvalidInput', 'The Plan information does not fit the image.')
+    if (!['Canonical', 'vendor'].includes(publisher)) return refusal(404, 'PlatformImageNotFound', 'The image is not available.')
     const refused = unusable(networkProfile.networkInterfaces.map((nic) => nic.id))
     if (refused) return refused
     const { customData = '', ...profile } = osProfile
@@ -103,7 +116,7 @@ export const fakeArm = () => {
     const headers = begin(origin, vm, () => {
       const error = fake.allocationError(vm)
       vm.properties.provisioningState = error ? 'Failed' : 'Succeeded'
-      if (error) return error
+      if (error) return (vm.failure = error)
       vm.power = 'running'
       const disk = { location: vm.location, managedBy: link, ...(fake.disksInheritTags ? { tags: { ...vm.tags } } : {}) }
       if (!osDisk.diffDiskSettings) store(osDisk.managedDisk.id, disk, 'Succeeded')
@@ -153,12 +166,11 @@ export const fakeArm = () => {
     return { status: 202, headers }
   }
 
-  const shown = ({ power, ...resource }, url) => {
+  const shown = ({ power, failure, ...resource }, url) => {
     if (url.searchParams.get('$expand') !== 'instanceView') return resource
-    return {
-      ...resource,
-      properties: { ...resource.properties, instanceView: { statuses: power ? [{ code: `PowerState/${power}` }] : [] } },
-    }
+    const failed = failure ? [{ code: `ProvisioningState/failed/${failure.code}`, level: 'Error', message: failure.message }] : []
+    const statuses = [...failed, ...(power ? [{ code: `PowerState/${power}` }] : [])]
+    return { ...resource, properties: { ...resource.properties, instanceView: { statuses } } }
   }
   const list = (url) => {
     const all = [...resources].filter(([id]) => parent(id) === lower(url.pathname))
@@ -183,11 +195,23 @@ export const fakeArm = () => {
     if (!child && method === 'DELETE') return destroy(url.origin, resource)
     if (!resource) return notFound(id)
     if (child === '/deallocate') resource.power = 'deallocated'
+    else if (child?.startsWith('/subnets/') && method === 'GET') return { status: 200, body: { name: last(child) } }
     else if (child?.startsWith('/securityRules/')) resource.properties.securityRules.push({ name: last(child), ...body })
     else if (body?.operation === 'Merge') resource.tags = { ...resource.tags, ...body.properties.tags }
     else if (body?.operation === 'Delete') for (const key of Object.keys(body.properties.tags)) delete resource.tags[key]
     else if (child || method !== 'GET') return refusal(400, 'NotModelled')
     return { status: 200, body: shown(resource, url) }
+  }
+
+  const aboutSubscription = (path) => {
+    const usage = (value) => ({ name: { value }, currentValue: 0, limit: fake.quotas[value] ?? 10, unit: 'Count' })
+    const sku = ([name, family]) => {
+      const restrictions = fake.restricted.includes(name) ? [{ type: 'Location', reasonCode: 'NotAvailableForSubscription' }] : []
+      return { resourceType: 'virtualMachines', name, family, capabilities: [{ name: 'vCPUs', value: '2' }], restrictions }
+    }
+    if (last(path) === 'usages') return { value: ['cores', 'lowPriorityCores', ...Object.values(families)].map(usage) }
+    if (last(path) === 'skus') return { value: Object.entries(families).map(sku) }
+    return { namespace: last(path), registrationState: fake.unregistered.includes(last(path)) ? 'NotRegistered' : 'Registered' }
   }
 
   function answer(method, url, body, headers) {
@@ -198,6 +222,13 @@ export const fakeArm = () => {
     if (id !== subscription) return refusal(404, 'SubscriptionNotFound', `The subscription '${id}' could not be found.`)
     if (section === undefined) return { status: 200, body: fake.subscriptions[0] }
     if (section === 'locations') return { status: 200, body: { value: regions.map((one) => ({ name: one })) } }
+    if (section === 'providers' && !path.includes('/operations/')) return { status: 200, body: aboutSubscription(path) }
+    if (method === 'PUT' && body.location && fake.requiredTag && !body.tags?.[fake.requiredTag])
+      return refusal(
+        403,
+        'RequestDisallowedByPolicy',
+        `Resource '${last(path)}' was disallowed by policy. Policy identifiers: 'Require a tag'.`,
+      )
     if (section === 'providers') {
       const operation = operations.get(last(path))
       tick(operation)
@@ -205,7 +236,7 @@ export const fakeArm = () => {
     }
     if (rest === undefined && method === 'PUT') groups.add(lower(name))
     if (!groups.has(lower(name))) return refusal(404, 'ResourceGroupNotFound', `Resource group '${name}' could not be found.`)
-    return rest === undefined ? { status: 200, body: { name } } : inGroup(method, url, body, headers)
+    return rest === undefined ? { status: 200, body: { id: path, name } } : inGroup(method, url, body, headers)
   }
   return fake
 }

@@ -24,7 +24,8 @@ const signIn = (url, form) => {
     }
   }
   const wrong = { error: 'invalid_client', error_description: 'AADSTS7000215: Invalid client secret provided.' }
-  return new URLSearchParams(form).get('client_secret') === clientSecret ? issued : { status: 401, body: wrong }
+  const given = new URLSearchParams(form)
+  return given.get('client_secret') === clientSecret || given.get('client_assertion') ? issued : { status: 401, body: wrong }
 }
 
 /** `/metadata/...` is the metadata service of `azure.guestVm`. */
@@ -79,7 +80,7 @@ export const startAzure = async ({ tls = false } = {}) => {
   const folder = mkdtempSync(join(tmpdir(), 'lh-azure-'))
   const [key, cert] = [join(folder, 'key'), join(folder, 'cert')]
   if (tls) {
-    const names = ['-subj', '/CN=test', '-addext', 'subjectAltName=IP:127.0.0.1']
+    const names = ['-subj', '/CN=test', '-addext', 'subjectAltName=IP:127.0.0.1,DNS:cloud.test']
     execFileSync('openssl', ['req', '-x509', '-newkey', 'ed25519', '-nodes', '-keyout', key, '-out', cert, ...names], { stdio: 'ignore' })
     servers.push(createTlsServer({ key: readFileSync(key), cert: readFileSync(cert) }, listener))
   }

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 
 export const project = 'test-project'
 export const zones = ['us-central1-a', 'us-central1-b', 'us-central1-c', 'europe-west1-b', 'europe-west1-c']
-const types = ['e2-micro', 'e2-medium', 'n2d-standard-2', 't2a-standard-1']
+const types = ['e2-micro', 'e2-medium', 'n2d-standard-2', 't2a-standard-1', 'g2-standard-4', 'n4-standard-2']
 const families = ['ubuntu-2404-lts-amd64', 'ubuntu-2404-lts-arm64', 'ubuntu-2204-lts']
 
 export const refusal = (code, reason, message) => ({
@@ -47,6 +47,11 @@ export const fakeCompute = (origin = 'https://www.googleapis.com') => {
     /** Returns the `[status, code]` with which an operation ends, or nothing if it succeeds. */
     failure: (_type, _zone): [number, string] | undefined => undefined,
     created: 0,
+    /** The enforced organization policies, such as `requireOsLogin`. */
+    constraints: new Set<string>(),
+    networks: new Set(['default']),
+    /** Limits by metric, the same in every region. */
+    quotas: { CPUS: 24, N2D_CPUS: 24, INSTANCES: 24, IN_USE_ADDRESSES: 8, SSD_TOTAL_GB: 500 },
   }
 
   const operation = (type, zone, target, finish, undo = () => {}) => {
@@ -124,6 +129,16 @@ export const fakeCompute = (origin = 'https://www.googleapis.com') => {
     if (!types.includes(type))
       return invalid('resource.machineType', body.machineType, `Machine type with name '${type}' does not exist in zone '${zone}'.`)
     if (!families.includes(last(boot.sourceImage))) return notFound(boot.sourceImage)
+    if (type.startsWith('g2') && body.scheduling?.onHostMaintenance !== 'TERMINATE')
+      return refusal(400, 'badRequest', 'Instances with guest accelerators do not support live migration.')
+    if (type.startsWith('n4') && boot.diskType?.includes('/pd-')) return refusal(400, 'badRequest', 'The disk type cannot be used by n4.')
+    const violations = {
+      requireOsLogin: body.metadata?.items.some(({ key, value }) => key === 'enable-oslogin' && value === 'FALSE'),
+      requireShieldedVm: !body.shieldedInstanceConfig?.enableSecureBoot,
+      vmExternalIpAccess: body.networkInterfaces?.[0].accessConfigs?.length > 0,
+    }
+    const violated = [...fake.constraints].find((name) => violations[name])
+    if (violated) return refusal(412, 'conditionNotMet', `Constraint constraints/compute.${violated} violated for project ${root}.`)
     if (lookUp('instances', zone, body.name)) return refusal(409, 'alreadyExists', `The resource '${body.name}' already exists`)
     const instance = Object.assign(add(zone, body), { status: 'PROVISIONING' })
     fake.created++
@@ -199,6 +214,9 @@ export const fakeCompute = (origin = 'https://www.googleapis.com') => {
     if (id !== project) return notFound(`projects/${id}`)
     if (area === 'aggregated') return aggregated(parts[0], query)
     if (area === 'zones' && parts.length === 0) return ok({ kind: 'compute#zoneList', items: zones.map(zoneOf) })
+    if (area === 'regions' && parts.length === 1)
+      return ok({ kind: 'compute#region', quotas: Object.entries(fake.quotas).map(([metric, limit]) => ({ metric, limit, usage: 0 })) })
+    if (parts.at(-2)?.endsWith('networks')) return fake.networks.has(parts.at(-1)) ? ok({ kind: 'compute#network' }) : notFound(path)
     const zone = area === 'zones' ? parts.shift() : null
     const [collection, key, verb] = parts
     if (zone !== null && !zones.includes(zone)) return invalid('zone', zone, 'Unknown zone.')

@@ -21,6 +21,7 @@ export const withGcloud = (title, body) =>
 const permissionsOf = ({ method, path, body }) => {
   const [, , area, ...parts] = path.split('/')
   if (area === 'aggregated') return [`${parts[0]}.list`]
+  if (area === 'regions') return [`${parts[1] ?? area}.get`]
   const [collection, key, verb] = area === 'zones' ? parts.slice(1) : parts
   if (collection === undefined) return ['zones.list']
   if (collection === 'images') return []
@@ -119,6 +120,13 @@ export const startGcp = async () => {
     const may = (permission) => call.token === machineToken || (gcp.permissions?.includes(permission) ?? true)
     if (!['dummy-token', machineToken].includes(call.token)) return refusal(401, 'authError', 'Invalid Credentials')
     if (call.path.endsWith(':testIamPermissions')) return { status: 200, body: { permissions: call.body.permissions.filter(may) } }
+    if (call.path.endsWith(':getEffectiveOrgPolicy')) {
+      const enforced = compute.constraints.has(call.body.constraint.split('.')[1])
+      const policy = call.body.constraint.endsWith('Access')
+        ? { listPolicy: { allValues: enforced ? 'DENY' : 'ALLOW' } }
+        : { booleanPolicy: enforced ? { enforced } : {} }
+      return may('orgpolicy.policy.get') ? { status: 200, body: policy } : refusal(403, 'forbidden', 'The caller does not have permission')
+    }
     const missing = permissionsOf(call).find((name) => !may(`compute.${name}`))
     return missing ? refusal(403, 'forbidden', `Required 'compute.${missing}' permission for '${call.path}'`) : compute.answer(call)
   }

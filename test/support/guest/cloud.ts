@@ -30,9 +30,17 @@ export const addBackend = (provider, settings) => [
   ...Object.entries(settings).flatMap((one) => ['--set', one.join('=')]),
 ]
 
-/** Runs a script of the synced work tree as `user` in `folder`. @returns the lease token that the script saw; empty in direct mode */
+/** The command of the first `run` on this provider in its guide and in the README. */
+const firstCommands = (provider) =>
+  [`docs/guide/${provider}.md`, 'README.md'].flatMap((file) => {
+    const text = readFileSync(join(import.meta.dirname, '../../..', file), 'utf8')
+    return new RegExp(`leasehold run --provider ${provider}\\b.* -- ([^\`\\n]+)`).exec(text)?.[1] ?? []
+  })
+
+/** Runs the guide's first command and a script of the synced work tree as `user` in `folder`. @returns the lease token that the script saw; empty in direct mode */
 export const runSynced = async (box, root, provider, { user, folder = `/home/${user}/work`, warning = '' }) => {
-  box.write({ 'test.sh': 'echo "$(id -un) in $PWD: $GREETING"; echo "$LEASEHOLD_LEASE_TOKEN" > token; exit 255\n' })
+  const first = ['aws', 'azure', 'gcp'].includes(provider) ? `{ ${firstCommands(provider).join(' && ')}; } > /dev/null || exit 1\n` : ''
+  box.write({ 'test.sh': `${first}echo "$(id -un) in $PWD: $GREETING"; echo "$LEASEHOLD_LEASE_TOKEN" > token; exit 255\n` })
   const flags = ['--provider', provider, '--sync', '-e', 'GREETING=hello', '--download', 'token', '--download-to', root]
   const { status, out, err } = await box.cli(['run', ...flags, '--', 'sh', 'test.sh'])
   const warned = warning === '' ? expect.not.stringContaining('warning') : expect.stringContaining(warning)
