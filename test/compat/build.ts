@@ -8,6 +8,7 @@ import { providerNames } from '../../src/providers/registry.ts'
 import { firstStart } from '../../src/engine/admin/bootstrap.ts'
 import { silentLog } from '../../src/engine/context.ts'
 import { createEngine } from '../../src/engine/engine.ts'
+import { openOutbox } from '../../src/engine/notify/outbox.ts'
 import { pipelineNames } from '../../src/engine/signals.ts'
 import { eventCodes, findingCodes } from '../../src/model/codes.ts'
 import { cleanupReasons } from '../../src/model/direct/cleanup.ts'
@@ -15,6 +16,7 @@ import { directReasons } from '../../src/model/direct/table.ts'
 import { errorCodes } from '../../src/model/errors.ts'
 import { unknownVariables } from '../../src/model/settings/environment.ts'
 import { verdictReasons } from '../../src/model/sweep/verdict-reasons.ts'
+import { createHetznerProvider } from '../../src/providers/hetzner/index.ts'
 import { createSimulatedProvider } from '../../src/providers/simulated/index.ts'
 import { createPrune } from '../../src/prune/loop/index.ts'
 import { noPruning } from '../../src/prune/sweep/context.ts'
@@ -25,6 +27,7 @@ const parts = {
   cleanupReasons,
   createApi,
   createEngine,
+  createHetznerProvider,
   createPrune,
   createSimulatedProvider,
   directReasons,
@@ -34,6 +37,7 @@ const parts = {
   findingCodes,
   firstStart,
   noPruning,
+  openOutbox,
   openStore,
   pipelineNames,
   providerNames,

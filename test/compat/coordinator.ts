@@ -1,4 +1,4 @@
-/** An in-process coordinator of any build, on a frozen clock, with a simulated cloud and a fake Swarm. */
+/** An in-process coordinator of any build, on a frozen clock, with a simulated cloud, a fake Hetzner and a fake Swarm. */
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -7,6 +7,7 @@ import { until } from '../support/until.ts'
 import type { Build } from './build.ts'
 import { runCommand } from './cli.ts'
 import { startMs } from './clock.ts'
+import { openCloud } from './cloud.ts'
 import { openSwarm, repoURL, type SwarmStep } from './swarm.ts'
 
 export const adminToken = `lhx_${'dummy-admin-token-'.padEnd(43, '0')}`
@@ -20,13 +21,14 @@ export interface Request {
 }
 
 /** Opens the database at `target`. No background work runs before `start`. */
-export const openCoordinator = async (build: Build, data: string, target: string, history?: readonly SwarmStep[]) => {
+export const openCoordinator = async (build: Build, data: string, target: string, history?: readonly SwarmStep[], resources?: object) => {
   const store = await build.openStore(target)
   const freeze = (ms: number) => store.write((tx) => tx.db.updateTable('clock').set({ frozen_ms: ms }).execute())
   if (history === undefined) await freeze(startMs)
   let nowMs = await store.now()
   const base = { log: build.silentLog, version: '0.0.0' }
-  const providers = [build.createSimulatedProvider({ dataFolder: data, now: () => nowMs })]
+  const cloud = await openCloud(resources)
+  const providers = [build.createSimulatedProvider({ dataFolder: data, now: () => nowMs }), build.createHetznerProvider()]
   const engine = await build.createEngine({ ...base, store, providers, watchClocks: false })
   const { context } = engine
   await build.firstStart(context, adminToken)
@@ -62,6 +64,8 @@ export const openCoordinator = async (build: Build, data: string, target: string
   const api = await build.createApi({ ...base, context, engine, prune })
   // A request never races the background work that the previous one caused.
   api.addHook('onRequest', async () => void (await idle()))
+  const exchanges = []
+  api.addHook('onSend', async (request, { statusCode: status }, payload) => void exchanges.push({ request, status, payload }))
   const address = await api.listen({ host: '127.0.0.1', port: 0 })
 
   const send = async <T>({ method, url, headers, body }: Request) => {
@@ -75,6 +79,16 @@ export const openCoordinator = async (build: Build, data: string, target: string
     replicaId: context.replicaId,
     store,
     swarm,
+    cloud,
+    exchanges,
+    /** Delivers the events that the notification target `team` has not received yet. Returns their ids. */
+    notify: async () => {
+      const sent: string[] = []
+      const receiver = { name: 'team', type: 'webhook', events: ['lease.*'], projects: null, send: async ({ id }) => void sent.push(id) }
+      const outbox = await build.openOutbox(context, [receiver])
+      while (await outbox.deliver(receiver));
+      return sent
+    },
     send,
     idle,
     get: async <T>(url: string) => (await send<T>({ method: 'GET', url })).body,
@@ -99,6 +113,7 @@ export const openCoordinator = async (build: Build, data: string, target: string
         await prune.stop()
         if (engine.ready()) await engine.stop()
         await store.close()
+        await cloud.close()
       })()),
   }
 }

@@ -5,11 +5,11 @@ import { migrations } from '../../src/store/migrations/index.ts'
 import { openStore } from '../../src/store/open.ts'
 import { openSqliteStore } from '../../src/store/sqlite/index.ts'
 import type { Store } from '../../src/store/store.ts'
-import { eachStore, sqliteDatabase } from '../support/stores.ts'
+import { eachStore, emptySqliteDatabase } from '../support/stores.ts'
 import { jsonOf } from './cli.ts'
 import { losses } from './compare.ts'
 import type { Coordinator } from './coordinator.ts'
-import { readJson, releases, restoreDatabase, withUpgraded } from './fixtures.ts'
+import { cloudReleases, readJson, releases, restoreDatabase, withUpgraded } from './fixtures.ts'
 import { execute, rowsOf } from './sql.ts'
 
 /** A migration that moves or converts values on purpose needs the same change applied to `before` here. */
@@ -76,7 +76,7 @@ describe.each(releases)('release %s', (release) => {
     ['alter table holds drop column reason', [expect.stringContaining('.holds[0].reason')]],
     ['delete from freezes', [expect.stringContaining('.freezes[0]')]],
   ])('reports exactly what the migration "%s" loses', async (statement, lost) => {
-    const empty = sqliteDatabase()
+    const empty = emptySqliteDatabase()
     onTestFinished(() => empty.drop())
     const planted = { number: migrations.length + 1, name: 'planted', mark: 'expand' as const, statements: [statement] }
     expect(await lostRows(release, empty.target, () => openSqliteStore(empty.target, [...migrations, planted]))).toEqual(lost)
@@ -92,4 +92,40 @@ describe.each(releases)('release %s', (release) => {
       expect(await cleanupStates(coordinator)).toMatchObject({ active: 'held' })
     })
   })
+})
+
+describe.each(cloudReleases)('release %s', (release) => {
+  eachStore(
+    'its cloud data',
+    (_open, database) => {
+      it('finishes a removal from each open state, and deletes a priced cloud machine', async () => {
+        await withUpgraded(release, await database(), async (coordinator) => {
+          const { cli, cloud, get, store } = coordinator
+          const rows = await store.read(({ db }) => db.selectFrom('removals').select('state').distinct().orderBy('state').execute())
+          expect(rows.map(({ state }) => state)).toEqual(['closed', 'gave-up', 'gone', 'preparing', 'removing', 'verifying'])
+          const { leases } = await get('/v1/leases')
+          expect(leases.find(({ slug }) => slug === 'cloud').price).toMatchObject({ perHour: 0.25, currency: 'EUR' })
+          await coordinator.start()
+          const waiting = { verifying: 'gone', 'gave-up': 'gave-up', closed: 'closed', cloud: 'none' }
+          expect([await cleanupStates(coordinator), cloud.fake.left()]).toMatchObject([waiting, [1, 1, 1]])
+
+          for (const { id } of leases.filter(({ slug }) => ['cloud', 'gave-up'].includes(slug)))
+            await jsonOf(cli(`lease release ${id} --delete --json`))
+          const finished = { ...waiting, 'gave-up': 'gone', cloud: 'gone' }
+          expect([await cleanupStates(coordinator), cloud.fake.left()]).toMatchObject([finished, [0, 0, 0]])
+        })
+      })
+
+      it('sends a notification target exactly the events that it has not received', async () => {
+        await withUpgraded(release, await database(), async ({ notify, get }) => {
+          const events = (await get('/v1/events?after=0&limit=1000')).events.filter(({ code }) => code.startsWith('lease.'))
+          const lastSent = events.findIndex(({ code }) => code === 'lease.active')
+          expect(lastSent).toBeGreaterThan(0)
+          expect(await notify()).toEqual(events.slice(lastSent + 1).map(({ id }) => id))
+          expect(await notify()).toEqual([])
+        })
+      })
+    },
+    'none',
+  )
 })

@@ -1,5 +1,5 @@
 /** Loads the fixtures of released versions. `generate.ts` writes them. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { onTestFinished } from 'vitest'
@@ -18,6 +18,8 @@ export interface RecordedCommand {
 
 const root = join(import.meta.dirname, 'fixtures')
 export const releases = readdirSync(root)
+/** Releases that had cloud providers, prices and notifications. */
+export const cloudReleases = releases.filter((release) => existsSync(join(root, release, 'sqlite/cloud.json')))
 export const readText = (release: string, name: string): string => readFileSync(join(root, release, name), 'utf8')
 export const readJson = <T>(release: string, name: string): T => JSON.parse(readText(release, name)) as T
 
@@ -71,7 +73,8 @@ export const withUpgraded = async (release: string, options: Upgrade, body: (coo
   const { target = join(data, 'leasehold.db'), prepare = markInPlace } = options
   await restoreDatabase(release, target)
   await prepare(target)
-  const coordinator = await openCoordinator(current, data, target, readJson<SwarmStep[]>(release, `${dialect}/swarm.json`))
+  const resources = cloudReleases.includes(release) ? readJson<object>(release, `${dialect}/cloud.json`) : {}
+  const coordinator = await openCoordinator(current, data, target, readJson<SwarmStep[]>(release, `${dialect}/swarm.json`), resources)
   try {
     await body(coordinator)
   } finally {

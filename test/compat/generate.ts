@@ -7,7 +7,7 @@ import { loadBuild, type Build } from './build.ts'
 import { jsonOf, runCommand } from './cli.ts'
 import { setDirectClocks, startMs } from './clock.ts'
 import { outline, outlineOutput, withoutProse } from './compare.ts'
-import { openCoordinator, type Coordinator, type Request } from './coordinator.ts'
+import { openCoordinator, type Coordinator } from './coordinator.ts'
 import type { RecordedCommand } from './fixtures.ts'
 import { anonymize, scrub, useDummies } from './generate/dummies.ts'
 import { dumpPostgres, dumpSqlite } from './generate/dump.ts'
@@ -39,23 +39,17 @@ const recordCommands = async (coordinator: Coordinator): Promise<RecordedCommand
   const lines = await commands(coordinator)
   await coordinator.start()
   await coordinator.reconcile()
-  const { fetch } = globalThis
   const recorded: RecordedCommand[] = []
-  let exchanges: RecordedCommand['exchanges'] = []
-  globalThis.fetch = async (address, init) => {
-    const response = await fetch(address, init)
-    const { pathname, search } = new URL(address as string)
-    const { method, body, headers: { authorization: _token, ...headers } = {} } = init as Omit<Request, 'url'>
-    const request = { method, url: pathname + search, headers, ...(body !== undefined && { body }) }
-    exchanges.push({ request, answer: { status: response.status, ...outline(JSON.parse((await response.clone().text()) || '{}')) } })
-    return response
-  }
   for (const line of lines) {
-    exchanges = []
+    coordinator.exchanges.length = 0
     const { exit, stdout } = await coordinator.cli(line)
+    const exchanges = coordinator.exchanges.map(({ request: { method, url, headers, body }, status, payload }) => {
+      const { authorization: _token, host: _host, connection: _connection, 'content-length': _length, ...own } = headers
+      const request = { method, url, headers: own, ...(body !== undefined && { body: JSON.stringify(body) }) }
+      return { request, answer: { status, ...outline(JSON.parse(payload || '{}')) } }
+    })
     recorded.push({ line, result: { exit, ...outlineOutput(stdout) }, exchanges })
   }
-  globalThis.fetch = fetch
   return recorded
 }
 
@@ -82,10 +76,11 @@ const saveCoordinator = async (build: Build, data: string, postgresUrl?: string)
   }
   const history = writer.swarm.steps
   saveJson(`${name}/swarm.json`, history)
+  saveJson(`${name}/cloud.json`, writer.cloud.resources(), 2)
   saveData(name, data)
   files.set(`${name}/database.sql`, (postgresUrl ? dumpPostgres : dumpSqlite)(target, anonymize))
 
-  const reader = await openCoordinator(build, data, target, history)
+  const reader = await openCoordinator(build, data, target, history, writer.cloud.resources())
   try {
     const answers: Record<string, unknown> = {}
     for (const url of reads) answers[url] = withoutProse(await reader.get(url))

@@ -1,7 +1,8 @@
 /** Reads the names that programs depend on from a build: commands, flags, settings, codes and exit statuses. */
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { Command } from 'commander'
+import { parseSync } from 'rolldown/utils'
 import { sourcesOf, type Build } from './build.ts'
 import { jsonOf, runCommand } from './cli.ts'
 
@@ -53,6 +54,12 @@ export const commandsOf = async (build: Build, lines = ['']): Promise<Record<str
   return commands
 }
 
+/** The values and types that a module exports. */
+const exportedNames = (file: string): string[] =>
+  parseSync(file, readFileSync(file, 'utf8'))
+    .module.staticExports.flatMap(({ entries }) => entries)
+    .flatMap(({ exportName, moduleRequest }) => exportName.name ?? exportedNames(join(dirname(file), moduleRequest.value)))
+
 export const namesIn = async (build: Build) => {
   const environment = { LEASEHOLD_URL: 'none' }
   const settings = await jsonOf<{ name: string; environment: string }[]>(runCommand(build, 'config --json', environment))
@@ -71,5 +78,10 @@ export const namesIn = async (build: Build) => {
     directVerdicts: [...Object.keys(build.directReasons), ...Object.keys(build.cleanupReasons)],
     bin: Object.keys(manifest.bin),
     exports: typeof manifest.exports === 'string' ? ['.'] : Object.keys(manifest.exports ?? {}),
+    exportedNames: Object.fromEntries(
+      Object.entries(manifest.exports)
+        .filter(([, { types }]) => types !== undefined)
+        .map(([entry, { types }]) => [entry, exportedNames(join(build.root, types.replace(/dist(.*)\.d\.ts$/, 'src$1.ts'))).toSorted()]),
+    ),
   }
 }

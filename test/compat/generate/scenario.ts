@@ -1,8 +1,11 @@
 /** What the released version is made to do. Only the generator runs this, so changes here leave existing fixtures alone. */
+import { until } from '../../support/until.ts'
 import { jsonOf } from '../cli.ts'
 import { setCloudClock } from '../clock.ts'
 import { pruneIntervalMs, type Coordinator } from '../coordinator.ts'
 import { repoURL } from '../swarm.ts'
+
+const sshPublicKey = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}`
 
 const compose = (image: string): string =>
   JSON.stringify({
@@ -66,6 +69,28 @@ export const populate = async (coordinator: Coordinator, data: string): Promise<
   await run('token create reader --role user --project team')
   await run('token create revoked --role admin')
   await run(`token revoke ${await idOf(coordinator, 'tokens', 'revoked')}`)
+  await coordinator.notify()
+
+  await run('backend add cloud --provider hetzner --set batchMilliseconds=0 --set currency=EUR --set prices={"default":0.25}')
+  const create = (body: object) =>
+    coordinator.send({ method: 'POST', url: '/v1/leases', headers: { prefer: 'respond-async' }, body: JSON.stringify(body) })
+  await create({ slug: 'cloud', backend: 'cloud', ttlSeconds: 43_200, idleTimeoutSeconds: 21_600, sshPublicKey })
+  await wait(4, 5000)
+  await until(async () => (await run<{ price?: object }>('lease get cloud')).price, 'the lease has a price')
+  await coordinator.notify()
+
+  // Each create reports an error, and its rollback is denied until the retries are exhausted.
+  await run('backend add stuck --provider simulated --set group=machine --set locations=["sim-a"] --set path=stuck.db')
+  const fault = (words: string) => run(`simulate fault ${words} --path ${data}/stuck.db`)
+  await fault('add --op create --effect error-after')
+  await fault('add --op delete --effect denied')
+  for (const slug of ['closed', 'gave-up']) await create({ slug, backend: 'stuck' })
+  await wait(40, 30_000)
+  await run(`admin removals close ${await idOf(coordinator, 'removals', 'closed')} --reason example`)
+  await fault('clear')
+  await run('backend add slow --provider simulated --set group=machine --set locations=["sim-a"] --set path=slow.db --set deleteSeconds=60')
+  await warmup('verifying', '--ttl 12h --idle 6h --backend slow')
+
   await warmup('active', '--ttl 12h --idle 6h --label team=web')
   await run('installation rotate-key --reason example')
   await warmup('expired', '--ttl 1m')
@@ -82,7 +107,7 @@ export const populate = async (coordinator: Coordinator, data: string): Promise<
   // The create reports an error and its machine stays unlisted until the lease has failed, which leaves an orphan.
   await run('simulate fault add --op create --effect error-after --count 1')
   await run('simulate fault add --op list --effect lag --for 1h')
-  await coordinator.send({ method: 'POST', url: '/v1/leases', headers: { prefer: 'respond-async' }, body: '{"slug":"failed"}' })
+  await create({ slug: 'failed' })
   await wait(6, 30_000)
   await run('simulate fault clear')
   await run('sweep --backend sim')
@@ -92,6 +117,7 @@ export const populate = async (coordinator: Coordinator, data: string): Promise<
   await run('heartbeat active')
   await run('simulate fault add --op delete --effect error-before --count 1')
   await run('lease release deleting --delete')
+  await run('lease release verifying --delete')
   await coordinator.idle()
 }
 
@@ -110,6 +136,7 @@ export const reads = [
   'plans',
   'removals',
   'installation',
+  'costs',
   'events?limit=20',
   'admin/audit?limit=5',
   'admin/audit/verify',
