@@ -45,6 +45,8 @@ export interface EngineContext {
   orphanShareExempt: number
   /** How many leases and creates projects and owners may have. */
   caps: AdmissionCaps
+  /** Names a lease that was requested without a slug. */
+  newSlug: () => string
   /** Bars approving one's own plan. */
   fourEyes: boolean
   /** `applications`: no lease is worked on by this process. */

@@ -27,6 +27,7 @@ import { createSignals } from './signals.ts'
 import { noCaps, type AdmissionCaps } from '../model/admission.ts'
 import { defaultLeaseCheckSeconds } from '../model/lease-check.ts'
 import { defaultEventsTtlSeconds } from '../model/settings/config.ts'
+import { inventSlug } from '../model/slug.ts'
 import { defaultLimits, defaultShareExempt, type LimitPolicy } from '../model/sweep/limits.ts'
 import { sweepSettings, type SweepSettings } from '../model/settings/sweep.ts'
 import { createEnrolment } from './sweep/enrol.ts'
@@ -65,6 +66,8 @@ export interface EngineOptions {
   leaseCheckMs?: number
   /** PostgreSQL replicates synchronously, so a failover that kept this process's last commit does not stop removals. */
   synchronousFailover?: boolean
+  /** Default: two random words. */
+  newSlug?: () => string
   /** Missing: nothing is counted. */
   meter?: Meter
   /** false: no alive marks and no clock watch; for tests that move the database's clock. */
@@ -118,6 +121,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     limits: options.limits ?? defaultLimits,
     orphanShareExempt: options.shareIsSet === true ? 1 : defaultShareExempt,
     caps: options.caps ?? noCaps,
+    newSlug: options.newSlug ?? ((): string => inventSlug([Math.random(), Math.random()])),
     fourEyes: options.fourEyes ?? false,
     work: options.work ?? 'all',
     skipped: () => served.skipped(),

@@ -13,6 +13,7 @@ import { insertProject } from '../../src/store/projects.ts'
 import type { Store } from '../../src/store/store.ts'
 import { createMetrics } from '../../src/telemetry/metrics.ts'
 import { sqliteDatabase } from '../support/databases.ts'
+import { newSlug } from '../support/engine.ts'
 import { scriptedProvider, testScope, type Scripted } from '../support/scripted-provider.ts'
 
 export const root: Actor = { name: 'root', role: 'admin', project: null, onlyLease: null }
@@ -103,6 +104,7 @@ export const makeBench = async (store: Store, options: BenchOptions = {}): Promi
   const provider = scriptedProvider('process')
   const metrics = createMetrics({ ofProcess: false })
   const engine = await createEngine({
+    newSlug,
     store,
     providers: [provider],
     log,

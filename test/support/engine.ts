@@ -14,6 +14,10 @@ import { eventually, startEngine } from './drain.ts'
 export const ann: Actor = { name: 'ann', role: 'user', project: 'default', onlyLease: null }
 export const root: Actor = { name: 'root', role: 'admin', project: null, onlyLease: null }
 
+let slugs = 0
+/** Random slugs repeat, and then a slug names another lease than the test means. */
+export const newSlug = (): string => `test-box${++slugs}`
+
 /** Not started yet. The clock is watched only where a suite asks for it: most move it themselves. */
 export const makeEngine = async (
   store: Store,
@@ -25,6 +29,7 @@ export const makeEngine = async (
     providers: [provider],
     log: options.log ?? silentLog,
     version: 'test',
+    newSlug,
     watchClocks: options.watchClocks ?? false,
     ...(options.sweeps ? { sweepSettings: options.sweeps } : {}),
   })

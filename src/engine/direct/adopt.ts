@@ -110,7 +110,15 @@ const insertAdopted = async (
     throw refusal(leaseID, `its ref ${ref} belongs to another lease of this database`)
   const keep = decideDirect(labels, tx.now).reason === 'keep'
   const request = normalise(defaultProject, { slug, keep, ttlSeconds: clocks.ttlSeconds, idleTimeoutSeconds: clocks.idleSeconds })
-  const { row } = await reserve(tx, { actor: door.actor, request, place, leaseId: leaseID as LeaseId, requestKey: null, fixed: false, ref })
+  const { row } = await reserve(door.context, tx, {
+    actor: door.actor,
+    request,
+    place,
+    leaseId: leaseID as LeaseId,
+    requestKey: null,
+    fixed: false,
+    ref,
+  })
   const work = await loadProvision(tx, row.instance_id, tx.now)
   if (!work?.attempt) throw new Error(`${leaseID} was reserved without an attempt`)
   const identity = identityColumns({ ...resource, facts: { ...resource.facts, [adoptedFact]: stranger.installation } })

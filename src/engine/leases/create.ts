@@ -10,7 +10,7 @@ import { checkUserLabels } from '../../model/labels.ts'
 import { idleWarningAt, isLive } from '../../model/lease.ts'
 import { normaliseMachine, parsePublicKey, publicKeyFormat, sshKeyMissing, type MachineSpec } from '../../model/machine.ts'
 import { machineOf } from '../../store/instances.ts'
-import { inventSlug, slugify, withSuffix } from '../../model/slug.ts'
+import { slugify, withSuffix } from '../../model/slug.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { compactedByLease } from '../../store/compacted.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -101,9 +101,9 @@ export const normalise = (project: string, input: CreateInput): Normalised => {
   }
 }
 
-const freeSlug = async (tx: Tx, project: string, wanted: string | null): Promise<string> => {
-  let slug = wanted ?? inventSlug([Math.random(), Math.random()])
-  while (await slugIsLive(tx, project, slug)) slug = withSuffix(wanted ?? slug.split('-').slice(0, 2).join('-'), hex(2))
+const freeSlug = async (tx: Tx, project: string, wanted: string): Promise<string> => {
+  let slug = wanted
+  while (await slugIsLive(tx, project, slug)) slug = withSuffix(wanted, hex(2))
   return slug
 }
 
@@ -118,9 +118,13 @@ export interface Reservation {
   ref?: Ref
 }
 
-export const reserve = async (tx: Tx, reservation: Reservation): Promise<{ row: LeaseRow; warning: string | null }> => {
+export const reserve = async (
+  context: EngineContext,
+  tx: Tx,
+  reservation: Reservation,
+): Promise<{ row: LeaseRow; warning: string | null }> => {
   const { actor, request, place, leaseId, requestKey, fixed, ref } = reservation
-  const slug = await freeSlug(tx, request.project, request.slug)
+  const slug = await freeSlug(tx, request.project, request.slug ?? context.newSlug())
   const clocks = { createdAt: tx.now, lastTouchedAt: tx.now, ttlSeconds: request.ttlSeconds, idleSeconds: request.idleSeconds }
   const end = expiresAt(clocks)
   const { ready, warning } =
@@ -297,7 +301,8 @@ const create = async (context: EngineContext, actor: Actor, input: CreateInput, 
     const overCap = project && before === null ? capRefusal(request.project, project, tx.now) : null
     if (overCap) throw overCap
     if (capped && before === null) await requireRoom(tx, context, actor, request.project)
-    const made = before === null ? await reserve(tx, { actor, request, place, leaseId, requestKey, fixed }) : { row: before, warning: null }
+    const made =
+      before === null ? await reserve(context, tx, { actor, request, place, leaseId, requestKey, fixed }) : { row: before, warning: null }
     const [shown] = await leaseViews(tx, [made.row])
     return { lease: made.row, replayed: before !== null, view: shown as LeaseView, warning: made.warning }
   })
