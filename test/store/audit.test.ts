@@ -245,20 +245,21 @@ eachStore('the chain over the audit', (open) => {
     expect(await verify(store)).toMatchObject({ ok: false, problem: { what: 'unsealed', seq: null } })
   })
 
-  it('on a large audit every look of the sealer goes by an index', async () => {
+  it('every query of the sealer can use an index', async () => {
     const store = await open()
-    if (store.dialect !== 'sqlite') return
+    const isSqlite = store.dialect === 'sqlite'
     await chainOf(store, 1)
-    const plan = async (text: string): Promise<string> =>
-      (await store.read(({ db }) => sql.raw<{ detail: string }>(`explain query plan ${text}`).execute(db))).rows
-        .map((row) => row.detail)
-        .join(' ')
-    expect(await plan('select * from audit where seq is null order by at, id limit 250')).toMatch(/USING INDEX audit_unsealed/)
-    expect(await plan('select * from audit where seq > 5 and seq <= 9 order by seq limit 250')).toMatch(/USING INDEX audit_seq/)
+    const plan = (text: string): Promise<string> =>
+      store.write(async ({ db }) => {
+        // PostgreSQL reads a small table whole unless it is told not to.
+        if (!isSqlite) await sql`set local enable_seqscan = off`.execute(db)
+        return JSON.stringify((await sql.raw(`explain ${isSqlite ? 'query plan' : ''} ${text}`).execute(db)).rows)
+      })
+    const ids = isSqlite ? "(select value from json_each('[]'))" : "('au_1', 'au_2')"
+    expect(await plan('select * from audit where seq is null order by at, id limit 250')).toMatch(/audit_unsealed/)
+    expect(await plan('select * from audit where seq > 5 and seq <= 9 order by seq limit 250')).toMatch(/audit_seq/)
     expect(await plan('select max(audit.seq) from audit where audit.seq is not null')).toMatch(/audit_seq/)
-    expect(await plan("select intent_id from audit where kind = 'outcome' and intent_id in (select value from json_each('[]'))")).toMatch(
-      /audit_outcome/,
-    )
+    expect(await plan(`select intent_id from audit where kind = 'outcome' and intent_id in ${ids}`)).toMatch(/audit_outcome/)
   })
 })
 
