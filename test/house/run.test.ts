@@ -2,9 +2,9 @@ import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { isFullRun } from '../support/full-run.ts'
 import { processesWith } from '../support/boxes.ts'
 import { executable } from '../support/coordinator.ts'
+import { tierOf } from '../support/tiers.ts'
 import { until } from '../support/until.ts'
 
 const root = join(import.meta.dirname, '..', '..')
@@ -100,17 +100,20 @@ describe('a run of the tests', { timeout: 120_000 }, () => {
     const { file, run } = runner(folder)
     file('a.test.ts', suite(`it('a', () => {})`))
     file('b.test.ts', needing(false))
-    file('c.test.ts', needing(true))
+    file('c.test.ts', `${needing(true)}\nit.skip('matches ../shared/vendor', () => {})`)
     const quick = await run()
     expect(quick).toMatchObject({ code: 0 })
-    expect(quick.lines.slice(-2)).toEqual([expect.stringContaining('CI=true'), '1 passed, 0 failed, 2 skipped'])
+    expect(quick.lines.slice(-2)).toEqual([expect.stringContaining('CI=true'), '1 passed, 0 failed, 3 skipped'])
     const full = await run({ CI: 'true' })
     expect(full).toMatchObject({ code: 1 })
-    expect(full.lines.slice(-2)).toEqual([
+    const times = readFileSync(join(folder, '.tmp/test-times/merge.txt'), 'utf8').trimEnd().split('\n')
+    expect(times).toEqual(Array(3).fill(expect.stringMatching(/\d s {2}test\/[abc]\.test\.ts$/)))
+    expect(full.lines.slice(-6)).toEqual([
+      ...times,
+      'Skipped for lack of ../shared/vendor: tests in test/c.test.ts',
       expect.stringMatching(/^FAILED: test\/b.* frobs.*Frobnicator.*apt-get install frob$/),
-      '2 passed, 1 failed',
+      '2 passed, 1 failed, 1 skipped',
     ])
-    expect(full.lines.slice(-6, -2)).toEqual(['Slowest files:', ...Array(3).fill(expect.stringMatching(/\d s {2}test\/[abc]\.test\.ts$/))])
   })
 
   it.runIf(process.platform === 'linux')('fails if a test leaves a box running, and kills the box', async () => {
@@ -138,15 +141,16 @@ describe('a run of the tests', { timeout: 120_000 }, () => {
   })
 })
 
-describe('the full run', () => {
+describe('the test tier', () => {
   it.each([
-    [undefined, false],
-    ['', false],
-    ['0', false],
-    ['false', false],
-    ['true', true],
-    ['1', true],
-  ])('with CI=%s: %s', (ci, expected) => {
-    expect(isFullRun(ci)).toBe(expected)
+    [{}, 'quick'],
+    [{ CI: '' }, 'quick'],
+    [{ CI: '0' }, 'quick'],
+    [{ CI: 'false' }, 'quick'],
+    [{ CI: 'true' }, 'merge'],
+    [{ CI: '1' }, 'merge'],
+    [{ CI: 'true', LEASEHOLD_TEST_RELEASE: '1' }, 'release'],
+  ])('with %o is %s', (environment, expected) => {
+    expect(tierOf(environment)).toBe(expected)
   })
 })

@@ -7,7 +7,7 @@ import type { Migration } from '../../src/store/migrations/migration.ts'
 import { openPostgresStore } from '../../src/store/postgres/index.ts'
 import { openSqliteStore } from '../../src/store/sqlite/index.ts'
 import type { Store } from '../../src/store/store.ts'
-import { eachStore, postgresDatabase, sqliteDatabase, type TestDatabase } from '../support/stores.ts'
+import { eachStore, postgresDatabase, emptySqliteDatabase, type TestDatabase } from '../support/stores.ts'
 import { serviceOr } from '../support/services/skip.ts'
 import { until } from '../support/until.ts'
 import { program } from './processes/run.ts'
@@ -106,7 +106,7 @@ const openAtOnce = async (databases: readonly TestDatabase[]): Promise<void> => 
 const { url } = inject('postgres')
 describe('a new database that four processes open at once', () => {
   it('is migrated once, and all of them write: SQLite, twenty times', { timeout: 60_000 }, async () => {
-    await openAtOnce(Array.from({ length: 20 }, sqliteDatabase))
+    await openAtOnce(Array.from({ length: 20 }, emptySqliteDatabase))
   })
 })
 serviceOr(
@@ -140,7 +140,7 @@ describe('the SQLite file', () => {
   const mode = (file: string): string => (statSync(file).mode & 0o777).toString(8)
 
   it('and what stands beside it are for its owner only (0600), whatever the umask', async () => {
-    const db = sqliteDatabase()
+    const db = emptySqliteDatabase()
     const umask = process.umask(0)
     try {
       const store = await db.open()
@@ -160,7 +160,7 @@ describe('the SQLite file', () => {
   })
 
   it('that was left readable to others is closed to them when it is opened', async () => {
-    const db = sqliteDatabase()
+    const db = emptySqliteDatabase()
     try {
       writeFileSync(db.target, '', { mode: 0o666 })
       await (await db.open()).close()
@@ -171,7 +171,7 @@ describe('the SQLite file', () => {
   })
 
   it('that is no database is refused, and stays as it is', async () => {
-    const db = sqliteDatabase()
+    const db = emptySqliteDatabase()
     try {
       const text = 'this is somebody’s letter, not a database\n'.repeat(100)
       writeFileSync(db.target, text)

@@ -1,6 +1,6 @@
 /** Fresh databases of both kinds, for suites and benchmarks. */
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
@@ -15,10 +15,27 @@ export interface TestDatabase {
   drop(): Promise<void>
 }
 
-export const sqliteDatabase = (): TestDatabase => {
+/** Has no file until it is opened. */
+export const emptySqliteDatabase = (): TestDatabase => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-store-'))
   const target = join(folder, 'leasehold.db')
   return { target, open: () => openSqliteStore(target), drop: async () => rmSync(folder, { recursive: true, force: true }) }
+}
+
+const migratedFile = async (): Promise<Buffer> => {
+  const database = emptySqliteDatabase()
+  await (await database.open()).close()
+  const bytes = readFileSync(database.target)
+  await database.drop()
+  return bytes
+}
+const migrated = await migratedFile()
+
+/** Has today's schema already: writing the file takes a thirtieth of the time that the migrations take. */
+export const sqliteDatabase = (): TestDatabase => {
+  const database = emptySqliteDatabase()
+  writeFileSync(database.target, migrated, { mode: 0o600 })
+  return database
 }
 
 const asAdmin = async (url: string, statement: string): Promise<void> => {

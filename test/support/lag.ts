@@ -42,6 +42,7 @@ const lagging = (database: databases.TestDatabase): databases.TestDatabase => ({
 vi.mock('./databases.ts', async (original): Promise<typeof databases> => {
   const real = await original<typeof databases>()
   return {
+    ...real,
     sqliteDatabase: () => lagging(real.sqliteDatabase()),
     postgresDatabase: async (...given) => lagging(await real.postgresDatabase(...given)),
   }

@@ -3,10 +3,11 @@
  * Children inherit TMPDIR. A box inherits no environment, but its command line names its folder.
  */
 import { spawnSync } from 'node:child_process'
-import { chmodSync, mkdtempSync, readFileSync } from 'node:fs'
+import { chmodSync, mkdtempSync, readFileSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { listPids } from '../../src/lib/host.ts'
+import { tier } from './tiers.ts'
 import { patience } from './until.ts'
 
 const procFile = (pid: number, name: string): string => {
@@ -21,10 +22,21 @@ const procFile = (pid: number, name: string): string => {
 const processesUsing = (folder: string): number[] =>
   (listPids() ?? []).filter((pid) => pid !== process.pid && ['cmdline', 'environ'].some((name) => procFile(pid, name).includes(folder)))
 
+/** Memory saves the tests' many flushes. It must have room for the services, and allow programs; containers also need devices and setuid. */
+const scratchRoot = (): string => {
+  if (process.env.TMPDIR || process.platform !== 'linux') return tmpdir()
+  const mount = readFileSync('/proc/mounts', 'utf8')
+    .split('\n')
+    .findLast((line) => line.includes(' /dev/shm '))
+  if (mount === undefined || (tier === 'quick' ? /noexec/ : /noexec|nodev|nosuid/).test(mount)) return tmpdir()
+  const { bavail, bsize } = statfsSync('/dev/shm')
+  return bavail * bsize > 2 ** 33 ? '/dev/shm' : tmpdir()
+}
+
 /** @returns a function that kills the processes still using the folder and returns their command lines. A failed run keeps its files. */
 export const watchForLeftovers = (): ((outcome: 'passed' | 'failed') => string[]) => {
   // Short, because socket paths are limited to 108 bytes. PostgreSQL runs as another user and must be able to enter it.
-  const folder = mkdtempSync(join(tmpdir(), 'lh-'))
+  const folder = mkdtempSync(join(scratchRoot(), 'lh-'))
   chmodSync(folder, 0o1777)
   process.env.TMPDIR = folder
   return (outcome) => {

@@ -13,10 +13,10 @@ import { listAll } from '../../src/plugin/conformance/listing.ts'
 import { context } from '../../src/plugin/conformance/request.ts'
 import { argumentsOf, pids } from '../providers/process/support.ts'
 import { boxFolders } from './boxes.ts'
-import { cleanEnvironment } from './coordinator.ts'
+import { cleanEnvironment, executable } from './coordinator.ts'
 import { runHere } from './run-here.ts'
 
-export const main = resolve(import.meta.dirname, '../../src/main.ts')
+export const main = resolve(executable, '../../src/main.ts')
 
 export const openOperator = () => {
   const data = realpathSync(mkdtempSync(join(tmpdir(), 'leasehold-operator-')))

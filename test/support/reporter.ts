@@ -1,12 +1,15 @@
 /**
  * Prints the last lines of a run, on exit: the ten slowest files, a line for each failure, and `12 passed, 0 failed[, 3 skipped]`.
  * A file that does not load, an error outside of tests and leftover processes count as failures. A run without tests fails.
- * `LEASEHOLD_TEST_SUMMARY` names a file that also receives the last line.
+ * `LEASEHOLD_TEST_SUMMARY` names a file that also receives the last line. Every file's time is saved in `.tmp/test-times/TIER.txt`.
  */
-import { writeFileSync, writeSync } from 'node:fs'
+import { mkdirSync, writeFileSync, writeSync } from 'node:fs'
+import { dirname } from 'node:path'
 import type { Reporter, TestModule } from 'vitest/node'
-import { fullRun } from './full-run.ts'
 import { watchForLeftovers } from './leftovers.ts'
+import { tier } from './tiers.ts'
+
+const timesFile = `.tmp/test-times/${tier}.txt`
 
 export interface Counts {
   passed: number
@@ -47,12 +50,23 @@ const failures = (modules: readonly TestModule[]): string[] =>
     return [...tests, ...whole].map((text) => `${module.relativeModuleId} > ${text}`)
   })
 
-const slowest = (modules: readonly TestModule[]): string[] =>
+const timesOf = (modules: readonly TestModule[]): string[] =>
   modules
-    .map((module) => ({ file: module.relativeModuleId, ms: module.diagnostic().duration }))
+    .map((module) => ({ file: module.relativeModuleId, ms: module.diagnostic().collectDuration + module.diagnostic().duration }))
     .toSorted((a, b) => b.ms - a.ms)
-    .slice(0, 10)
     .map(({ file, ms }) => `${(ms / 1000).toFixed(1).padStart(7)} s  ${file}`)
+
+/** Files with tests that were skipped for lack of the vendors' schemas and recordings. Such a test names the folder in its title. */
+const withoutVendorFiles = (modules: readonly TestModule[]): string[] =>
+  modules
+    .filter((module) => [...module.children.allTests('skipped')].some((test) => test.fullName.includes('../shared/vendor')))
+    .map((module) => module.relativeModuleId)
+
+const hints = {
+  quick: ['This was the quick tier. Set CI=true to add PostgreSQL, Docker, Swarm and the slow suites.'],
+  merge: ['This was the merge tier. "npm run test:release" adds the rest.'],
+  release: [],
+}
 
 /** A pipe that is full answers EAGAIN; the line must come out whole all the same. */
 const writeAll = (text: string): void => {
@@ -69,7 +83,8 @@ const writeAll = (text: string): void => {
 export default class SummaryReporter implements Reporter {
   #counts: Counts = { passed: 0, failed: 0, skipped: 0 }
   #failures: string[] = []
-  #slowest: string[] = []
+  #times: string[] = []
+  #withoutVendorFiles: string[] = []
 
   onInit(): void {
     const endLeftovers = watchForLeftovers()
@@ -82,10 +97,9 @@ export default class SummaryReporter implements Reporter {
       const file = process.env.LEASEHOLD_TEST_SUMMARY
       if (file !== undefined && file !== '') writeFileSync(file, `${summary(counts)}\n`)
       const lines = [
-        ...(this.#slowest.length > 1 ? ['Slowest files:', ...this.#slowest] : []),
-        ...(!fullRun && (counts.skipped > 0 || counts.passed === 0)
-          ? ['This was the quick run. Set CI=true to add PostgreSQL, Docker, Swarm and the slow suites.']
-          : []),
+        ...(this.#times.length > 1 ? [`Slowest files (all are in ${timesFile}):`, ...this.#times.slice(0, 10)] : []),
+        ...(tier === 'quick' ? [] : this.#withoutVendorFiles.map((name) => `Skipped for lack of ../shared/vendor: tests in ${name}`)),
+        ...(counts.passed === 0 || (tier === 'quick' && counts.skipped > 0) ? hints[tier] : []),
         ...[...this.#failures, ...left].map((text) => `FAILED: ${text}`),
         summary(counts),
       ]
@@ -96,6 +110,10 @@ export default class SummaryReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[], errorsOutside: readonly unknown[]): void {
     this.#counts = count(modules, errorsOutside.length)
     this.#failures = failures(modules)
-    this.#slowest = slowest(modules)
+    this.#withoutVendorFiles = withoutVendorFiles(modules)
+    this.#times = timesOf(modules)
+    if (this.#times.length < 2) return
+    mkdirSync(dirname(timesFile), { recursive: true })
+    writeFileSync(timesFile, `${this.#times.join('\n')}\n`)
   }
 }

@@ -1,11 +1,12 @@
 /** The same suite on both databases: a fresh SQLite file, and a fresh database on the run's PostgreSQL, for every test. */
 import { sql } from 'kysely'
-import { afterEach, describe, inject } from 'vitest'
+import { afterEach, describe, expect, inject } from 'vitest'
 import type { Store } from '../../src/store/store.ts'
-import { postgresDatabase, sqliteDatabase, type TestDatabase } from './databases.ts'
+import { emptySqliteDatabase, postgresDatabase, sqliteDatabase, type TestDatabase } from './databases.ts'
 import { serviceOr } from './services/skip.ts'
+import { repeatsOnPostgres } from './tiers.ts'
 
-export { postgresDatabase, sqliteDatabase, type TestDatabase }
+export { emptySqliteDatabase, postgresDatabase, sqliteDatabase, type TestDatabase }
 
 export type OpenStore = () => Promise<Store>
 /**
@@ -36,8 +37,9 @@ export const eachStore = (
   }
   describe(
     `${title} on SQLite`,
-    suite(async () => sqliteDatabase()),
+    suite(async () => (schema === 'ready' ? sqliteDatabase() : emptySqliteDatabase())),
   )
+  if (!repeatsOnPostgres(expect.getState().testPath)) return
   const { url, ready } = inject('postgres')
   serviceOr(
     'PostgreSQL',

@@ -6,10 +6,11 @@ import { conforms } from '../providers/kubernetes/conformance.ts'
 import { hasOutcomes } from '../providers/kubernetes/outcomes.ts'
 import { buildDeadlineMs, imageArchives } from '../support/deploy/suite.ts'
 import { kubernetesSuite, startCluster } from '../support/kubernetes/cluster.ts'
+import { tier } from '../support/tiers.ts'
 
 kubernetesSuite('on a real cluster', () => {
   let cluster
-  beforeAll(async () => void (cluster = await startCluster(await imageArchives())), buildDeadlineMs + 240_000)
+  beforeAll(async () => void (cluster = await startCluster(tier === 'release' ? await imageArchives() : [])), buildDeadlineMs + 240_000)
   afterAll(() => cluster?.stop())
 
   describe('conformance', () => {
@@ -21,7 +22,7 @@ kubernetesSuite('on a real cluster', () => {
   describe('commands', () => {
     runsCommands(() => cluster)
   })
-  describe('Helm chart', () => {
+  describe.runIf(tier === 'release')('Helm chart', () => {
     installsChart(() => cluster)
   })
 })

@@ -10,6 +10,7 @@ import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
 import { backstopTags, grantTags } from '../../../src/providers/cloud/guest-tags.ts'
 import { cloudInit } from '../../../src/providers/cloud/user-data.ts'
 import { guestSuite, startGuest } from '../../support/guest/index.ts'
+import { forRelease } from '../../support/services/skip.ts'
 import { until } from '../../support/until.ts'
 
 const [hostKey, holder] = [1, 2].map((byte) => sshKeyPair(Buffer.alloc(32, byte)))
@@ -32,7 +33,7 @@ describe('user data', () => {
   })
 })
 
-guestSuite("a fleet's box, booted by cloud-init", () => {
+forRelease(guestSuite)("a fleet's box, booted by cloud-init", () => {
   let tags = backstopTags(3600)
   const server = createServer((_request, response) =>
     response.end(

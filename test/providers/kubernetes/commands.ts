@@ -10,6 +10,7 @@ import { behavesAsWithoutRun } from '../../cli/boxes/transparency.ts'
 import { crashSize, createUnderCrashes } from '../../support/cloud-kill.ts'
 import { executable, freePort, killCoordinators, startCoordinator } from '../../support/coordinator.ts'
 import { addBackend, deletionIsVerified } from '../../support/guest/cloud.ts'
+import { tier } from '../../support/tiers.ts'
 import { groupOf, kubernetesWorld } from './support.ts'
 
 const id = 'lh_0123456789ab'
@@ -117,7 +118,7 @@ export const runsCommands = (cluster) => {
   })
 
   const { creates, title, timeout } = crashSize('kubernetes')
-  it(title, { timeout }, async () => {
+  it.runIf(tier === 'release')(title, { timeout }, async () => {
     const w = await kubernetesWorld(cluster(), { full: true })
     let pods = 0
     const { machines } = await createUnderCrashes({

@@ -47,7 +47,8 @@ const settle = async (world: World): Promise<boolean> => {
   let letPass = 0
   // What failed while the cloud still lied says nothing of what a sweep can do now.
   let since = now()
-  for (let leaps = 0; leaps < mostLeaps; leaps++) {
+  // A world with a violation has failed already, and may never come to rest.
+  for (let leaps = 0; leaps < mostLeaps && world.watch.violations.length === 0; leaps++) {
     const open = database.rows<Open>(openRows)[0]!
     const surfaced = Math.max(
       0,

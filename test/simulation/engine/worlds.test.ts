@@ -1,12 +1,12 @@
 /** The first generated worlds. `npm run soak` runs many more. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Log } from '../../../src/engine/context.ts'
-import { fullRun } from '../../support/full-run.ts'
+import { tier } from '../../support/tiers.ts'
 import { openWorldDatabase, type WorldDatabase } from './database.ts'
 import { failureOf, isSound } from './failure.ts'
 import { playWorld } from './world.ts'
 
-const worlds = Number(process.env['LEASEHOLD_WORLDS'] ?? (fullRun ? 600 : 100))
+const worlds = Number(process.env['LEASEHOLD_WORLDS'] ?? { quick: 100, merge: 100, release: 600 }[tier])
 /** One world alone, with all that its engines say. */
 const replayed = process.env['LEASEHOLD_WORLD_SEED']
 /** Of a test, in ms a world; the machine may be busy with others. */

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { inject } from 'vitest'
 import { ask } from '../services/on-demand.ts'
-import { serviceOr } from '../services/skip.ts'
+import { forRelease, serviceOr } from '../services/skip.ts'
 import { patience } from '../until.ts'
 import { leaseholdImage, root, standIns } from './image.ts'
 
@@ -18,10 +18,12 @@ export const imageArchives = async (): Promise<string[]> => [
   join(standIns, 'services.tar'),
 ]
 
-export const toolSuite = serviceOr(
-  'helm and docker-compose',
-  existsSync(join(programs, 'helm')),
-  'micromamba create -p .tmp/deploy -c conda-forge kubernetes-helm actionlint docker-compose',
+export const toolSuite = forRelease(
+  serviceOr(
+    'helm and docker-compose',
+    existsSync(join(programs, 'helm')),
+    'micromamba create -p .tmp/deploy -c conda-forge kubernetes-helm actionlint docker-compose',
+  ),
 )
 
 /** Runs helm or docker-compose with only these variables. */

@@ -7,15 +7,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
-import { serviceOr } from '../services/skip.ts'
+import { forRelease, serviceOr } from '../services/skip.ts'
 import { fakeCompute, project, refusal } from './compute.ts'
 
 export const guardAccount = `guard@${project}.iam.gserviceaccount.com`
 export const machineToken = 'dummy-machine-token'
 const gcloudProgram = join(import.meta.dirname, '../../../.tmp/gcp/bin/gcloud')
 
-export const withGcloud = (title, body) =>
-  serviceOr('gcloud', existsSync(gcloudProgram), 'micromamba create --prefix .tmp/gcp --channel conda-forge google-cloud-sdk')(title, body)
+export const withGcloud = forRelease(serviceOr('gcloud', existsSync(gcloudProgram), 'npm run test:release'))
 
 /** The permissions that Google's reference lists for a request. */
 const permissionsOf = ({ method, path, body }) => {

@@ -1,5 +1,5 @@
 /**
- * Global setup of the full run: one PostgreSQL server, and on demand a Docker Engine, moto and the container image.
+ * Global setup of the merge and release tiers: one PostgreSQL server, and on demand a Docker Engine, moto and the container image.
  * `LEASEHOLD_TEST_POSTGRES_URL` names an existing server to use instead (14 or newer, with a role that may create databases).
  */
 import type { TestProject } from 'vitest/node'
@@ -8,7 +8,7 @@ import { dockerProblem, startDocker } from './docker.ts'
 import { type OnDemand, offer } from './on-demand.ts'
 import { postgresDatabase } from '../databases.ts'
 import { buildImage, imageProblem } from '../deploy/image.ts'
-import { fullRun } from '../full-run.ts'
+import { tier } from '../tiers.ts'
 import { type Postgres, postgresPrograms, startPostgres } from './postgres.ts'
 
 export interface PostgresService {
@@ -31,7 +31,7 @@ declare module 'vitest' {
 const variable = 'LEASEHOLD_TEST_POSTGRES_URL'
 
 export default async function setup(project: TestProject): Promise<(() => Promise<void>) | undefined> {
-  if (!fullRun) {
+  if (tier === 'quick') {
     const problem = 'services start only with CI=true'
     project.provide('docker', { socket: null, problem })
     project.provide('moto', { socket: null, problem })

@@ -1,6 +1,6 @@
-/** Suites that need a real service. The quick run skips them. The full run fails them if the service is missing. */
+/** Suites that need a real service. The quick tier skips them. The other tiers fail them if the service is missing. */
 import { describe, it } from 'vitest'
-import { fullRun } from '../full-run.ts'
+import { tier } from '../tiers.ts'
 
 export type Suite = (title: string, body: () => void) => void
 
@@ -9,11 +9,15 @@ export type Suite = (title: string, body: () => void) => void
  * @example serviceOr('PostgreSQL', inject('postgres').url !== null, 'apt-get install postgresql')('the store', () => {…})
  */
 export const serviceOr = (name: string, available: boolean, install: string): Suite => {
-  if (fullRun && available) return (title, body) => void describe(title, body)
+  if (tier !== 'quick' && available) return (title, body) => void describe(title, body)
   return (title) =>
     void describe(title, () => {
-      it.runIf(fullRun)(`needs ${name}`, () => {
+      it.skipIf(tier === 'quick')(`needs ${name}`, () => {
         throw new Error(`install it with: ${install}`)
       })
     })
 }
+
+/** Returns `suite` in the release tier, and otherwise one that skips its tests. */
+export const forRelease = (suite: Suite): Suite =>
+  tier === 'release' ? suite : (title) => void describe(title, () => it.skip('runs in the release tier', () => {}))

@@ -1,0 +1,63 @@
+/**
+ * Global setup: bundles the sources for the processes that tests start, which then take half the time to load.
+ * Modules keep their source locations, so they find the same files as in the checkout.
+ */
+import { createHash } from 'node:crypto'
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+
+const root = join(import.meta.dirname, '../..')
+const programs = join(root, '.tmp/programs')
+
+const bundle = async (folder: string): Promise<void> => {
+  const { build } = await import('rolldown')
+  const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+  const isInlined = (id: string) => /^[./]/.test(id) || Object.keys(dependencies).some((name) => `${id}/`.startsWith(`${name}/`))
+  const locate = (code: string, id: string) =>
+    code.replaceAll(/import\.meta\.(url|dirname)/g, (_, key) => JSON.stringify(key === 'url' ? pathToFileURL(id).href : dirname(id)))
+  await build({
+    input: join(root, 'src/main.ts'),
+    platform: 'node',
+    external: (id, importer) => !isInlined(id) && !importer?.includes('/node_modules/'),
+    plugins: [{ name: 'source-locations', transform: { filter: { code: 'import.meta.', id: `${root}/src/**` }, handler: locate } }],
+    output: { dir: join(folder, 'bundle'), comments: false },
+  })
+  // The layout that bin/leasehold takes for a checkout.
+  cpSync(join(root, 'bin'), join(folder, 'bin'), { recursive: true })
+  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
+  mkdirSync(join(folder, 'src'))
+  writeFileSync(join(folder, 'src/main.ts'), "import '../bundle/main.js'\n")
+  writeFileSync(join(folder, 'package.json'), '{ "type": "module" }\n')
+}
+
+export default async function setup(): Promise<void> {
+  const hash = createHash('sha256').update(root)
+  for (const file of globSync(['src/**/*.ts', 'bin/*', 'package-lock.json', 'test/support/program.ts'], { cwd: root }).toSorted())
+    hash.update(file).update(readFileSync(join(root, file)))
+  const folder = join(programs, hash.digest('hex').slice(0, 12))
+  if (!existsSync(folder)) {
+    // A newer bundle may belong to a run that is still going.
+    for (const old of globSync(`${programs}/*`)) if (statSync(old).mtimeMs < Date.now() - 86_400_000) rmSync(old, { recursive: true })
+    mkdirSync(programs, { recursive: true })
+    const partial = mkdtempSync(`${folder}.`)
+    await bundle(partial)
+    chmodSync(partial, 0o755)
+    if (existsSync(folder)) rmSync(partial, { recursive: true })
+    else renameSync(partial, folder)
+  }
+  process.env.LEASEHOLD_TEST_PROGRAM = folder
+}
