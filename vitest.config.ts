@@ -1,15 +1,14 @@
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { Sequencer } from './test/support/sequencer.ts'
-import { excludedFiles, tier } from './test/support/tiers.ts'
+import { tier, tierFiles } from './test/support/tiers.ts'
 import { patience } from './test/support/until.ts'
 
 const lag = Boolean(process.env.LEASEHOLD_TEST_LAG)
 
 export default defineConfig({
   test: {
-    include: ['test/**/*.test.ts', 'docs/examples/**/*.test.js'],
-    exclude: excludedFiles,
+    ...tierFiles(import.meta.dirname),
     globalSetup: ['test/support/program.ts', 'test/support/services/global.ts'],
     setupFiles: ['test/support/intervals.ts', 'test/support/package-alias.ts', ...(lag ? ['test/support/lag.ts'] : [])],
     reporters: ['default', './test/support/reporter.ts'],

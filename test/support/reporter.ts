@@ -64,8 +64,8 @@ const withoutVendorFiles = (modules: readonly TestModule[]): string[] =>
 
 const hints = {
   quick: ['This was the quick tier. Set CI=true to add PostgreSQL, Docker, Swarm and the slow suites.'],
-  merge: ['This was the merge tier. "npm run test:release" adds the rest.'],
-  release: [],
+  merge: ['This was the merge tier. "npm run test:release" runs the rest.'],
+  release: ['This was the release tier. "CI=true npm test" runs the rest.'],
 }
 
 /** A pipe that is full answers EAGAIN; the line must come out whole all the same. */

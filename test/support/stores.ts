@@ -1,10 +1,10 @@
-/** The same suite on both databases: a fresh SQLite file, and a fresh database on the run's PostgreSQL, for every test. */
+/** The same suite on both databases, with a fresh one for every test. `tiers.ts` says which tier runs it on PostgreSQL. */
 import { sql } from 'kysely'
 import { afterEach, describe, expect, inject } from 'vitest'
 import type { Store } from '../../src/store/store.ts'
 import { emptySqliteDatabase, postgresDatabase, sqliteDatabase, type TestDatabase } from './databases.ts'
 import { serviceOr } from './services/skip.ts'
-import { repeatsOnPostgres } from './tiers.ts'
+import { postgresTier, tier } from './tiers.ts'
 
 export { emptySqliteDatabase, postgresDatabase, sqliteDatabase, type TestDatabase }
 
@@ -35,11 +35,12 @@ export const eachStore = (
     })
     body(async () => (await database()).open(), database)
   }
-  describe(
-    `${title} on SQLite`,
-    suite(async () => (schema === 'ready' ? sqliteDatabase() : emptySqliteDatabase())),
-  )
-  if (!repeatsOnPostgres(expect.getState().testPath)) return
+  if (tier !== 'release')
+    describe(
+      `${title} on SQLite`,
+      suite(async () => (schema === 'ready' ? sqliteDatabase() : emptySqliteDatabase())),
+    )
+  if (tier !== postgresTier(expect.getState().testPath)) return
   const { url, ready } = inject('postgres')
   serviceOr(
     'PostgreSQL',

@@ -1,4 +1,6 @@
-/** The three test tiers. Each runs everything that the one before it runs. */
+/** The three test tiers. The merge tier includes the quick one; the release tier has the tests that the merge tier leaves out. */
+import { globSync, readFileSync } from 'node:fs'
+
 export type Tier = 'quick' | 'merge' | 'release'
 
 export const tierOf = ({ CI = '', LEASEHOLD_TEST_RELEASE = '' }): Tier => {
@@ -9,13 +11,15 @@ export const tierOf = ({ CI = '', LEASEHOLD_TEST_RELEASE = '' }): Tier => {
 
 export const tier = tierOf(process.env)
 
-/** Files that the quick tier leaves out. Suites that need a service skip themselves there. */
-const fromMerge = [
+/** Slow files that need no service. Suites that need one skip themselves in the quick tier. */
+const notQuick = [
   'test/system/{backup,demo,direct-crowd,direct-kill,install,kill,notifications,oidc,soak,unattended}.test.ts',
   'test/action/{action,oidc}.test.ts',
+  'test/house/run.test.ts',
+  'test/store/{durability,opening}.test.ts',
 ]
 
-const fromRelease = [
+const releaseOnly = [
   'test/chaos/chaos.test.ts',
   'test/system/{aws,azure,azure-delete,daytona,docker,gcp,hetzner}-kill.test.ts',
   'test/system/{aws,azure,gcp,hetzner}-guest.test.ts',
@@ -24,15 +28,31 @@ const fromRelease = [
   'test/prune/sweep/real-swarm.test.ts',
 ]
 
-export const excludedFiles = { quick: [...fromMerge, ...fromRelease], merge: fromRelease, release: [] }[tier]
-
-/** `eachStore` suites whose SQL or locking differs between the databases. The merge tier repeats only these on PostgreSQL. */
-const databaseSpecific = [
-  /\/test\/(store|compat)\//,
-  /\/test\/api\/(cost|dashboard-reads|events|leases)\.test/,
-  /\/test\/engine\/admin\/(bootstrap|doctor|reports)\.test/,
-  /\/test\/engine\/(admission|age|beats|leases|pipeline|releases|replicas|restore|retention|seal|served|sweep)\.test/,
-  /\/test\/prune\/controller\/session\.test/,
+/** Files that run other or more tests in the release tier. */
+const partlyRelease = [
+  'test/system/{install,kubernetes}.test.ts',
+  'test/deploy/files.test.ts',
+  'test/providers/{cloud/user-data,gcp/fidelity}.test.ts',
+  'test/simulation/engine/worlds.test.ts',
 ]
 
-export const repeatsOnPostgres = (file: string): boolean => tier === 'release' || databaseSpecific.some((pattern) => pattern.test(file))
+/** `eachStore` suites whose SQL or locking differs between the databases. */
+const databaseSpecific = [
+  /\btest\/(store|compat)\//,
+  /\btest\/api\/(cost|dashboard-reads|events)\.test/,
+  /\btest\/engine\/admin\/(bootstrap|doctor|reports)\.test/,
+  /\btest\/engine\/(admission|age|beats|leases|pipeline|releases|replicas|restore|retention|seal|served|sweep)\.test/,
+  /\btest\/prune\/controller\/session\.test/,
+]
+
+/** The tier in which the `eachStore` suites of a file run on PostgreSQL. */
+export const postgresTier = (file: string): Tier => (databaseSpecific.some((pattern) => pattern.test(file)) ? 'merge' : 'release')
+
+export const tierFiles = (root: string): { include: string[]; exclude: string[] } => {
+  const all = ['test/**/*.test.ts', 'docs/examples/**/*.test.js']
+  if (tier !== 'release') return { include: all, exclude: [...releaseOnly, ...(tier === 'quick' ? notQuick : [])] }
+  const repeats = globSync(all, { cwd: root }).filter(
+    (file) => postgresTier(file) === 'release' && readFileSync(`${root}/${file}`, 'utf8').includes('eachStore('),
+  )
+  return { include: [...releaseOnly, ...partlyRelease, ...repeats], exclude: [] }
+}

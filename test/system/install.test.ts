@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import manifest from '../../package.json' with { type: 'json' }
 import { running, uniqueSleep } from '../providers/process/support.ts'
 import { cleanEnvironment, freePort, request } from '../support/coordinator.ts'
+import { tier } from '../support/tiers.ts'
 import { patience, until } from '../support/until.ts'
 
 const root = resolve(import.meta.dirname, '../..')
@@ -54,13 +55,16 @@ const fromTarball = async (): Promise<void> => {
   await install('tarball', join(here, `leasehold-${manifest.version}.tgz`))
 }
 
+const sources = tier === 'release' ? { git: fromGit } : { tarball: fromTarball }
+
 beforeAll(async () => {
   here = mkdtempSync(join(tmpdir(), 'leasehold-install-'))
-  for (const result of await Promise.allSettled([fromGit(), fromTarball()])) if (result.status === 'rejected') throw result.reason
+  for (const result of await Promise.allSettled(Object.values(sources).map((from) => from())))
+    if (result.status === 'rejected') throw result.reason
 }, 300_000 * patience)
 afterAll(() => rmSync(here, { recursive: true, force: true }))
 
-describe.each(['git', 'tarball'])('the package installed from %s', (source) => {
+describe.each(Object.keys(sources))('the package installed from %s', (source) => {
   const project = (...parts: string[]): string => join(here, source, ...parts)
 
   const expectCleanRun = async (settings: Record<string, string>): Promise<void> => {

@@ -13,13 +13,13 @@ kubernetesSuite('on a real cluster', () => {
   beforeAll(async () => void (cluster = await startCluster(tier === 'release' ? await imageArchives() : [])), buildDeadlineMs + 240_000)
   afterAll(() => cluster?.stop())
 
-  describe('conformance', () => {
+  describe.runIf(tier === 'merge')('conformance', () => {
     conforms(() => cluster)
   })
-  describe('outcomes', () => {
+  describe.runIf(tier === 'merge')('outcomes', () => {
     hasOutcomes(() => cluster)
   })
-  describe('commands', () => {
+  describe.runIf(tier === 'release')('commands', () => {
     runsCommands(() => cluster)
   })
   describe.runIf(tier === 'release')('Helm chart', () => {

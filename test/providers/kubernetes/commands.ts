@@ -10,7 +10,6 @@ import { behavesAsWithoutRun } from '../../cli/boxes/transparency.ts'
 import { crashSize, createUnderCrashes } from '../../support/cloud-kill.ts'
 import { executable, freePort, killCoordinators, startCoordinator } from '../../support/coordinator.ts'
 import { addBackend, deletionIsVerified } from '../../support/guest/cloud.ts'
-import { tier } from '../../support/tiers.ts'
 import { groupOf, kubernetesWorld } from './support.ts'
 
 const id = 'lh_0123456789ab'
@@ -118,7 +117,7 @@ export const runsCommands = (cluster) => {
   })
 
   const { creates, title, timeout } = crashSize('kubernetes')
-  it.runIf(tier === 'release')(title, { timeout }, async () => {
+  it(title, { timeout }, async () => {
     const w = await kubernetesWorld(cluster(), { full: true })
     let pods = 0
     const { machines } = await createUnderCrashes({
