@@ -117,11 +117,14 @@ describe.each(cloudReleases)('release %s', (release) => {
       })
 
       it('sends a notification target exactly the events that it has not received', async () => {
-        await withUpgraded(release, await database(), async ({ notify, get }) => {
-          const events = (await get('/v1/events?after=0&limit=1000')).events.filter(({ code }) => code.startsWith('lease.'))
+        await withUpgraded(release, await database(), async ({ notify, store }) => {
+          const sent = await notify()
+          const events = await store.read(({ db }) =>
+            db.selectFrom('events').selectAll().where('code', 'like', 'lease.%').orderBy('seq').execute(),
+          )
           const lastSent = events.findIndex(({ code }) => code === 'lease.active')
           expect(lastSent).toBeGreaterThan(0)
-          expect(await notify()).toEqual(events.slice(lastSent + 1).map(({ id }) => id))
+          expect(sent).toEqual(events.slice(lastSent + 1).map(({ id }) => id))
           expect(await notify()).toEqual([])
         })
       })

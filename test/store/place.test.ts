@@ -65,26 +65,30 @@ describe('the place of an SQLite file', () => {
   })
 })
 
-eachStore('the place of a database', (_open, database) => {
-  it('is another one for each, and the same for each that opens it', async () => {
-    const [one, other] = [await database(), await database()]
-    const place = await placeOf(await one.open())
-    expect(await placeOf(await one.open())).toEqual(place)
-    expect(comparePlaces(place, await placeOf(await other.open())).kind).toBe('elsewhere')
-  })
+eachStore(
+  'the place of a database',
+  (_open, database) => {
+    it('is another one for each, and the same for each that opens it', async () => {
+      const [one, other] = [await database(), await database()]
+      const place = await placeOf(await one.open())
+      expect(await placeOf(await one.open())).toEqual(place)
+      expect(comparePlaces(place, await placeOf(await other.open())).kind).toBe('elsewhere')
+    })
 
-  it('is not that of its copy (decisions 6)', async () => {
-    const one = await database()
-    const store = await one.open()
-    const place = await placeOf(store)
-    await store.close()
-    const copy = await copyDatabase(one.target)
-    const opened = await copy.open()
-    expect(comparePlaces(place, await placeOf(opened))).toMatchObject({ kind: 'elsewhere' })
-    await opened.close()
-    await copy.drop()
-  })
-})
+    it('is not that of its copy (decisions 6)', async () => {
+      const one = await database()
+      const store = await one.open()
+      const place = await placeOf(store)
+      await store.close()
+      const copy = await copyDatabase(one.target)
+      const opened = await copy.open()
+      expect(comparePlaces(place, await placeOf(opened))).toMatchObject({ kind: 'elsewhere' })
+      await opened.close()
+      await copy.drop()
+    })
+  },
+  'none',
+)
 
 const { url } = inject('postgres')
 serviceOr(
