@@ -1,11 +1,12 @@
-/** The same suite on both databases: a fresh SQLite file, and a fresh database on the run's PostgreSQL, for every test. */
+/** The same suite on both databases, with a fresh one for every test. `tiers.ts` says which tier runs it on PostgreSQL. */
 import { sql } from 'kysely'
-import { afterEach, describe, inject } from 'vitest'
+import { afterEach, describe, expect, inject } from 'vitest'
 import type { Store } from '../../src/store/store.ts'
-import { postgresDatabase, sqliteDatabase, type TestDatabase } from './databases.ts'
+import { emptySqliteDatabase, postgresDatabase, sqliteDatabase, type TestDatabase } from './databases.ts'
 import { serviceOr } from './services/skip.ts'
+import { postgresTier, tier } from './tiers.ts'
 
-export { postgresDatabase, sqliteDatabase, type TestDatabase }
+export { emptySqliteDatabase, postgresDatabase, sqliteDatabase, type TestDatabase }
 
 export type OpenStore = () => Promise<Store>
 /**
@@ -34,10 +35,12 @@ export const eachStore = (
     })
     body(async () => (await database()).open(), database)
   }
-  describe(
-    `${title} on SQLite`,
-    suite(async () => sqliteDatabase()),
-  )
+  if (tier !== 'release')
+    describe(
+      `${title} on SQLite`,
+      suite(async () => (schema === 'ready' ? sqliteDatabase() : emptySqliteDatabase())),
+    )
+  if (tier !== postgresTier(expect.getState().testPath)) return
   const { url, ready } = inject('postgres')
   serviceOr(
     'PostgreSQL',

@@ -7,25 +7,26 @@ import { conforms } from '../providers/kubernetes/conformance.ts'
 import { hasOutcomes } from '../providers/kubernetes/outcomes.ts'
 import { buildDeadlineMs, imageArchives } from '../support/deploy/suite.ts'
 import { kubernetesSuite, startCluster } from '../support/kubernetes/cluster.ts'
+import { tier } from '../support/tiers.ts'
 
 kubernetesSuite('on a real cluster', () => {
   let cluster
-  beforeAll(async () => void (cluster = await startCluster(await imageArchives())), buildDeadlineMs + 240_000)
+  beforeAll(async () => void (cluster = await startCluster(tier === 'release' ? await imageArchives() : [])), buildDeadlineMs + 240_000)
   afterAll(() => cluster?.stop())
 
-  describe('conformance', () => {
+  describe.runIf(tier === 'merge')('conformance', () => {
     conforms(() => cluster)
   })
-  describe('outcomes', () => {
+  describe.runIf(tier === 'merge')('outcomes', () => {
     hasOutcomes(() => cluster)
   })
-  describe('company rules', () => {
+  describe.runIf(tier === 'merge')('company rules', () => {
     meetsCompanyRules(() => cluster)
   })
-  describe('commands', () => {
+  describe.runIf(tier === 'release')('commands', () => {
     runsCommands(() => cluster)
   })
-  describe('Helm chart', () => {
+  describe.runIf(tier === 'release')('Helm chart', () => {
     installsChart(() => cluster)
   })
 })
