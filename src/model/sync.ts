@@ -14,18 +14,20 @@ export interface Sent {
 
 export interface SyncFacts {
   local: ReadonlyMap<string, { size: number }>
-  /** The local paths whose content or mode is not what was sent. */
+  /** The local paths that were never sent, or whose content or mode is not what was sent. */
   changed: ReadonlySet<string>
   /** No other path is ever deleted. */
   sent: ReadonlyMap<string, Sent>
-  /** Those of the local and sent paths, and of their parents, that exist on the box. */
-  onBox: ReadonlyMap<string, Signature>
+  /** Where the box differs from `sent`, among the local and sent paths and their parents. Null: a sent path is missing. */
+  onBox: ReadonlyMap<string, Signature | null>
   /** The box's time to the second, as in a signature. */
   boxTime: string
 }
 
 export interface SyncSteps {
   send: string[]
+  /** The sent paths that have left the work tree, and those of them to delete. */
+  left: string[]
   remove: string[]
   /** Folders to delete if they are empty, the deepest first. */
   emptied: string[]
@@ -44,11 +46,16 @@ export const parentOf = (path: string): string => path.slice(0, Math.max(0, path
 /** All the folders above these paths. */
 export const foldersOf = (paths: Iterable<string>): Set<string> => {
   const folders = new Set<string>()
-  for (const path of paths) for (let at = parentOf(path); at !== '' && !folders.has(at); at = parentOf(at)) folders.add(at)
+  let last = ''
+  for (const path of paths) {
+    // Most paths share the folder of the one before.
+    if (path.lastIndexOf('/') === last.length && path.startsWith(last)) continue
+    for (let at = (last = parentOf(path)); at !== '' && !folders.has(at); at = parentOf(at)) folders.add(at)
+  }
   return folders
 }
 
-export const isFolder = (signature: Signature | undefined): boolean => signature?.[0] === '4'
+export const isFolder = (signature: Signature | null | undefined): boolean => signature?.[0] === '4'
 
 const secondOf = (signature: Signature, { length }: string): string => {
   const at = signature.indexOf(' ', 5) + 1
@@ -63,21 +70,25 @@ export const planSync = ({ local, changed, sent, onBox, boxTime }: SyncFacts): S
     if (known === undefined) reachable.set(folder, (known = isReachable(parentOf(folder)) && isFolder(onBox.get(folder))))
     return known
   }
-  const there = (path: string): Signature | undefined => (isReachable(parentOf(path)) ? onBox.get(path) : undefined)
+  const there = (path: string): Signature | undefined =>
+    isReachable(parentOf(path)) ? ((onBox.has(path) ? onBox.get(path) : sent.get(path)?.signature) ?? undefined) : undefined
 
-  const left = [...sent.keys()].filter((path) => !local.has(path))
+  const added = [...changed].filter((path) => !sent.has(path)).length
+  const left = sent.size + added === local.size ? [] : [...sent.keys()].filter((path) => !local.has(path))
   const remove = left.filter((path) => there(path) !== undefined && !isFolder(there(path)))
   const [removed, needed, wereFolders] = [new Set(remove), foldersOf(local.keys()), foldersOf(left)]
   for (const folder of needed)
     if (there(folder) !== undefined && !isFolder(there(folder)) && !removed.has(folder))
       return { kind: 'blocked', by: folder, here: 'folder' }
 
-  const steps: SyncSteps = { send: [], remove, emptied: [], displaced: [], waitsForNextSecond: false }
-  for (const [path, { size }] of local) {
-    const signature = there(path)
-    // After the box's clock was set back, a file from the future would cause a rebuild every time.
-    if (signature !== undefined && signature === sent.get(path)?.signature && !changed.has(path) && secondOf(signature, boxTime) <= boxTime)
-      continue
+  const outdated = new Set([...changed, ...onBox.keys()])
+  const hasGaps = [...needed].some((folder) => !isReachable(folder))
+  // After the box's clock was set back, a file from the future would cause a rebuild every time.
+  sent.forEach(({ signature }, path) => (secondOf(signature, boxTime) > boxTime || (hasGaps && !there(path))) && outdated.add(path))
+  const steps: SyncSteps = { send: [], left, remove, emptied: [], displaced: [], waitsForNextSecond: false }
+  for (const path of outdated) {
+    const [size, signature] = [local.get(path)?.size, there(path)]
+    if (size === undefined) continue
     steps.send.push(path)
     if (!isFolder(signature)) steps.waitsForNextSecond ||= signature?.startsWith(` ${size} ${boxTime}`, 4) === true
     else if (wereFolders.has(path)) steps.displaced.push(path)

@@ -1,6 +1,8 @@
 /** What `run` does between getting a lease and releasing it: connect, sync, run the command and download, with heartbeats throughout. */
+import type { ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import { heartbeatWarning, keepBeating } from '../../client/heartbeat.ts'
+import { releaseDoor } from '../../lib/door/spawn.ts'
 import { hex } from '../../lib/ids.ts'
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
@@ -63,6 +65,28 @@ const sync = async (visit: Visit, tree: Promise<WorkTree>, entrance: Entrance, b
   return entrance.below((await tree).prefix)
 }
 
+/** The command's local process. It can be loaded while the sync waits for the network. */
+const commandOf = ({ words, transfer: { variables }, interrupts }: Visit) => {
+  let held: ChildProcess | undefined
+  const spawn = (entrance: Entrance, more = {}): ChildProcess =>
+    entrance.spawn(ignoring(interrupts.ignored, words), {
+      stdio: 'inherit',
+      ...(Object.keys(variables).length > 0 && { variables }),
+      ...more,
+    })
+  const discard = (): void => void (held?.kill('SIGKILL'), (held = undefined))
+  return {
+    discard,
+    load: (entrance: Entrance): void =>
+      void (discard(), entrance.door.connect && (held = spawn(entrance, { held: true }).on('error', () => {}))),
+    start: (entrance: Entrance): ChildProcess => {
+      const child = held && releaseDoor(held) ? held : spawn(entrance)
+      held = undefined
+      return child
+    },
+  }
+}
+
 /** @returns whether everything was saved */
 const fetchDownloads = async (visit: Visit, entrance: Entrance): Promise<boolean> => {
   const { cli, flags, lease, transfer, interrupts } = visit
@@ -104,15 +128,26 @@ export const visitBox = async (visit: Visit): Promise<Visited> => {
         },
         (error, last) => cli.warn(heartbeatWarning(error, last)),
       )
+  const command = commandOf(visit)
   try {
     let step = 'Connecting to the box'
-    const prepare = tree ? (entered: Entrance, box: Box) => ((step = 'Syncing files'), sync(visit, tree, entered, box)) : undefined
+    const prepare =
+      tree &&
+      (async (entered: Entrance, box: Box): Promise<Entrance> => {
+        step = 'Syncing files'
+        const syncing = sync(visit, tree, entered, box)
+        // The sync reports these errors.
+        await Promise.race([syncing, tree]).then(
+          async () => command.load(entered.below((await tree).prefix)),
+          () => {},
+        )
+        return syncing
+      })
     const entrance = await cli.waiting(flags, () => step, enterBox(visit, early, prepare))
     // An existing lease was marked when it was renewed.
     if (flags['id'] === undefined) await session.direct?.touch(lease.id, { state: 'running' })
     early.throwIfAborted()
-    const variables = Object.keys(transfer.variables).length > 0 ? { variables: transfer.variables } : {}
-    const child = entrance.spawn(ignoring(interrupts.ignored, visit.words), { stdio: 'inherit', ...variables })
+    const child = command.start(entrance)
     running = true
     const ended = await superviseCommand(child, entrance.access, entrance.door, interrupts, visit.say)
     const { status, unasked, fate } = ended
@@ -137,6 +172,7 @@ export const visitBox = async (visit: Visit): Promise<Visited> => {
     if (isGone(latest)) await (told ??= tell('ended', null))
     return { ...ended, downloadFailed, latest }
   } finally {
+    command.discard()
     beats?.stop()
   }
 }

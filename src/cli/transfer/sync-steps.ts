@@ -1,7 +1,7 @@
 /** The steps of a sync in the box. They keep no state there. */
 import { pipeline, Readable } from 'node:stream'
 import { hex } from '../../lib/ids.ts'
-import type { Signature, SyncSteps } from '../../model/sync.ts'
+import type { Sent, Signature, SyncSteps } from '../../model/sync.ts'
 import { batched, lastEntry } from './archive.ts'
 import { chooseCompression, type Compression, compressionFunctions, compressor, listCompressors } from './compression.ts'
 import { type Box, inBox, startScript } from './in-box.ts'
@@ -27,13 +27,29 @@ date '+%s %Y-%m-%d %H:%M:%S'
 [ "$format" = none ] || command -v gzip > /dev/null || exit 0
 unpack | signatures | pack`
 
-/** @throws unless the listing has the working folder itself, because a failed `stat` must not look like an empty box */
-const parseSignatures = (text: string, into: Map<string, Signature>): void => {
+/**
+ * Adds the paths whose signature is not that in `sent`, and null for the missing ones. The listing has the order of the request, which
+ * spares a large tree a lookup for each file.
+ * @throws unless the listing has the working folder itself, because a failed `stat` must not look like an empty box
+ */
+const parseSignatures = (
+  text: string,
+  others: readonly string[],
+  sent: ReadonlyMap<string, Sent>,
+  into: Map<string, Signature | null>,
+): void => {
   if (!text.includes(' .//\n')) throw new Error('stat printed nothing in the box')
-  for (let at = 0, end = text.indexOf('//\n'); end !== -1; at = end + 3, end = text.indexOf('//\n', at)) {
-    const name = text.indexOf(' ./', at)
-    if (name + 2 < end) into.set(text.slice(name + 3, end), text.slice(at, name))
+  let at = 0
+  const take = (path: string, expected: Signature | null): void => {
+    let name = text.indexOf(' ./', at)
+    while (name !== -1 && text.startsWith('/\n', name + 3)) name = text.indexOf(' ./', (at = name + 5))
+    const exists = name !== -1 && text.startsWith('//\n', name + 3 + path.length) && text.slice(name + 3, name + 3 + path.length) === path
+    const signature = exists ? text.slice(at, name) : null
+    if (signature !== expected) into.set(path, signature)
+    if (exists) at = name + path.length + 6
   }
+  for (const path of others) take(path, null)
+  sent.forEach(({ signature }, path) => take(path, signature))
 }
 
 export interface Listing {
@@ -43,21 +59,23 @@ export interface Listing {
   time: string
 }
 
-/** Adds the signatures of those paths that exist to `onBox`. */
+/** Adds to `onBox` those of `others` that exist, and the `sent` paths that are not as they were left. */
 export const listOnBox = async (
   box: Box,
-  paths: readonly string[],
-  onBox: Map<string, Signature>,
+  others: readonly string[],
+  sent: ReadonlyMap<string, Sent>,
+  onBox: Map<string, Signature | null>,
   plain = box.isLocal,
 ): Promise<Listing> => {
+  const paths = [...others, ...sent.keys()]
   const { gunzipSync, gzipSync } = process.getBuiltinModule('node:zlib')
   const script = startScript(box, listScript, [plain ? 'none' : 'gzip'])
   const { output } = await script.finish({ input: plain ? nameList(paths) : gzipSync(nameList(paths), { level: 1 }) })
   const [head = '', tools = '', second = '', time = ''] = /^(.*)\n(\d+) ([\d :-]+)\n/.exec(output.toString('latin1', 0, 100)) ?? []
   if (head === '') throw new Error('date printed nothing in the box')
-  if (!plain && !tools.includes('gzip')) return listOnBox(box, paths, onBox, true)
+  if (!plain && !tools.includes('gzip')) return listOnBox(box, others, sent, onBox, true)
   const body = output.subarray(head.length)
-  parseSignatures((plain ? body : gunzipSync(body, { chunkSize: 1024 * 1024 })).toString(), onBox)
+  parseSignatures((plain ? body : gunzipSync(body, { chunkSize: 1024 * 1024 })).toString(), others, sent, onBox)
   return { compression: chooseCompression(box, tools), second, time }
 }
 
@@ -108,7 +126,12 @@ signatures < "$list" | pack`
 
 export interface Upload {
   /** @returns the new signatures of `paths` */
-  send(paths: readonly string[], entries: Iterable<Buffer>, listing: Listing, waitsForNextSecond: boolean): Promise<Map<string, Signature>>
+  send(
+    paths: readonly string[],
+    entries: Iterable<Buffer>,
+    listing: Listing,
+    waitsForNextSecond: boolean,
+  ): Promise<Map<string, Signature | null>>
   cancel(): void
 }
 
@@ -128,9 +151,11 @@ export const startUpload = (box: Box): Upload => {
       pipeline(Readable.from(batched(archive()), { highWaterMark: 2 }), input, () => {})
       const { output } = await script.finish({ input })
       const { gunzipSync, zstdDecompressSync } = process.getBuiltinModule('node:zlib')
-      const signatures = new Map<string, Signature>()
+      const signatures = new Map<string, Signature | null>()
       parseSignatures(
         { zstd: zstdDecompressSync, gzip: gunzipSync, none: (same: Buffer) => same }[compression](output).toString(),
+        paths,
+        new Map(),
         signatures,
       )
       return signatures

@@ -15,9 +15,8 @@ type Row = [path: string, version: string, hash?: string, signature?: string]
 
 const readRecord = (file: string): Map<string, Sent> => {
   const sent = new Map<string, Sent>()
-  if (existsSync(file))
-    for (const [path, version, hash = '', signature = ''] of JSON.parse(readFileSync(file, 'utf8')) as Row[])
-      sent.set(path, { version, hash, signature })
+  const rows = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as Row[]) : []
+  rows.forEach((row) => sent.set(row[0], { version: row[1], hash: row[2] ?? '', signature: row[3] ?? '' }))
   return sent
 }
 
@@ -28,18 +27,18 @@ const sourceOf = ({ root, files }: WorkTree, path: string): string => files.get(
 
 /** The sent paths are listed while the work tree is still being read. New paths need a second listing only if their folder exists. */
 const survey = async (box: Box, sent: ReadonlyMap<string, Sent>, reading: Promise<WorkTree>) => {
-  const onBox = new Map<string, Signature>()
+  const onBox = new Map<string, Signature | null>()
   const topLevel = async (): Promise<Set<string>> => new Set([...(await reading).files.keys()].map((path) => path.split('/', 1)[0] ?? ''))
   const asked = sent.size > 0 ? foldersOf(sent.keys()) : await topLevel()
   const comparing = reading.then((tree) => ({ tree, ...compare(tree, sent) }))
-  const [listing, local] = await Promise.all([listOnBox(box, [...asked, ...sent.keys()], onBox), comparing])
+  const [listing, local] = await Promise.all([listOnBox(box, [...asked], sent, onBox), comparing])
   const mayExist = (path: string): boolean => {
     const parent = parentOf(path)
     return parent === '' || (asked.has(parent) || sent.has(parent) ? isFolder(onBox.get(parent)) : mayExist(parent))
   }
   const isUnknown = (path: string): boolean => !sent.has(path) && !asked.has(path) && mayExist(path)
   const unknown = [...local.changed, ...foldersOf(local.changed)].filter(isUnknown)
-  const latest: Listing = unknown.length > 0 ? await listOnBox(box, unknown, onBox) : listing
+  const latest: Listing = unknown.length > 0 ? await listOnBox(box, unknown, new Map(), onBox) : listing
   return { ...local, onBox, listing: latest }
 }
 
@@ -47,14 +46,14 @@ const survey = async (box: Box, sent: ReadonlyMap<string, Sent>, reading: Promis
 const compare = (tree: WorkTree, sent: ReadonlyMap<string, Sent>): { changed: Set<string>; isRecordOld: boolean } => {
   const changed = new Set<string>()
   let isRecordOld = false
-  for (const [path, { version }] of tree.files) {
+  tree.files.forEach(({ version }, path) => {
     const known = sent.get(path)
-    if (known?.hash && known.version === version && version !== '') continue
+    if (known?.hash && known.version === version && version !== '') return
     if (known?.hash && known.hash === hashOf(sourceOf(tree, path))) {
       isRecordOld ||= known.version !== version
       known.version = version
     } else changed.add(path)
-  }
+  })
   if (sent.size > 0) for (const path of behindLinks(tree, changed)) changed.add(path)
   return { changed, isRecordOld }
 }
@@ -75,7 +74,7 @@ const behindLinks = (tree: WorkTree, changed: ReadonlySet<string>): string[] => 
 
 const incompleteWarning = ({ absent }: WorkTree, sent: ReadonlyMap<string, Sent>): string[] => {
   const pointers: string[] = []
-  for (const [path, { hash }] of sent) if (isLfsPointer(hash)) pointers.push(path)
+  sent.forEach(({ hash }, path) => isLfsPointer(hash) && pointers.push(path))
   const parts = (
     [
       [absent.sparse, 'outside the sparse checkout', 'git sparse-checkout add'],
@@ -98,11 +97,9 @@ export const syncTree = async (box: Box, reading: Promise<WorkTree>, record: str
       const [here, there] = plan.here === 'folder' ? ['a folder', 'a link or a file'] : ['a link or a file', 'a folder']
       throw new Error(`${plan.by} is ${here} here, but ${there} on the box; move or delete it there. Nothing was changed`)
     }
-    const { send, remove } = plan
+    const { send, left, remove } = plan
     const { moved, to } = await removeOnBox(box, plan)
-    const before = sent.size
-    for (const path of sent.keys()) if (!files.has(path)) sent.delete(path)
-    const forgot = sent.size < before
+    for (const path of left) sent.delete(path)
     const added = send.filter((path) => !sent.has(path))
     for (const path of send) sent.set(path, { version: '', hash: '', signature: '' })
     // If the upload is interrupted, a later sync must still know which files it may delete.
@@ -120,7 +117,7 @@ export const syncTree = async (box: Box, reading: Promise<WorkTree>, record: str
       for (const [path, hash] of hashes)
         if (hash !== null) sent.set(path, { version: files.get(path)?.version ?? '', hash, signature: signatures.get(path) ?? '' })
     }
-    if (send.length > 0 || forgot || isRecordOld) writeRecord(record, sent)
+    if (send.length > 0 || left.length > 0 || isRecordOld) writeRecord(record, sent)
     const bytes = send.reduce((sum, path) => sum + (files.get(path)?.size ?? 0), 0)
     const movedText = `${someOf(moved)} is no longer a folder here, so the files that were made in it on the box were moved to ${to}`
     return {

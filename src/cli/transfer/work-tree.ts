@@ -27,9 +27,12 @@ export interface WorkTree {
 /** The coarsest timestamps of a file system. */
 const resolutionMs = 2000
 
+/** A small integer, which is much cheaper to format. It repeats after 12 days. */
+const millis = (ms: number): number => ms & 0x3fff_ffff
+
 export const localFile = ({ size, ino, ctimeMs, mtimeMs }: Stats, nowMs: number): LocalFile => ({
   size,
-  version: nowMs - ctimeMs < resolutionMs ? '' : `${ino} ${size} ${Math.trunc(ctimeMs * 1000)} ${Math.trunc(mtimeMs * 1000)}`,
+  version: nowMs - ctimeMs < resolutionMs ? '' : `${ino} ${size} ${millis(ctimeMs)} ${millis(mtimeMs)}`,
 })
 
 /** Includes submodules and nested repositories, each by its own ignore rules. @param below empty, or a folder with a final slash */
@@ -45,13 +48,14 @@ const listFiles = async (tree: WorkTree, below: string, env: Io['environment']):
   const [nested, notFiles, nowMs] = [new Set<string>(), new Set<string>(), Date.now()]
   const add = async (...which: string[]): Promise<void> => {
     const lines = (await git(['ls-files', '-z', '-t', ...which])).split('\0')
-    for (let at = 0; at < lines.length - 1; at += 1) {
+    for (let at = 0, parent = ''; at < lines.length - 1; at += 1) {
       // The box is listed meanwhile, and its streams need the event loop.
       if (at % 1000 === 999) await nextTurn()
       const line = lines[at] as string
       const path = below + line.slice(2, line.endsWith('/') ? -1 : undefined)
       // Git still lists the tracked files of a folder that was replaced by a link.
-      const stat = isFolder(parentOf(path)) ? statOf(path) : undefined
+      if (path.lastIndexOf('/') !== parent.length || !path.startsWith(parent)) parent = parentOf(path)
+      const stat = isFolder(parent) ? statOf(path) : undefined
       if (stat?.isFile() || stat?.isSymbolicLink()) tree.files.set(path, localFile(stat, nowMs))
       else if (stat === undefined && path.includes('\uFFFD'))
         throw usageError(`--sync cannot send ${path}: its name is not UTF-8. Rename or ignore it`)

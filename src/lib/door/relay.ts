@@ -88,10 +88,14 @@ export const runDoor = async <Target>(enter: (relay: Relay<Target>) => Promise<n
     passing = passing.then(async () => (await started.promise)(signal)).catch(() => {})
   }
   // `run` reports each signal once, whether it was sent to `run` or to the whole group.
-  process.on('message', receive)
+  const released = Promise.withResolvers<void>()
+  process.on('message', (message: NodeJS.Signals | 'start') => (message === 'start' ? released.resolve() : receive(message)))
   for (const signal of passedSignals) process.on(signal, () => {})
   // Once `run` has exited, this process must not keep its terminal or pipes.
-  process.once('disconnect', () => void Promise.race([passing, sleep(lastSignalMs)]).then(() => process.exit(failedStatus)))
+  process.once(
+    'disconnect',
+    () => void Promise.race([passing, sleep(fate === 'not-started' ? 0 : lastSignalMs)]).then(() => process.exit(failedStatus)),
+  )
 
   const failures = new Map<Output, NodeJS.ErrnoException>()
   const paused = new Set<Readable>()
@@ -112,6 +116,7 @@ export const runDoor = async <Target>(enter: (relay: Relay<Target>) => Promise<n
     else if (data.length > 0 && !process[output].write(data)) paused.add(from.pause())
   }
 
+  if (process.env['_lh_held']) await released.promise
   const status = await enter({
     target: JSON.parse(target) as Target,
     command,

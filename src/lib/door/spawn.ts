@@ -18,6 +18,8 @@ export interface DoorOptions {
   lease?: string
   /** The lease's own folder on this machine, for its key and its shared connection. */
   privateFolder?: string | undefined
+  /** The door only loads, and starts the command after `releaseDoor`. */
+  held?: true
   /** For descriptors 0, 1 and 2; default: inherited. */
   stdio?: Stream | [Stream, Stream, Stream]
 }
@@ -56,12 +58,15 @@ export const spawnDoor = (beside: string, target: object, command: string[], opt
   const { env = process.env, variables = {}, stdio = 'inherit' } = options
   const program = fileURLToPath(new URL(beside.endsWith('.ts') ? './enter-main.ts' : './enter-main.js', beside))
   const child = spawn(process.execPath, [...runtimeFlags(), program, JSON.stringify(target), ...command], {
-    env: { ...env, ...stagedVariables(variables) },
+    env: { ...env, ...stagedVariables(variables), _lh_held: options.held && 'true' },
     stdio: [...(typeof stdio === 'string' ? [stdio, stdio, stdio] : stdio), 'ipc'],
   })
   child.channel?.unref()
   return child
 }
+
+/** @returns false if the door has exited */
+export const releaseDoor = (child: ChildProcess): boolean => child.connected && child.send('start', () => {})
 
 /** Call this before the child exits. A door that reported nothing has crashed or was killed; any other child is the command itself. */
 export const watchFate = (child: ChildProcess): (() => Promise<Fate>) => {
