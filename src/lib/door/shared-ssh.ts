@@ -2,7 +2,7 @@
  * One OpenSSH connection for all the sessions with a box. Its control socket is in the lease's private folder, which only this user can
  * enter. ssh runs in that folder, because it expands `%` and `$` in a path and limits a socket's length.
  */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readdirSync, rmSync } from 'node:fs'
@@ -23,7 +23,7 @@ export interface SshCall {
 /** How long an unused connection stays open. */
 const idleSeconds = 120
 
-/** ssh leaves ignored signals ignored, so one that is sent to this process group does not drop the connection. */
+/** A jump host's client stays in this process group. It leaves ignored signals ignored, so Ctrl-C does not drop the connection. */
 const shielded = `trap '' ${passedSignals.map((signal) => signal.slice(3)).join(' ')}; exec ssh "$@"`
 
 /** @param identity everything that a login verifies, so that a connection is never reused for another address or host key */
@@ -32,13 +32,16 @@ export const socketName = (...identity: unknown[]): string =>
 
 const control = (socket: string, request: string): string[] => ['-F', '/dev/null', '-S', socket, '-O', request, 'box']
 
-const start = ({ folder, args, env }: SshCall, before: string[], after: string[], stdin: 'pipe' | 'inherit' | 'ignore'): ChildProcess =>
-  spawn('/bin/sh', ['-c', shielded, 'ssh', ...before, ...args, ...after], { cwd: folder, env, stdio: [stdin, 'pipe', 'pipe'] })
-
-/** Runs shell text on the shared connection, or on its own if there is none. */
-export const sshSession = (call: SshCall, script: string, tty = false): Channel => {
-  const options = ['-oControlMaster=no', `-oControlPath=${call.socket}`, tty ? '-tt' : '-T']
-  const child = start(call, options, [script], tty ? 'inherit' : 'pipe')
+/**
+ * Runs shell text on the shared connection, or on its own if there is none. The client leaves this process group, because the client of a
+ * shared connection exits on SIGINT, SIGTERM and SIGHUP even if they were ignored.
+ */
+export const sshSession = ({ folder, socket, args, env }: SshCall, script: string, tty = false): Channel => {
+  // Setting the terminal's mode stops a background job until it is in the foreground, which the client can no longer do.
+  if (tty) process.stdin.setRawMode(true).setRawMode(false)
+  const words = ['-oControlMaster=no', `-oControlPath=${socket}`, tty ? '-tt' : '-T', ...args, script]
+  const child = spawn('ssh', words, { cwd: folder, env, stdio: [tty ? 'inherit' : 'pipe', 'pipe', 'pipe'], detached: true })
+  if (tty) process.on('SIGWINCH', () => child.kill('SIGWINCH'))
   const { stdin, stdout, stderr } = child
   return {
     stdin,
@@ -56,10 +59,13 @@ export const sshSession = (call: SshCall, script: string, tty = false): Channel 
   }
 }
 
-const attempt = async (call: SshCall, before: string[], after: string[], signal: AbortSignal): Promise<string | null> => {
-  const child = start(call, [...before, '-T'], after, 'ignore')
+const attempt = async ({ folder, args, env }: SshCall, options: string[], signal: AbortSignal): Promise<string | null> => {
+  const child = spawn('/bin/sh', ['-c', shielded, 'ssh', ...options, '-T', ...args, 'true'], {
+    cwd: folder,
+    env,
+    stdio: ['ignore', 'ignore', 'pipe'],
+  })
   let errors = ''
-  child.stdout?.resume()
   child.stderr?.setEncoding('utf8').on('data', (text: string) => (errors += text))
   try {
     const [code] = (await once(child, 'exit', { signal })) as [number | null]
@@ -68,7 +74,7 @@ const attempt = async (call: SshCall, before: string[], after: string[], signal:
     return errors.replaceAll('\r', '').trim()
   } finally {
     child.kill('SIGKILL')
-    for (const stream of [child.stdout, child.stderr]) stream?.destroy()
+    child.stderr.destroy()
   }
 }
 
@@ -83,13 +89,13 @@ export const isShared = async ({ folder, socket, env }: SshCall): Promise<boolea
 /** Logs in and leaves the connection open. @returns null, or the messages of ssh */
 export const sshLogin = async (call: SshCall, signal: AbortSignal): Promise<string | null> => {
   const share = ['-oControlMaster=auto', `-oControlPath=${call.socket}`, `-oControlPersist=${idleSeconds}`]
-  const errors = await attempt(call, share, ['true'], signal)
+  const errors = await attempt(call, share, signal)
   if (errors === null) return null
   // A shared connection discards a jump host's messages, and needs a file system that supports sockets.
   const hasNoSocket = /mux listener|unix_listener/.test(errors)
   if (!hasNoSocket && !/^$|UNKNOWN port|kex_exchange_identification/.test(errors)) return errors
-  const alone = await attempt(call, ['-oControlPath=none'], ['true'], signal)
-  if (alone === null && !hasNoSocket) await attempt(call, share, ['true'], signal)
+  const alone = await attempt(call, ['-oControlPath=none'], signal)
+  if (alone === null && !hasNoSocket) await attempt(call, share, signal)
   return alone
 }
 

@@ -78,7 +78,7 @@ ${readProfile}
 # shellcheck disable=SC1091
 . ${privateFolder}/env || exit 125
 # The command's own variables take precedence over those of the box.
-eval "$_lh_exports"
+eval "\${_lh_exports-}"
 # The Engine accepts the terminal's size only after the command has started.
 [ -z "$_lh_rows" ] || stty rows "$_lh_rows" cols "$_lh_columns" 2> /dev/null
 unset _lh_name _lh_exports _lh_rows _lh_columns

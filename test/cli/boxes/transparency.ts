@@ -1,4 +1,5 @@
 /** Runs the same scripts with and without `run`, and compares what the caller sees. */
+import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { expect, it } from 'vitest'
 import { quote } from '../../../src/lib/shell-variables.ts'
@@ -90,6 +91,15 @@ export const behavesAsWithoutRun = (box) => {
       return { ...result, out: result.out.replace(/\r+\n$/, '\r\n') }
     })
     expect([status, out]).toEqual([5, '33 77\r\nready\r\n^Cgot\r\n'])
+  })
+
+  it('passes a new size of the terminal', async () => {
+    const command = 'echo ready; until [ "$(stty size)" = "40 77" ]; do sleep 0.1; done'
+    const line = `tty; stty rows 33 cols 77; exec ${[...box().prefix, 'sh', '-c', command].map(quote).join(' ')}`
+    const { ended, printed, said } = box().start(['script', '-qec', line, '/dev/null'])
+    await printed('ready')
+    execFileSync('stty', ['-F', said.out.split('\r')[0], 'rows', '40'])
+    expect((await ended).status).toBe(0)
   })
 
   it('shows a command its own processes in /proc', async () => {
