@@ -109,6 +109,15 @@ export const openRepository = (options: RepositoryOptions): Repository => {
       : { ok: true, commit, fetched: true }
   }
 
+  /** Objects never change, so those of the latest commit are read from git only once. */
+  let objects = { commit: '', outputs: new Map<string, GitOutcome>() }
+  const readObject = async (args: readonly string[]): Promise<GitOutcome> => {
+    const [{ outputs }, key] = [objects, args.join(' ')]
+    const outcome = outputs.get(key) ?? (await local(args))
+    if (outcome.ok) outputs.set(key, outcome)
+    return outcome
+  }
+
   const fetchNow = async (revision: string, signal: AbortSignal | undefined): Promise<FetchResult> => {
     const problem = repositoryProblem(url) ?? revisionProblem(revision)
     if (problem) return refuse(problem.message)
@@ -119,10 +128,11 @@ export const openRepository = (options: RepositoryOptions): Repository => {
     if (!ready.ok) return ready
     const pinned = await pin(revision, signal)
     if (!pinned.ok) return pinned
-    const listed = await local(['ls-tree', '-r', '-l', '-z', '--full-tree', pinned.commit])
+    if (objects.commit !== pinned.commit) objects = { commit: pinned.commit, outputs: new Map() }
+    const listed = await readObject(['ls-tree', '-r', '-l', '-z', '--full-tree', pinned.commit])
     const entries = listed.ok ? parseTree(listed.stdout.toString()) : null
     if (!listed.ok || entries === null) return refuse(listed.ok ? 'cannot list the files of the commit' : listed.message)
-    const tree = commitTree(`${url}@${pinned.commit.slice(0, 12)}`, entries, (object) => local(['cat-file', 'blob', object]))
+    const tree = commitTree(`${url}@${pinned.commit.slice(0, 12)}`, entries, (object) => readObject(['cat-file', 'blob', object]))
     return { ok: true, commit: pinned.commit, tree, fetched: pinned.fetched }
   }
 
