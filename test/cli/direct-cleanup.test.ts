@@ -7,6 +7,7 @@ import type { LeaseView } from '../../src/model/wire/index.ts'
 import { tableCasesAt } from '../support/direct-table.ts'
 import { patience, until } from '../support/until.ts'
 import { directWorld } from './direct-world.ts'
+import { skipDirectWaits } from './in-process.ts'
 
 const edit = (change: Partial<Claim>) => (file: string) =>
   writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), ...change }))
@@ -149,6 +150,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
   })
 
   it('does not take a box for gone while it is too new to be shown (I5)', async () => {
+    skipDirectWaits()
     const world = directWorld()
     await world.json('backend add sim --provider simulated --set group=machine --set visibilitySeconds=100')
     world.cloud.end((await world.warmup()).cloudID)

@@ -1,4 +1,4 @@
-/** The real command with provider `gcp` on the fake. No machine is entered. */
+/** The commands with provider `gcp` on the fake. No machine is entered. */
 import { mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,27 +7,29 @@ import { freePort, killCoordinators, startCoordinator } from '../support/coordin
 import { guardAccount, startGcp } from '../support/gcp/server.ts'
 import { addBackend } from '../support/guest/cloud.ts'
 import { boxAt } from './boxes/box.ts'
+import { cliInProcess, skipDirectWaits } from './in-process.ts'
 
 const id = 'lh_0123456789ab'
-let root, gcp, box
+let root, gcp, cli
 beforeEach(async () => {
   root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-gcp-cli-')))
   gcp = await startGcp()
-  box = boxAt(root, id, { ...gcp.env, LEASEHOLD_DATA: root })
+  cli = cliInProcess(root, gcp.env)
 })
 afterEach(async () => {
   await killCoordinators()
   await gcp.stop()
   rmSync(root, { recursive: true })
 })
-const cli = (line) => box.cli(line.split(' '))
 const setUp = async (mode, settings = {}) => {
   if (mode === 'brokered') await startCoordinator({ data: root, port: await freePort(), env: gcp.env })
-  expect(await box.cli(addBackend('gcp', { ...gcp.settings, ...settings }))).toMatchObject({ status: 0 })
+  else skipDirectWaits()
+  expect(await cli(addBackend('gcp', { ...gcp.settings, ...settings }))).toMatchObject({ status: 0 })
 }
 const warmup = (flags = '') => cli(`warmup --provider gcp --id ${id}${flags}`)
 
 it('needs the SDK only for a backend, and says how to install it', async () => {
+  const box = boxAt(root, id, { ...gcp.env, LEASEHOLD_DATA: root })
   const hook = join(root, 'hook.cjs')
   const resolve = "(name, context, next) => next(name.includes('google') ? '@not/installed' : name, context)"
   writeFileSync(hook, `require('node:module').registerHooks({ resolve: ${resolve} })`)

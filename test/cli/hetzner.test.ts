@@ -1,4 +1,4 @@
-/** The real command with provider `hetzner` on the fake. No server is entered. */
+/** The commands with provider `hetzner` on the fake. No server is entered. */
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,25 +7,25 @@ import { freePort, killCoordinators, startCoordinator } from '../support/coordin
 import { addBackend } from '../support/guest/cloud.ts'
 import { refusal } from '../support/hetzner/fake.ts'
 import { isCreate, startHetzner } from '../support/hetzner/server.ts'
-import { boxAt } from './boxes/box.ts'
+import { cliInProcess, skipDirectWaits } from './in-process.ts'
 
 const id = 'lh_0123456789ab'
-let root, cloud, fake, box
+let root, cloud, fake, cli
 beforeEach(async () => {
   root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-hetzner-cli-')))
   cloud = await startHetzner()
   fake = cloud.fake
-  box = boxAt(root, id, { ...cloud.env, LEASEHOLD_DATA: root })
+  cli = cliInProcess(root, cloud.env)
 })
 afterEach(async () => {
   await killCoordinators()
   await cloud.stop()
   rmSync(root, { recursive: true })
 })
-const cli = (line) => box.cli(line.split(' '))
 const setUp = async (mode, settings = {}) => {
   if (mode === 'brokered') await startCoordinator({ data: root, port: await freePort(), env: cloud.env })
-  expect(await box.cli(addBackend('hetzner', { ...cloud.settings, ...settings }))).toMatchObject({ status: 0 })
+  else skipDirectWaits()
+  expect(await cli(addBackend('hetzner', { ...cloud.settings, ...settings }))).toMatchObject({ status: 0 })
 }
 const warmup = (flags = '') => cli(`warmup --provider hetzner --id ${id}${flags}`)
 

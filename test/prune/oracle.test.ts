@@ -18,7 +18,8 @@ import type { RecordsContext } from '../../src/prune/records/write.ts'
 import { renderRelease } from '../../src/prune/render-release.ts'
 import { parsed, rendered } from '../support/releases.ts'
 import { serviceOr } from '../support/services/skip.ts'
-import { startSwarm, swarmAvailable, type Swarm } from '../support/services/swarm.ts'
+import { borrowDeadlineMs, borrowSwarm } from '../support/services/shared-swarm.ts'
+import { swarmAvailable, type Swarm } from '../support/services/swarm.ts'
 import { applyTest, planTest, type Declared } from '../support/swarm-apply.ts'
 import { testContext } from '../support/swarm-releases.ts'
 import { until } from '../support/until.ts'
@@ -84,14 +85,14 @@ serviceOr(
   let image = ''
   let cli = 0
   beforeAll(async () => {
-    swarm = await startSwarm()
+    swarm = await borrowSwarm()
     image = await swarm.loadImage()
     cli = Number.parseInt(await swarm.docker(['version', '--format', '{{.Client.Version}}']), 10)
     client = createEngineClient({ kind: 'unix', path: swarm.socket })
     context = await testContext(client)
     await swarm.docker(['network', 'create', '-d', 'overlay', 'foreign-net'])
     await swarm.docker(['secret', 'create', 'known-secret', '-'], 'x')
-  }, 180_000)
+  }, borrowDeadlineMs)
   afterAll(async () => {
     client?.close()
     await swarm?.stop()

@@ -6,10 +6,8 @@ import { createServer, type AddressInfo } from 'node:net'
 import { join, resolve } from 'node:path'
 import { until } from './until.ts'
 
-/** Runs the sources, module by module. */
-export const sourceExecutable = resolve(import.meta.dirname, '../../bin/leasehold')
-/** Runs the test run's bundle of the sources. Benchmarks and soak tests have none. */
-export const executable = process.env.LEASEHOLD_TEST_PROGRAM ? join(process.env.LEASEHOLD_TEST_PROGRAM, 'bin/leasehold') : sourceExecutable
+/** Runs the test run's bundle of the sources. Benchmarks and soak tests have none, and run the sources. */
+export const executable = resolve(process.env.LEASEHOLD_TEST_PROGRAM ?? resolve(import.meta.dirname, '../..'), 'bin/leasehold')
 
 export const freePort = async (): Promise<number> => {
   const server = createServer()

@@ -4,11 +4,12 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 const startFirst = [
   // These replace the global timers and randomness, so they get the workers while those are fresh.
   /\/simulation\/engine\/(worlds|mutants)/,
-  // The two longest files mostly wait, so CPU-bound files run beside them.
-  /\/test\/(chaos|prune\/sweep\/real-swarm)/,
-  /\/test\/(engine|simulation)\//,
+  // The longest files mostly wait, so CPU-bound files run beside them.
+  /\/test\/(chaos\/chaos|prune\/sweep\/real-swarm|system\/(image|kubernetes))/,
+  // These start the most processes, which is cheaper while a worker's memory is small.
+  /\/test\/prune\//,
   // The other long files, early enough that no worker is left to finish one alone.
-  /\/test\/(system|conformance)\/|real-swarm/,
+  /\/test\/(system|conformance|cli\/boxes|dashboard)\//,
   /./,
 ]
 

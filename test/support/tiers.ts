@@ -13,9 +13,13 @@ export const tier = tierOf(process.env)
 
 /** Slow files that need no service. Suites that need one skip themselves in the quick tier. */
 const notQuick = [
-  'test/system/{backup,demo,direct-crowd,direct-kill,install,kill,notifications,oidc,soak,unattended}.test.ts',
+  'test/system/{backup,coordinator,demo,direct-crowd,direct-kill,install,kill,notifications,oidc,soak,unattended}.test.ts',
   'test/action/{action,oidc}.test.ts',
-  'test/house/run.test.ts',
+  'test/cli/{aws,azure}.test.ts',
+  'test/house/{run,tour}.test.ts',
+  'test/providers/{gcp/guard,process/crash}.test.ts',
+  'test/prune/{loop/adoption,sweep/gate,sweep/removal,volumes/purge}.test.ts',
+  'test/simulation/removals/workers.test.ts',
   'test/store/{durability,opening}.test.ts',
 ]
 

@@ -7,7 +7,8 @@ import type { ApplicationView, PlanAnswerView, PruneStatusView } from '../../src
 import { freePort, killCoordinators, leasehold, startCoordinator, type Coordinator, type Ran } from '../support/coordinator.ts'
 import { makeRepository, type TestRepository } from '../support/git.ts'
 import { serviceOr } from '../support/services/skip.ts'
-import { startSwarm, swarmAvailable, type Swarm } from '../support/services/swarm.ts'
+import { borrowDeadlineMs, borrowSwarm } from '../support/services/shared-swarm.ts'
+import { swarmAvailable, type Swarm } from '../support/services/swarm.ts'
 import { until } from '../support/until.ts'
 
 const onSwarm = serviceOr('a Swarm', swarmAvailable(), 'run as root, with apt-get install docker.io iproute2')
@@ -26,13 +27,13 @@ onSwarm('applications on a real Swarm', () => {
   let root: string
   let repository: TestRepository
   beforeAll(async () => {
-    swarm = await startSwarm(1)
+    swarm = await borrowSwarm()
     root = mkdtempSync(join(tmpdir(), 'leasehold-prune-'))
     repository = makeRepository(join(root, 'edge'))
     repository.commit(files('1'))
     const source = `{repoURL: ${repository.folder}, revision: main, releaseFile: releases.yaml}`
     writeFileSync(join(root, 'applications.yaml'), `applications:\n- name: edge\n  source: ${source}\n`)
-  }, 200_000)
+  }, borrowDeadlineMs)
   afterEach(killCoordinators)
   afterAll(async () => {
     await swarm.stop()

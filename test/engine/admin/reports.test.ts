@@ -98,25 +98,25 @@ eachStore('the filters of reports', (open) => {
     const second = await leaseOn(w.engine, { ...long, labels: { team: 'db' } }, bob)
     const leases = async (asked: object) => (await listLeases(context, root, { limit, ...asked })).map((one) => one.id)
     const instances = async (asked: object) => (await listInstances(context, root, { limit, ...asked })).map((one) => one.leaseID)
-    for (const of of [leases, instances]) {
-      expect(await of({})).toEqual([second.id, first.id])
-      expect(await of({ owner: 'ann' })).toEqual([first.id])
-      expect(await of({ label: 'team=db' })).toEqual([second.id])
-      expect(await of({ label: 'a.b/c=x' })).toEqual([first.id])
+    for (const list of [leases, instances]) {
+      expect(await list({})).toEqual([second.id, first.id])
+      expect(await list({ owner: 'ann' })).toEqual([first.id])
+      expect(await list({ label: 'team=db' })).toEqual([second.id])
+      expect(await list({ label: 'a.b/c=x' })).toEqual([first.id])
       const refused = {
         code: 'bad_request',
         message: expect.stringMatching(/^label: no resource with the label .*; available: /) as string,
       }
       for (const label of ['team=d', `team=d' or '1'='1`, 'teem=db', 'team=d_'])
-        await expect(of({ label }), label).rejects.toMatchObject(refused)
-      expect(await of({ kind: 'box' })).toEqual([second.id, first.id])
+        await expect(list({ label }), label).rejects.toMatchObject(refused)
+      expect(await list({ kind: 'box' })).toEqual([second.id, first.id])
       // A disk may have come along with each, and no record of its making says so.
-      expect(await of({ kind: 'disk' })).toEqual([second.id, first.id])
-      expect(await of({ olderThanSeconds: 3600 })).toEqual([first.id])
-      expect(await of({ olderThanSeconds: 3601 })).toEqual([])
-      expect(await of({ owner: 'ann', label: 'team=db' })).toEqual([])
-      expect(await of({ owner: 'bob', label: 'team=db', kind: 'box', olderThanSeconds: 0 })).toEqual([second.id])
-      expect(await of({ owner: 'ann', limit: 1 })).toEqual([first.id])
+      expect(await list({ kind: 'disk' })).toEqual([second.id, first.id])
+      expect(await list({ olderThanSeconds: 3600 })).toEqual([first.id])
+      expect(await list({ olderThanSeconds: 3601 })).toEqual([])
+      expect(await list({ owner: 'ann', label: 'team=db' })).toEqual([])
+      expect(await list({ owner: 'bob', label: 'team=db', kind: 'box', olderThanSeconds: 0 })).toEqual([second.id])
+      expect(await list({ owner: 'ann', limit: 1 })).toEqual([first.id])
     }
     for (const [kind, unknown] of [
       ['box', undefined],

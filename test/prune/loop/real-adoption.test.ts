@@ -5,7 +5,8 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { root } from '../../support/engine.ts'
 import { realWorld } from '../../support/prune-real.ts'
 import { serviceOr } from '../../support/services/skip.ts'
-import { startSwarm, swarmAvailable } from '../../support/services/swarm.ts'
+import { borrowDeadlineMs, borrowSwarm } from '../../support/services/shared-swarm.ts'
+import { swarmAvailable } from '../../support/services/swarm.ts'
 import { patience } from '../../support/until.ts'
 
 const timeout = 300_000 * patience
@@ -17,9 +18,9 @@ serviceOr(
 )('stacks that change hands or content', () => {
   let swarm, image
   beforeAll(async () => {
-    swarm = await startSwarm(1)
+    swarm = await borrowSwarm()
     image = await swarm.loadImage(['node'])
-  }, timeout)
+  }, borrowDeadlineMs)
   afterAll(() => swarm?.stop(), timeout)
   const docker = async (words) => (await swarm.docker(words.split(' '))).trim()
   const world = async (name) => {

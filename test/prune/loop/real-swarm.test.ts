@@ -7,7 +7,8 @@ import { root } from '../../support/engine.ts'
 import { sqliteDatabase, type TestDatabase } from '../../support/databases.ts'
 import { pruneController, pruneScratch, releaseFile, type Controller, type Scratch } from '../../support/prune-world.ts'
 import { serviceOr } from '../../support/services/skip.ts'
-import { startSwarm, swarmAvailable, type Swarm as RealSwarm } from '../../support/services/swarm.ts'
+import { borrowDeadlineMs, borrowSwarm } from '../../support/services/shared-swarm.ts'
+import { swarmAvailable, type Swarm as RealSwarm } from '../../support/services/swarm.ts'
 import { until } from '../../support/until.ts'
 
 serviceOr(
@@ -23,10 +24,10 @@ serviceOr(
   const controllers: Controller[] = []
   beforeAll(async () => {
     scratch = pruneScratch()
-    real = await startSwarm()
+    real = await borrowSwarm()
     image = await real.loadImage()
     client = createEngineClient({ kind: 'unix', path: real.socket })
-  }, 150_000)
+  }, borrowDeadlineMs)
   afterAll(async () => {
     for (const one of controllers) await one.prune.stop(1000)
     client?.close()

@@ -7,7 +7,8 @@ import { FakeSwarm } from '../../support/swarm-engine.ts'
 import { socketEngine } from '../../support/swarm-socket.ts'
 import { deployTest, namesOn, recordsOn, testContext, unrecorded, type TestRelease } from '../../support/swarm-releases.ts'
 import { serviceOr } from '../../support/services/skip.ts'
-import { startSwarm, swarmAvailable, type Swarm as RealSwarm } from '../../support/services/swarm.ts'
+import { borrowDeadlineMs, borrowSwarm } from '../../support/services/shared-swarm.ts'
+import { swarmAvailable, type Swarm as RealSwarm } from '../../support/services/swarm.ts'
 
 const { signal } = new AbortController()
 const context = { signal }
@@ -95,9 +96,9 @@ serviceOr(
   let real: RealSwarm
   let engine: EngineCalls
   beforeAll(async () => {
-    real = await startSwarm()
+    real = await borrowSwarm()
     engine = socketEngine(real.socket)
-  }, 120_000)
+  }, borrowDeadlineMs)
   afterAll(() => real?.stop())
 
   it('every call answers as on the fake Engine that the other suites use', async () => {

@@ -1,5 +1,5 @@
 /**
- * Global setup of the merge and release tiers: one PostgreSQL server, and on demand a Docker Engine, moto and the container image.
+ * Global setup of the merge and release tiers: one PostgreSQL server, and on demand a Docker Engine, a Swarm, moto and the container image.
  * `LEASEHOLD_TEST_POSTGRES_URL` names an existing server to use instead (14 or newer, with a role that may create databases).
  */
 import type { TestProject } from 'vitest/node'
@@ -10,6 +10,7 @@ import { postgresDatabase } from '../databases.ts'
 import { buildImage, imageProblem } from '../deploy/image.ts'
 import { tier } from '../tiers.ts'
 import { type Postgres, postgresPrograms, startPostgres } from './postgres.ts'
+import { launchSwarm } from './swarm.ts'
 
 export interface PostgresService {
   /** null: there is none, and `problem` says why. */
@@ -23,6 +24,7 @@ declare module 'vitest' {
   interface ProvidedContext {
     postgres: PostgresService
     docker: OnDemand
+    swarm: OnDemand
     moto: OnDemand
     image: OnDemand
   }
@@ -34,20 +36,24 @@ export default async function setup(project: TestProject): Promise<(() => Promis
   if (tier === 'quick') {
     const problem = 'services start only with CI=true'
     project.provide('docker', { socket: null, problem })
+    project.provide('swarm', { socket: null, problem })
     project.provide('moto', { socket: null, problem })
     project.provide('image', { socket: null, problem })
     project.provide('postgres', { url: null, problem, ready: null })
     return undefined
   }
   const docker = await offer(dockerProblem(), startDocker)
+  const swarm = await offer(null, launchSwarm)
   const moto = await offer(motoProblem(), startMoto)
   const image = await offer(imageProblem(), buildImage)
   project.provide('image', image.service)
+  project.provide('swarm', swarm.service)
   project.provide('moto', moto.service)
   project.provide('docker', docker.service)
   const stopPostgres = await setupPostgres(project)
   return async () => {
     await docker.stop()
+    await swarm.stop()
     await moto.stop()
     await image.stop()
     await stopPostgres?.()

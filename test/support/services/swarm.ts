@@ -46,11 +46,13 @@ export const swarmAvailable = (): boolean => {
 
 let started = 0
 
-export const startSwarm = async (nodes = 1): Promise<Swarm> => {
+/** Starts the nodes. `swarmAt` gives access to them, also in another process. */
+export const launchSwarm = async (nodes = 1) => {
   const root = mkdtempSync(join(tmpdir(), 'leasehold-swarm-'))
   // Two at a time on one machine need two names and two nets.
   const number = process.pid % 250
-  const environment = { ...process.env, LAB: root, LABNAME: `lt${process.pid}x${started++}n`, LABNET: `10.97.${number}` }
+  const variables = { LAB: root, LABNAME: `lt${process.pid}x${started++}n`, LABNET: `10.97.${number}` }
+  const environment = { ...process.env, ...variables }
   const stop = async (): Promise<void> => {
     await run('bash', [join(lab, 'swarm-down.sh')], { env: environment })
     rmSync(root, { recursive: true, force: true })
@@ -61,6 +63,13 @@ export const startSwarm = async (nodes = 1): Promise<Swarm> => {
     await stop()
     throw error
   }
+  return { nodes, variables, stop }
+}
+
+export const startSwarm = async (nodes = 1): Promise<Swarm> => swarmAt(await launchSwarm(nodes))
+
+export const swarmAt = ({ nodes, variables, stop }: Awaited<ReturnType<typeof launchSwarm>>): Swarm => {
+  const [root, environment] = [variables.LAB, { ...process.env, ...variables }]
   const socket = join(root, 'n1/docker.sock')
   const dockerAt =
     (at: string): Swarm['docker'] =>
@@ -71,7 +80,7 @@ export const startSwarm = async (nodes = 1): Promise<Swarm> => {
       return (await child).stdout
     }
   const loadImage = async (programs: readonly string[] = []): Promise<string> => {
-    const folder = join(root, 'image')
+    const folder = mkdtempSync(join(root, 'image-'))
     await makeImage(folder, `unix://${socket}`, programs)
     for (let node = 2; node <= nodes; node++) {
       const script = 'docker -H "$1" save "$3" | docker -H "$2" load -q'
