@@ -118,7 +118,8 @@ const runInLease = async (context: Run, mayReplace: boolean): Promise<number | '
       return 'replace'
     }
     const stays = reused || (flags['keep'] && !isDead)
-    if (stays && isInUse && !(error instanceof DeadBox)) await markReady(cli, session, lease)
+    // The labels of a dead box cannot always be written, and the error already says why.
+    if (stays && isInUse) await markReady(error instanceof DeadBox ? { warn: () => {} } : cli, session, lease)
     if (stays && !reused) cli.warn(`kept lease ${lease.id}; release it with "leasehold stop ${lease.id}"`)
     const wait = session.direct !== undefined && isCloud(lease.provider)
     if (!stays) await releaseAfterRun({ ...context, lease, wait, quiet: true, deletes: isDead })
@@ -166,7 +167,7 @@ const notReleasedText = ({ session, transfer }: Run, lease: LeaseView, name: str
 }
 
 /** A direct box that stays is idle from now on. Never throws, so that the command's status is kept. */
-const markReady = async (cli: Cli, { direct }: Session, lease: LeaseView): Promise<LeaseView | void> => {
+const markReady = async (cli: Pick<Cli, 'warn'>, { direct }: Session, lease: LeaseView): Promise<LeaseView | void> => {
   if (!hasEnded(lease)) return direct?.touch(lease.id, { state: 'ready' }).catch((error: unknown) => cli.warn(messageOf(error)))
 }
 

@@ -65,15 +65,17 @@ const sync = async (visit: Visit, tree: Promise<WorkTree>, entrance: Entrance, b
   return entrance.below((await tree).prefix)
 }
 
+/** A pod's volume belongs to root, and git refuses a repository in another user's folder. */
+const trustEveryOwner = { GIT_CONFIG_COUNT: '1', GIT_CONFIG_KEY_0: 'safe.directory', GIT_CONFIG_VALUE_0: '*' }
+
 /** The command's local process. It can be loaded while the sync waits for the network. */
-const commandOf = ({ words, transfer: { variables }, interrupts }: Visit) => {
+const commandOf = ({ words, transfer, interrupts, flags }: Visit) => {
   let held: ChildProcess | undefined
-  const spawn = (entrance: Entrance, more = {}): ChildProcess =>
-    entrance.spawn(ignoring(interrupts.ignored, words), {
-      stdio: 'inherit',
-      ...(Object.keys(variables).length > 0 && { variables }),
-      ...more,
-    })
+  const spawn = (entrance: Entrance, more = {}): ChildProcess => {
+    const variables = { ...(flags['syncGit'] && entrance.access.kind === 'exec' ? trustEveryOwner : {}), ...transfer.variables }
+    const given = Object.keys(variables).length > 0 ? { variables } : {}
+    return entrance.spawn(ignoring(interrupts.ignored, words), { stdio: 'inherit', ...given, ...more })
+  }
   const discard = (): void => void (held?.kill('SIGKILL'), (held = undefined))
   return {
     discard,
