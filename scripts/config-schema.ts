@@ -37,6 +37,7 @@ const shapes: Partial<Record<SettingName, Schema>> = {
     region: text("One of the backend's regions."),
     diskGB: { type: 'integer', minimum: 1 },
     spot: { type: 'boolean' },
+    setup: text("A script that each box runs at boot, in place of the backend's. It must contain no secret."),
   }),
   notifications: entries(/^[a-z0-9][a-z0-9_-]{0,62}$/, ['type'], {
     type: { enum: targetTypes },

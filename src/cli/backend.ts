@@ -8,6 +8,7 @@ import { defineTest } from './support/backend-test.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, keyValue, withConnection, withJson } from './support/options.ts'
+import { readSetupFile, withSetupFile } from './support/setup-file.ts'
 import { relative } from './support/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
@@ -108,12 +109,21 @@ const defineUpdate = (command: Command, cli: Cli): void => {
     .option('--project <project>', 'project name')
     .option('--set <key=value>', 'provider setting; repeatable. The value null restores the default', keyValue)
     .option('--default', "make it the project's default")
-  withJson(withConnection(command))
-  examples(command, 'backend update lab --set graceSeconds=30', 'backend update lab --set graceSeconds=null --default')
+  withJson(withConnection(withSetupFile(command)))
+  examples(
+    command,
+    'backend update lab --set graceSeconds=30',
+    'backend update ec2 --setup-file setup.sh',
+    'backend update lab --set graceSeconds=null --default',
+  )
   act(command, async (flags, name = '') => {
-    if (!flags['set'] && !flags['default']) throw usageError('specify --set KEY=VALUE or --default')
+    if (!flags['set'] && !flags['default'] && flags['setupFile'] === undefined)
+      throw usageError('specify --set KEY=VALUE, --setup-file FILE or --default')
     const { client, settings } = await cli.session(flags)
-    const body = { config: Object.fromEntries(settingsOf(flags)), ...(flags['default'] ? { isDefault: true } : {}) }
+    const body = {
+      config: { ...Object.fromEntries(settingsOf(flags)), ...readSetupFile(flags, cli) },
+      ...(flags['default'] ? { isDefault: true } : {}),
+    }
     const request = { body, query: { project: settings.project.value } }
     const path = `/v1/backends/${segment(name)}`
     const { backend, warnings } = (await client.call<{ backend: BackendView; warnings?: string[] }>('PATCH', path, request)).body
@@ -132,7 +142,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
     .option('--set <key=value>', 'provider setting; repeatable. Do not pass secrets on the command line', keyValue)
     .option('--default', "make it the project's default")
   for (const [, usage, description] of dockerFlags) command.option(usage, description)
-  withJson(withConnection(command))
+  withJson(withConnection(withSetupFile(command)))
   examples(
     command,
     'backend add lab --provider process --set graceSeconds=10 --default',
@@ -144,7 +154,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
     // `--host` of other commands is where the coordinator listens.
     const { client, settings } = await cli.session(Object.fromEntries(Object.entries(flags).filter(([key]) => !isDockerFlag(key))))
     const given = settingsOf(flags)
-    const set = [...given, ...dockerSettings(flags, given)]
+    const set = [...given, ...dockerSettings(flags, given), ...Object.entries(readSetupFile(flags, cli))]
     const body = {
       name,
       provider: flags['provider'],

@@ -10,6 +10,7 @@ import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, keyValue, wholeNumber, wholeSeconds, withConnection, withJson } from './support/options.ts'
 import { machineRequest, withMachineOptions } from './support/request.ts'
+import { readSetupFile, withSetupFile } from './support/setup-file.ts'
 import { relative, stateStyle } from './support/text.ts'
 
 const size = wholeNumber(0, largestFleet)
@@ -31,8 +32,8 @@ const defineCreate = (command: Command, cli: Cli): void => {
     .option('--project <project>', 'project name')
     .option('--ttl <duration>', 'lease TTL that each ready box must support (default 90m, maximum 22h)', wholeSeconds)
     .option('--label <key=value>', 'label for the boxes; repeatable', keyValue)
-  withJson(withConnection(withMachineOptions(command)))
-  examples(command, 'fleet create ci --size 5', 'fleet create nightly --size 2 --backend lab --ttl 4h')
+  withJson(withConnection(withSetupFile(withMachineOptions(command))))
+  examples(command, 'fleet create ci --size 5', 'fleet create nightly --size 2 --backend lab --ttl 4h --setup-file setup.sh')
   act(command, async (flags, name = '') => {
     if (flags['size'] === undefined) throw usageError('--size NUMBER is required')
     const { client, settings } = await cli.session(flags)
@@ -44,6 +45,7 @@ const defineCreate = (command: Command, cli: Cli): void => {
       ...(flags['ttl'] === undefined ? {} : { ttlSeconds: flags['ttl'] as number }),
       ...(flags['label'] === undefined ? {} : { labels: flags['label'] }),
       ...machineRequest(flags),
+      ...readSetupFile(flags, cli),
     }
     const { fleet, warnings } = (await client.call<{ fleet: FleetView; warnings?: string[] }>('POST', '/v1/fleets', { body })).body
     for (const warning of warnings ?? []) cli.warn(asTyped(warning))

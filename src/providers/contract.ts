@@ -90,6 +90,8 @@ export interface Provider extends Timing {
    * requests, and waiting steps resume in groups so that their reads can be batched. Report the bucket's level with `context.remaining`.
    */
   readonly accountBurst?: number
+  /** `create` runs `request.setup` in the box at boot. Otherwise backends and fleets refuse a setup script. */
+  readonly runsSetup?: true
   /** The default of the backend setting with this name. Default: `continue`. */
   readonly onMissingMember?: MissingMemberPolicy
 
@@ -164,7 +166,7 @@ export interface Provider extends Timing {
 }
 
 /** Keys of a backend's configuration that the engine reads and validates. `parseConfig` must ignore them. */
-export const engineConfigKeys: readonly string[] = ['onMissingMember', 'prices', 'currency']
+export const engineConfigKeys: readonly string[] = ['onMissingMember', 'prices', 'currency', 'setup']
 
 export class ConfigError extends Error {
   readonly code = 'backend_config_invalid'

@@ -282,7 +282,17 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
           ),
           renew: may(flag({ description: "Also replaces the box's access token, if it has one. Use it after a refused login." })),
         }),
-        response: answers({ 200: answer('The connection details.', { access: ref(Access), holder: may(Holder) }) }),
+        response: answers({
+          200: answer('The connection details.', {
+            access: ref(Access),
+            holder: may(Holder),
+            setupFolder: may(
+              text({
+                description: 'If the box has a setup script: the folder with its `log`. Wait until the file `status` in it contains 0.',
+              }),
+            ),
+          }),
+        }),
       },
     },
     async (request) => accessTo(context, request.actor, request.params.id, request.query.refresh, request.query.renew),

@@ -59,6 +59,7 @@ export const fleetBody = closed({
   ),
   labels: may(textsOrNull({ description: 'Labels for the boxes. Leases have their own labels.' })),
   machine: may(Machine),
+  setup: may(textOrNull({ description: "A script that each box runs at boot, in place of the backend's. It must contain no secret." })),
 })
 export const fleetChangeBody = closed({
   size: may(wholeOrNull({ minimum: 0, maximum: largestFleet })),

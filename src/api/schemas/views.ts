@@ -190,6 +190,7 @@ export const Fleet = component(
     ttlSeconds: whole({ description: 'The lease TTL that each ready box must still support. A box with less lifetime left is replaced.' }),
     labels: texts(),
     machine: Machine,
+    setup: textOrNull({ description: "The fleet's own setup script." }),
     createdBy: text(),
     createdAt: time(),
     changedAt: time(),

@@ -61,7 +61,10 @@ export const directClient = (door: Door, answer: <T>(work: Promise<T>) => Promis
   const ofLease = async (id: string, action: string | undefined, { body = {}, query }: CallOptions): Promise<unknown> => {
     // No server would accept the lease's token.
     if (action === 'access')
-      return { access: (await accessTo(door.context, door.actor, id, query?.['refresh'] === 'true', query?.['renew'] === 'true')).access }
+      return {
+        ...(await accessTo(door.context, door.actor, id, query?.['refresh'] === 'true', query?.['renew'] === 'true')),
+        holder: undefined,
+      }
     if (action === 'heartbeat') return { lease: await touchDirect(door, id, body as object) }
     if (action === 'release') {
       const lease = await releaseDirect(door, id, body as object)

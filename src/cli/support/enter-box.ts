@@ -19,6 +19,7 @@ import type { BoxDoor, EnterOptions } from './io.ts'
 import { hasEnded } from './lease-text.ts'
 import { checkAccess, leasePath } from './leases.ts'
 import type { Session } from './session.ts'
+import { waitForSetup } from './setup.ts'
 
 export interface Visitor {
   cli: Cli
@@ -101,11 +102,13 @@ const entranceOf = (visitor: Visitor, door: BoxDoor, first: Access, options: Ent
   return at(first)
 }
 
-const findEntrance = async (visitor: Visitor, signal: AbortSignal, renew: boolean): Promise<[Entrance, EnterOptions]> => {
+type Found = [entrance: Entrance, options: EnterOptions, setupFolder: string | undefined]
+
+const findEntrance = async (visitor: Visitor, signal: AbortSignal, renew: boolean): Promise<Found> => {
   const { cli, session, lease, claims } = visitor
   const query = renew ? { renew: 'true' } : {}
   const request = { ...patiently, query, deadlineMs: 30_000, signal }
-  const { access, holder } = await session.client.get<AccessAnswer>(`${leasePath(lease.id)}/access`, request)
+  const { access, holder, setupFolder } = await session.client.get<AccessAnswer>(`${leasePath(lease.id)}/access`, request)
   if (access.kind === 'none') throw failure(`cannot run commands in lease ${lease.id} (${lease.slug}): ${access.why}`)
   const { folder: cwd, environment } = cli.io
   if (!existsSync(cwd)) throw failure(`the working directory ${cwd} no longer exists: change to another one`)
@@ -114,7 +117,7 @@ const findEntrance = async (visitor: Visitor, signal: AbortSignal, renew: boolea
   const own = { env: { ...environment, LEASEHOLD_LEASE_TOKEN: holder?.leaseToken }, lease: lease.id }
   const files = isRemote ? { privateFolder: claims.privateFiles(lease.id).folder } : {}
   const options = { cwd, ...(holder || isRemote ? { ...own, ...files } : { env: environment }) }
-  return [entranceOf(visitor, await cli.io.door(access), access, options), options]
+  return [entranceOf(visitor, await cli.io.door(access), access, options), options, setupFolder]
 }
 
 /** Asks the provider about the box. @returns its warning. @throws DeadBox if the box is gone */
@@ -123,6 +126,21 @@ const askProvider = async (visitor: Visitor): Promise<string | null> => {
   if (!isGone(lease)) return lease.accessWarning
   const why = lease.failureError ?? `the lease is ${lease.state}`
   throw new DeadBox(cannotEnterText(visitor, why, false), why)
+}
+
+/** `ssh` only warns of a failed script, so that the box can be inspected. */
+const waitedForSetup = (
+  { cli, claims, lease, flags, say }: Visitor,
+  entrance: Entrance,
+  folder: string,
+  signal: AbortSignal,
+): Promise<boolean> => {
+  const spawn = (words: string[]): ChildProcess => entrance.spawn(words, { stdio: 'pipe' })
+  return waitForSetup({ folder, notes: claims.privateFiles(lease.id).folder, spawn, signal, say }).catch((error: unknown) => {
+    if (!flags['entersRetained'] || signal.aborted) throw error
+    cli.warn(messageOf(error))
+    return false
+  })
 }
 
 const defaultConnectMs = 300_000
@@ -142,19 +160,19 @@ export const enterBox = async (
 ): Promise<Entrance> => {
   const { lease, flags } = visitor
   const limitMs = (flags['connectTimeout'] as number | undefined) ?? defaultConnectMs
-  const deadline = performance.now() + limitMs
+  let deadline = performance.now() + limitMs
   const dead = (why: string): DeadBox => new DeadBox(cannotEnterText(visitor, why), why)
   const isFromPool = lease.fleet !== null && flags['id'] === undefined
   // A pool's box may have died while it waited, and a login to a dead address would only time out.
   let warning = isFromPool ? await askProvider(visitor) : null
   let refused: LoginProblem | null = null
   for (let tries = 0, tokens = 0; ; tries += 1) {
-    const found: [Entrance, EnterOptions] = await findEntrance(visitor, signal, refused !== null).catch(async (error: unknown) => {
+    const found: Found = await findEntrance(visitor, signal, refused !== null).catch(async (error: unknown) => {
       signal.throwIfAborted()
       if (tries > 0) await askProvider(visitor)
       throw refused ? failure(cannotEnterText(visitor, refused.why)) : error
     })
-    const [entrance, options] = found
+    const [entrance, options, setupFolder] = found
     const { door, access } = entrance
     if (warning !== null && !door.login) throw dead(warning)
     const problem = await (async () => door.login?.(access, options, signal))().catch((error: unknown): LoginProblem => ({
@@ -162,6 +180,12 @@ export const enterBox = async (
       retry: false,
     }))
     signal.throwIfAborted()
+    if (setupFolder && (!problem || problem === 'reused') && (await waitedForSetup(visitor, entrance, setupFolder, signal))) {
+      // A connection keeps the groups that its user had at login, and the script may have added some.
+      closeShared(visitor.claims.privateFiles(lease.id).folder, 'stop')
+      deadline = performance.now() + limitMs
+      continue
+    }
     if (!problem) return (await prepare?.(entrance, entrance.box(signal))) ?? entrance
     if (problem === 'reused') {
       const box = { ...entrance.box(signal), startMs: reusedMs }

@@ -6,6 +6,7 @@ import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { keepTagWarnings } from '../../model/keep.ts'
 import { missingMemberPolicies } from '../../model/removal/missing-member.ts'
+import { checkSetup } from '../../model/setup.ts'
 import type { BackendView } from '../../model/wire/index.ts'
 import type { Config, Provider, ScopeOutcome } from '../../providers/contract.ts'
 import { findBackend, insertBackend, listBackends as list, markBackendDeleted, type BackendRow } from '../../store/backends.ts'
@@ -72,10 +73,16 @@ export const storedConfig = async (provider: Provider, config: Config): Promise<
   if (onMissingMember != null && !missingMemberPolicies.some((policy) => policy === onMissingMember))
     throw new LeaseholdError('bad_request', `config: onMissingMember must be continue or stop, not ${JSON.stringify(onMissingMember)}`)
   const table = parsePriceTable(config)
+  const setup = checkSetup(config['setup'], provider)
   try {
     const parsed = provider.parseConfig(config)
     const completed = await provider.completeConfig?.(parsed, { signal: AbortSignal.timeout(provider.callDeadlineSeconds * 1000) })
-    return { ...(completed ?? parsed), ...table, ...(onMissingMember == null ? {} : { onMissingMember }) }
+    return {
+      ...(completed ?? parsed),
+      ...table,
+      ...(setup === null ? {} : { setup }),
+      ...(onMissingMember == null ? {} : { onMissingMember }),
+    }
   } catch (error) {
     throw new LeaseholdError('bad_request', `config: ${errorText(error)}`)
   }

@@ -42,11 +42,12 @@ const applyFleet = async (context: EngineContext, declared: DeclaredFleet): Prom
   const stored = await context.store.read((session) => fleetById(session, fleetId(project, name)))
   if (!stored || stored.deleted_at !== null) return (await createFleet(context, actor, declared)).warnings
   const immutable = changedKeys(
-    { backend: stored.backend, ttl: stored.ttl_seconds, labels: JSON.parse(stored.labels), ...machineOf(stored) },
+    { backend: stored.backend, ttl: stored.ttl_seconds, labels: JSON.parse(stored.labels), setup: stored.setup, ...machineOf(stored) },
     {
       backend: declared.backend ?? stored.backend,
       ttl: Math.min(ttlSeconds, longestFleetTtlSeconds),
       labels,
+      setup: declared.setup,
       ...normaliseMachine(declared.machine),
     },
   )

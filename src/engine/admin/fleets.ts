@@ -4,6 +4,7 @@ import { isReady, largestFleet, longestFleetTtlSeconds } from '../../model/fleet
 import { capSeconds, defaultTtlSeconds, normaliseSeconds } from '../../model/clocks.ts'
 import { checkUserLabels } from '../../model/labels.ts'
 import { normaliseMachine, type MachineSpec } from '../../model/machine.ts'
+import { checkSetup } from '../../model/setup.ts'
 import type { FleetView } from '../../model/wire/index.ts'
 import { forUpdate } from '../../store/bulk.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -12,7 +13,7 @@ import { machineColumn, machineOf } from '../../store/instances.ts'
 import { findProject } from '../../store/projects.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { projectFor, requireFull, requireOperator, type Actor } from '../actor.ts'
-import type { EngineContext } from '../context.ts'
+import { providerOf, type EngineContext } from '../context.ts'
 import { readObstaclesOfBoxes, setAside } from '../fleet/aside.ts'
 import { choosePlace, requireAllowed } from '../leases/backend.ts'
 import { requireKnown } from '../known.ts'
@@ -29,6 +30,8 @@ export interface FleetInput {
   ttlSeconds?: number | null
   labels?: Record<string, string>
   machine?: MachineSpec
+  /** Missing: that of the backend. */
+  setup?: string
 }
 
 export interface FleetChange {
@@ -66,6 +69,7 @@ const viewOf = async (session: Session, row: FleetRow, now: number): Promise<Fle
     ttlSeconds: row.ttl_seconds,
     labels: JSON.parse(row.labels) as Record<string, string>,
     machine: machineOf(row),
+    setup: row.setup,
     createdBy: row.created_by,
     createdAt: iso(row.created_at),
     changedAt: iso(row.changed_at),
@@ -112,8 +116,9 @@ export const createFleet = async (context: EngineContext, actor: Actor, input: F
   const { backend } = await choosePlace(context, actor, project, input.backend === undefined ? {} : { backend: input.backend })
   const machine = normaliseMachine(input.machine)
   requireAllowed(context, actor, backend, machine, labels)
-  const provider = context.providers.get(backend.provider)
-  if (provider?.ssh && !provider.grant)
+  const provider = providerOf(context, backend.provider)
+  const setup = checkSetup(input.setup, provider)
+  if (provider.ssh && !provider.grant)
     throw new LeaseholdError(
       'bad_request',
       `backend "${backend.name}" cannot have a fleet: provider ${provider.name} cannot add a holder's SSH key to a running machine. Create leases on the backend directly, or choose another backend`,
@@ -126,6 +131,7 @@ export const createFleet = async (context: EngineContext, actor: Actor, input: F
       ttl_seconds: ttlSeconds,
       labels: JSON.stringify(labels),
       machine: machineColumn(machine),
+      setup,
       created_by: actor.name,
       created_at: tx.now,
       changed_at: tx.now,

@@ -19,8 +19,8 @@ export const wouldReturn = async (context: EngineContext, tx: Tx, lease: LeaseRo
   const provider = context.providers.get(instance.provider)
   if (!fleet || !backend || backend.deleted_at !== null || !provider) return false
   const facts = { deleted: fleet.deleted_at !== null, ttlSeconds: fleet.ttl_seconds }
-  // The holder of a remote box had root access, so no wipe can be trusted.
-  const can = { wipes: provider.wipe !== undefined && !isRemote(provider), rearms: provider.rearm !== undefined }
+  // The holder of a remote box had root access, so no wipe can be trusted. A wipe would also undo a setup script.
+  const can = { wipes: provider.wipe !== undefined && !isRemote(provider) && instance.setup === null, rearms: provider.rearm !== undefined }
   return decideReturned(facts, can, instance.dead_at, tx.now) === 'wipe'
 }
 

@@ -3,6 +3,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease.ts'
 import { shownBy, type ReportFilter } from '../../model/report-filter.ts'
+import { setupFolder } from '../../model/setup.ts'
 import { leaseStates, type AccessAnswer, type LeaseState, type LeaseView } from '../../model/wire/index.ts'
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
@@ -178,7 +179,7 @@ export const accessTo = async (
   renew = false,
 ): Promise<AccessAnswer> => {
   const now = await context.store.now()
-  const { lease, attempt, config, ofFleet } = await context.store.read(async (session) => {
+  const { lease, attempt, config, ofFleet, setup } = await context.store.read(async (session) => {
     const row = await resolveLease(session, actor, key, now)
     const [instance] = await instancesByIds(session, [row.instance_id])
     const attempts = await attemptsOf(session, [row.instance_id])
@@ -186,6 +187,7 @@ export const accessTo = async (
     return {
       lease: row,
       ofFleet: instance?.fleet != null,
+      setup: instance?.setup == null ? {} : { setupFolder: setupFolder(instance.ref) },
       attempt: instance?.lease_id === row.id ? attempts.find((one) => one.id === instance.attempt_id) : undefined,
       config: JSON.parse(backend?.config ?? '{}') as Record<string, unknown>,
     }
@@ -210,6 +212,6 @@ export const accessTo = async (
   if (access === undefined)
     throw new LeaseholdError('lease_not_ready', `the box of ${lease.id} has no address yet: wait until the lease is active`)
   // These boxes were created without the lease's token.
-  if (!ofFleet && !isRemote(provider)) return { access }
-  return { access, holder: { leaseID: lease.id, leaseToken: leaseToken(context.installation.secret, lease.id) } }
+  if (!ofFleet && !isRemote(provider)) return { access, ...setup }
+  return { access, ...setup, holder: { leaseID: lease.id, leaseToken: leaseToken(context.installation.secret, lease.id) } }
 }

@@ -2,6 +2,7 @@
 import { letterFirst, uuidv7Hex } from '../../lib/ids.ts'
 import type { InstanceId, LeaseId, Ref, ScopeId } from '../../model/ids.ts'
 import type { MachineSpec } from '../../model/machine.ts'
+import { fleetById, fleetId } from '../../store/fleets.ts'
 import { machineColumn } from '../../store/instances.ts'
 import { insertOpenAttempt } from '../../store/attempts.ts'
 import type { BackendRow } from '../../store/backends.ts'
@@ -32,6 +33,13 @@ export interface PlaceholderFor {
 const parentsOf = ({ leaseId, fleet }: PlaceholderFor): string =>
   JSON.stringify({ ...(leaseId === null ? {} : { lease: leaseId }), ...(fleet === null ? {} : { fleet }) })
 
+/** A host runs nothing, and an adopted box has booted already. */
+const setupFor = async (tx: Tx, backend: BackendRow, { fleet, ref, hostZone }: PlaceholderFor): Promise<string | null> => {
+  if (ref !== undefined || hostZone !== undefined) return null
+  const own = fleet === null ? null : (await fleetById(tx, fleetId(backend.project, fleet)))?.setup
+  return own ?? (JSON.parse(backend.config) as { setup?: string }).setup ?? null
+}
+
 export const insertPlaceholder = async (
   tx: Tx,
   { backend, scope, location, machine, deadlineMs }: Place,
@@ -59,6 +67,7 @@ export const insertPlaceholder = async (
       gave_up_at: null,
       fleet: wanted.fleet,
       machine: machineColumn(machine),
+      setup: await setupFor(tx, backend, wanted),
       host_zone: wanted.hostZone ?? null,
       served: wanted.leaseId === null ? 0 : 1,
       due_at: tx.now,

@@ -1,5 +1,6 @@
 /** Builds the request for a provider's `create`. */
 import { brokeredLabels, fleetLabels } from '../../model/labels.ts'
+import { setupOf } from '../../model/setup.ts'
 import type { CreateRequest } from '../../providers/contract.ts'
 import { placementOf, type AttemptRow } from '../../store/attempts.ts'
 import { machineOf } from '../../store/instances.ts'
@@ -53,6 +54,7 @@ export const requestOf = (
     machine: machineOf(instance),
     ...(instance.host_zone === null ? {} : { isHost: true }),
     labels: labelsOf(work),
+    ...(instance.setup === null ? {} : { setup: setupOf(instance.setup, instance.ref) }),
     secretEnvironment: hasToken ? { LEASEHOLD_LEASE_TOKEN: leaseToken(context.installation.secret, lease.id) } : {},
     ...(provider.ssh ? { ssh: { hostKey: hostKeyOf(context, attempt), authorizedKey: lease?.ssh_key ?? null } } : {}),
     maximumLifetimeSeconds: Math.max(1, Math.ceil(lifetimeMs(lease, calledAt) / 1000)) + backstopSeconds(provider),

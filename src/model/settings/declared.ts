@@ -19,6 +19,7 @@ export interface DeclaredFleet extends Named {
   ttlSeconds?: number
   labels?: Record<string, string>
   machine?: MachineSpec
+  setup?: string
 }
 
 /** `NAME` or `PROJECT/NAME`. */
@@ -50,6 +51,7 @@ const fleetFields: Record<string, Field> = {
   region: [isText, 'a string'],
   diskGB: [(value) => isInteger(value, 1, Infinity), 'a positive integer'],
   spot: [isBoolean, 'true or false'],
+  setup: [isText, 'the text of a script'],
 }
 
 /** Errors never repeat a value, because a backend's settings may hold a secret by mistake. */

@@ -21,6 +21,8 @@ export interface FleetView {
   ttlSeconds: number
   labels: Record<string, string>
   machine: MachineSpec
+  /** Null: that of its backend. */
+  setup: string | null
   createdBy: string
   createdAt: string
   changedAt: string

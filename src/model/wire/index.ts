@@ -104,6 +104,8 @@ export interface AccessAnswer {
   access: Access
   /** Of a fleet's box, which was made before its lease: what a command is to find set besides. */
   holder?: { leaseID: string; leaseToken: string }
+  /** Of a box with a setup script: the folder in the box where its `log` is and, once it has ended, its exit `status`. */
+  setupFolder?: string
 }
 
 export interface LeaseAnswer {

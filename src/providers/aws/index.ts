@@ -62,6 +62,7 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
     locations: [fallbackRegion],
     backstop: 'destroys',
     ssh: true,
+    runsSetup: true,
     createIsRepeatable: true,
     writesMac: true,
     writesLabels: true,

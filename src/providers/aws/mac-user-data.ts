@@ -23,7 +23,7 @@ const daemon = `<?xml version="1.0" encoding="UTF-8"?>
 
 const writeFile = (path: string, content: string): string => `cat > ${path} <<'LEASEHOLD_EOF'\n${content.trim()}\nLEASEHOLD_EOF`
 
-export const macUserData = ({ ssh, direct }: CreateRequest, { readTags, readId = '' }: Guest): string => {
+export const macUserData = ({ ssh, direct, setup }: CreateRequest, { readTags, readId = '' }: Guest): string => {
   if (direct || !ssh?.authorizedKey) throw new Error('a Mac instance needs a coordinator, and cannot wait in a fleet')
   return `#!/bin/sh
 set -e
@@ -40,5 +40,5 @@ ${writeFile(`${scriptFolder}/read-id`, readId)}
 ${writeFile(`${scriptFolder}/self-delete`, 'shutdown -h now')}
 ${writeFile(daemonFile, daemon)}
 launchctl bootstrap system ${daemonFile}
-`
+${setup ? `set +e\n${setup.program}` : ''}`
 }

@@ -95,6 +95,7 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
     backstop: 'stops',
     onMissingMember: 'stop',
     ssh: true,
+    runsSetup: true,
     createIsRepeatable: true,
     writesMac: true,
     writesLabels: true,

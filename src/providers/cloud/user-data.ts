@@ -1,4 +1,5 @@
 /** The cloud-init user data of an SSH box. It holds no Leasehold token and no cloud credential, because cloud APIs can read it back. */
+import { gzipSync } from 'node:zlib'
 import { labelValue } from '../../model/labels.ts'
 import type { CreateRequest } from '../contract.ts'
 import { guestScript, scriptFolder, timedGuardScript } from './guest-script.ts'
@@ -91,11 +92,18 @@ const sshdSettings = 'PasswordAuthentication no\nKbdInteractiveAuthentication no
 
 /** The result depends on neither the time nor the lifetime, so every call of an attempt sends the same text. */
 export const cloudInit = (request: CreateRequest, guest: Guest | Pick<Guest, 'user'>): string => {
-  const [{ ssh }, { user }] = [request, guest]
+  const [{ ssh, setup }, { user }] = [request, guest]
   if (!ssh) throw new Error('the create request has no SSH keys')
   if (!loginNamePattern.test(user)) throw new Error(`"${user}" is not a valid login name`)
   const agent = 'readTags' in guest ? agentOf(request, guest) : null
-  const files = { [sshdFile]: sshdSettings, ...agent?.files }
+  const setupFile = `${scriptFolder}/setup`
+  const files = { [sshdFile]: sshdSettings, ...agent?.files, ...(setup ? { [setupFile]: setup.program } : {}) }
+  // The guard and a setup script fit into EC2's 16 kB only if they are compressed.
+  const encoded = (content: string): object => (setup ? { encoding: 'gz+b64', content: gzipSync(content).toString('base64') } : { content })
+  const runcmd = [
+    ...(agent ? [['systemctl', 'enable', '--now', '--no-block', agent.unit]] : []),
+    ...(setup ? [['/bin/sh', setupFile]] : []),
+  ]
   const keys = ssh.authorizedKey === null ? {} : { ssh_authorized_keys: [ssh.authorizedKey] }
   const config = {
     users: [{ name: user, shell: '/bin/bash', sudo: 'ALL=(ALL) NOPASSWD:ALL', lock_passwd: true, ...keys }],
@@ -103,10 +111,10 @@ export const cloudInit = (request: CreateRequest, guest: Guest | Pick<Guest, 'us
     ssh_deletekeys: true,
     ssh_keys: { ed25519_private: ssh.hostKey.privateKey, ed25519_public: ssh.hostKey.publicKey },
     write_files: [
-      ...Object.entries(files).map(([path, content]) => ({ path, content })),
+      ...Object.entries(files).map(([path, content]) => ({ path, ...encoded(content) })),
       ...Object.entries(('append' in guest && guest.append) || {}).map(([path, content]) => ({ path, content, append: true })),
     ],
-    ...(agent ? { runcmd: [['systemctl', 'enable', '--now', '--no-block', agent.unit]] } : {}),
+    ...(runcmd.length > 0 ? { runcmd } : {}),
   }
   // JSON is YAML, and keeps every value a string.
   return `#cloud-config\n${JSON.stringify(config)}\n`

@@ -1,6 +1,7 @@
 /** Creating a box. */
 import type { InstallationId, LeaseId, Ref } from '../../model/ids.ts'
 import type { MachineSpec } from '../../model/machine.ts'
+import type { Setup } from '../../model/setup.ts'
 import type { BootFailure, CallContext, Config, Rated, ResourceIdentity } from './resource.ts'
 
 export interface CreateRequest {
@@ -30,6 +31,8 @@ export interface CreateRequest {
     /** The holder's public key. Null for a fleet's box, which gets one through `grant`. */
     authorizedKey: string | null
   }
+  /** For a provider that `runsSetup`: run `program` with /bin/sh, as root if possible. The box is ready without waiting for it. */
+  setup?: Setup
   /** Allocate a dedicated host of the `type` in the `zone` of `choice`, instead of a box. It is `ready` at once. */
   isHost?: true
   /** The backstop: the box ends itself this long after its creation, even if no coordinator is left. */

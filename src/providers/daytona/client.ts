@@ -5,7 +5,7 @@ import { redact } from '../../lib/redact.ts'
 import type { OperationClass } from '../../model/budget.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { CloudError } from '../cloud/errors.ts'
-import { connectionProblem, outboundAgent } from '../cloud/outbound.ts'
+import { connectionProblem, outboundAgent, outboundFetch } from '../cloud/outbound.ts'
 import { retryRead } from '../cloud/retry.ts'
 import { lazySdk } from '../cloud/sdk.ts'
 import type { CallContext } from '../contract.ts'
@@ -20,6 +20,8 @@ interface Apis {
   keys: ApiKeysApi
   snapshots: SnapshotsApi
   service: ConfigApi
+  /** For the toolbox API, which the client does not cover. */
+  post: (url: string, body: object) => ReturnType<Request<unknown>>
 }
 
 type Request<T> = (apis: Apis) => Promise<{ status: number; headers: object; data: T }>
@@ -59,6 +61,12 @@ const sender = async (config: DaytonaConfig, key: string, { signal, charge }: Ca
     keys: new sdk.ApiKeysApi(settings),
     snapshots: new sdk.SnapshotsApi(settings),
     service: new sdk.ConfigApi(settings),
+    async post(url, body) {
+      if (basePath.startsWith('https:') && !url.startsWith('https:')) throw new Error('the toolbox URL does not use TLS')
+      const headers = { authorization: `Bearer ${key}`, 'content-type': 'application/json' }
+      const response = await outboundFetch(url, { method: 'POST', headers, body: JSON.stringify(body), signal })
+      return { status: response.status, headers: {}, data: await response.json() }
+    },
   }
   const clean = (text: unknown): string => redact(String(text).replaceAll(key, '[redacted]'))
   const once: Send = async (operation, request) => {

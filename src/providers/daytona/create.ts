@@ -2,6 +2,7 @@
 import type { CreateSandbox } from '@daytona/api-client'
 import { errorText } from '../../lib/redact.ts'
 import type { MachineChoices, MachineSpec, Placement } from '../../model/machine.ts'
+import { setupVariable } from '../../model/setup.ts'
 import { withBackendTags } from '../cloud/backend-tags.ts'
 import { CloudError, hasCode, isFailure, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { placementsIn } from '../cloud/machines.ts'
@@ -11,6 +12,7 @@ import type { Daytona } from './client.ts'
 import { imageFormat, sizeOf, type DaytonaConfig } from './config.ts'
 import { get } from './read.ts'
 import { describe, guardMinutes, nameLabel, nameOf, type Described } from './resources.ts'
+import { setupOperation } from './setup.ts'
 
 export const choicesOf = (config: DaytonaConfig): MachineChoices => ({
   types: [...config.types, ...config.allowedTypes],
@@ -47,6 +49,7 @@ const sandboxOf = (config: DaytonaConfig, request: CreateRequest): CreateSandbox
     name: nameOf(request.attemptToken),
     target: location,
     labels: withBackendTags(config, { ...attemptTags(request), [nameLabel]: request.name }),
+    ...(request.setup ? { env: { [setupVariable]: request.setup.program } } : {}),
     public: false,
     // By default Daytona stops or pauses a sandbox that looks idle, even while a command runs in the background.
     autoStopInterval: 0,
@@ -81,7 +84,12 @@ export const createSandbox = async (open: () => Promise<Daytona>, request: Creat
     const answer = await send(daytona, body, nameOf(request.attemptToken))
     return answer instanceof CloudError
       ? rejection(answer)
-      : { kind: 'created', resource: describe(daytona, answer).resource, ready: false }
+      : {
+          kind: 'created',
+          resource: describe(daytona, answer).resource,
+          ready: false,
+          ...(request.setup ? { operation: setupOperation } : {}),
+        }
   } catch (error) {
     return sent ? { kind: 'uncertain', message: errorText(error), resource: null } : rejection(error)
   }

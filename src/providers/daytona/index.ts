@@ -11,6 +11,7 @@ import { checkBackend } from './doctor.ts'
 import { findSandboxes, listRegions, readSandbox } from './read.ts'
 import { pollRemoval, removeSandbox } from './remove.ts'
 import { kind } from './resources.ts'
+import { pollSetup, setupOperation } from './setup.ts'
 import { rearm, relabel } from './update.ts'
 
 export const createDaytonaProvider = (): Provider => {
@@ -25,6 +26,7 @@ export const createDaytonaProvider = (): Provider => {
     locations: [fallbackRegion],
     backstop: 'destroys',
     exec: true,
+    runsSetup: true,
     createIsRepeatable: true,
     writesMac: true,
     writesLabels: true,
@@ -47,7 +49,8 @@ export const createDaytonaProvider = (): Provider => {
       contradictions: [],
     }),
     read: async (resource, given, context) => readSandbox(await open(given, context), resource),
-    poll: async (resource, _operation, given, context) => pollRemoval(await open(given, context), resource),
+    poll: async (resource, operation, given, context) =>
+      (operation === setupOperation ? pollSetup : pollRemoval)(await open(given, context), resource),
 
     topology: () => oneMember(kind),
     remove: async (resource, given, context) => removeSandbox(await open(given, context), resource),

@@ -15,7 +15,7 @@ export const nameLabel = 'leasehold_name'
 export type Described = Pick<
   Sandbox,
   'id' | 'organizationId' | 'name' | 'target' | 'state' | 'desiredState' | 'errorReason' | 'createdAt' | 'autoDestroyAt'
-> & { labels?: Tags | null }
+> & { labels?: Tags | null; toolboxProxyUrl?: string }
 
 /** Names are unique in an organization, and only a deletion changes one. */
 export const nameOf = (attemptToken: string): string => `leasehold-${attemptToken}`

@@ -9,6 +9,7 @@ import { isStatus } from '../../lib/docker/errors.ts'
 import { runExec } from '../../lib/docker/exec.ts'
 import { exportLines, unsettable } from '../../lib/shell-variables.ts'
 import type { ScopeId } from '../../model/ids.ts'
+import { setupVariable, startSetup } from '../../model/setup.ts'
 import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import type { Api, Container, Image } from './api.ts'
 import type { DockerConfig } from './config.ts'
@@ -149,6 +150,10 @@ const startContainer = async (making: Making, container: string): Promise<void> 
         step(),
       )
       if (status !== 0) throw new Error('its guard did not report a status')
+    }
+    if (request.setup) {
+      const spec = { command: ['/bin/sh', '-c', startSetup], env: { [setupVariable]: request.setup.program }, user: '0:0', folder: '/' }
+      if ((await runExec(api.client, container, spec, step())).status !== 0) throw new Error('its setup script could not be started')
     }
   } catch (error) {
     if (making.made.container === null) throw error

@@ -81,6 +81,7 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
     visibilitySeconds: 10,
     marginSeconds: 5,
     backstop: 'stops',
+    runsSetup: true,
     createDeadlineSeconds: 60,
     // The container only exits by itself, which cannot disturb a removal.
     backstopSeconds: 1,

@@ -60,6 +60,7 @@ export const createGcpProvider = (): Provider => {
     locations: [fallbackRegion],
     backstop: 'destroys',
     ssh: true,
+    runsSetup: true,
     createIsRepeatable: true,
     writesMac: true,
     writesLabels: true,

@@ -25,6 +25,7 @@ export const createHetznerProvider = (transport: Transport = outboundFetch): Pro
     locations: defaultRegions,
     backstop: 'none',
     ssh: true,
+    runsSetup: true,
     createIsRepeatable: true,
     writesMac: true,
     writesLabels: true,

@@ -34,6 +34,7 @@ export const createKubernetesProvider = (): Provider => {
     locations: [location],
     backstop: 'destroys',
     exec: true,
+    runsSetup: true,
     createIsRepeatable: true,
     writesMac: true,
     writesLabels: true,

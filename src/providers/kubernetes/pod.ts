@@ -22,6 +22,7 @@ const mainScript = firstProcess(`for program in grep sed sleep sort tail timeout
   echo "the image has no $program" > /dev/termination-log
   exit 1
 done
+[ ! -s ${filesFolder}/setup ] || /bin/sh ${filesFolder}/setup &
 while [ -z "$ending" ]; do
   STATE_DIRECTORY=${stateFolder} LEASEHOLD_POLL_SECONDS=$1 /bin/sh ${filesFolder}/guard &
   guard=$!
@@ -30,7 +31,8 @@ while [ -z "$ending" ]; do
 done
 `)
 
-const scriptsOf = (direct: CreateRequest['direct']): Tags => ({
+const scriptsOf = ({ direct, setup }: PodRequest): Tags => ({
+  ...(setup ? { setup: setup.program } : {}),
   guard: guestScript({ grantTo: null, direct: direct ? { guard: direct.guard, provider: 'kubernetes' } : null }),
   'read-tags': String.raw`sed 's/="\(.*\)"$/=\1/' ${filesFolder}/labels`,
   'self-delete': `echo 'its guard or backstop ended it' > /dev/termination-log || true; kill -TERM 1`,
@@ -53,7 +55,7 @@ const unprivileged = (user: number): object => ({
   allowPrivilegeEscalation: false,
 })
 
-export interface PodRequest extends Pick<CreateRequest, 'machine' | 'direct' | 'name'> {
+export interface PodRequest extends Pick<CreateRequest, 'machine' | 'direct' | 'name' | 'setup'> {
   labels: Tags
   pullSecret: string | null
   /** Sets a CPU limit that equals the request. */
@@ -61,11 +63,11 @@ export interface PodRequest extends Pick<CreateRequest, 'machine' | 'direct' | '
 }
 
 export const podOf = (config: KubernetesConfig, podName: string, request: PodRequest): object => {
-  const { machine, direct, name, labels, pullSecret, limitsCpu } = request
+  const { machine, setup, name, labels, pullSecret, limitsCpu } = request
   const { folder, serviceAccount, runtimeClass, runAsUser, graceSeconds, pollSeconds } = config
   const image = machine.image ?? config.image
   if (!imageFormat[0].test(image)) throw new CloudError('refused', 'UnknownImage', `"${image}" is not an image. Use ${imageFormat[1]}`)
-  const scripts = Object.entries(scriptsOf(direct)).map(([path, text]) => ({ path, text, key: `leasehold_${path}` }))
+  const scripts = Object.entries(scriptsOf(request)).map(([path, text]) => ({ path, text, key: `leasehold_${path}` }))
   const files = [
     { path: 'labels', fieldRef: { fieldPath: 'metadata.labels' } },
     ...scripts.map(({ path, key }) => ({ path, fieldRef: { fieldPath: `metadata.annotations['${key}']` } })),
@@ -89,6 +91,7 @@ export const podOf = (config: KubernetesConfig, podName: string, request: PodReq
       { name: 'work', mountPath: folder },
       { name: 'files', mountPath: filesFolder },
       { name: 'state', mountPath: stateFolder },
+      ...(setup ? [{ name: 'leasehold-setup', mountPath: setup.folder }] : []),
     ],
   }
   const spec = {
@@ -97,6 +100,7 @@ export const podOf = (config: KubernetesConfig, podName: string, request: PodReq
       { name: 'work', emptyDir: {} },
       { name: 'files', downwardAPI: { items: files } },
       { name: 'state', emptyDir: {} },
+      ...(setup ? [{ name: 'leasehold-setup', emptyDir: {} }] : []),
     ],
     restartPolicy: 'Never',
     terminationGracePeriodSeconds: graceSeconds,

@@ -32,6 +32,7 @@ import { outbox } from './0027-outbox.ts'
 import { prices } from './0028-prices.ts'
 import { oidc } from './0029-oidc.ts'
 import { removalShare } from './0030-removal-share.ts'
+import { setup } from './0031-setup.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -65,4 +66,5 @@ export const migrations: readonly Migration[] = [
   prices,
   oidc,
   removalShare,
+  setup,
 ]

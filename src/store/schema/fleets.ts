@@ -29,6 +29,8 @@ export interface FleetsTable extends Due {
   deleted_at: number | null
   /** JSON: a `MachineSpec`; null: the backend's default. */
   machine: Generated<string | null>
+  /** Null: that of its backend. */
+  setup: Generated<string | null>
 }
 /** An instance that ended, was proved gone, and was let go of after a time, with the lease that it was for. Kept for ever. */
 export interface CompactedTable {

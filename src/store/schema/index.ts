@@ -165,6 +165,8 @@ export interface InstancesTable extends Due {
   not_found_since: Generated<number | null>
   /** JSON: a `MachineSpec`; null: the backend's default. */
   machine: Generated<string | null>
+  /** The setup script of its fleet or backend when it was reserved. */
+  setup: Generated<string | null>
   /** Set if the instance is a dedicated host. */
   host_zone: Generated<string | null>
   /** Since when every read has shown the host empty. */

@@ -4,7 +4,10 @@ import { expect, it } from 'vitest'
 import { context } from '../../../src/plugin/conformance/request.ts'
 import { loadCredentials } from '../../../src/providers/kubernetes/credentials.ts'
 import { execIn } from '../../../src/providers/kubernetes/exec.ts'
+import { boxAt } from '../../cli/boxes/box.ts'
+import { firstRunOf } from '../../cli/boxes/guide.ts'
 import { useForwardProxy } from '../../support/forward-proxy.ts'
+import { addBackend } from '../../support/guest/cloud.ts'
 import { until } from '../../support/until.ts'
 import { kubernetesEngine, kubernetesWorld, unscheduled } from './support.ts'
 
@@ -23,6 +26,15 @@ export const meetsCompanyRules = (cluster) => {
     expect(await closed).toBe(7)
     await e.release(lease.id)
     expect([await w.objects(), proxy.tunnels.length > 0]).toEqual([[], true])
+  })
+
+  it("runs the guide's first command after a setup script, also without root", async () => {
+    const w = await kubernetesWorld(cluster(), { runAsUser: 1000 })
+    const box = boxAt(w.root, null, { LEASEHOLD_DATA: w.root, KUBECONFIG: w.kubeconfig })
+    box.write({ 'setup.sh': 'touch "/work/by-$(id -u)"' })
+    const add = ['backend', 'add', 'k8s', ...addBackend('kubernetes', w.settings).slice(3), '--setup-file', 'setup.sh']
+    expect(await box.cli(add)).toMatchObject({ status: 0 })
+    expect(await box.cli(firstRunOf('kubernetes'))).toMatchObject({ status: 0, out: 'by-1000\nsetup.sh\n' })
   })
 
   it('applies the tags and the overlay, and protects the pod from autoscalers', async () => {

@@ -32,7 +32,7 @@ export const startDaytona = async () => {
   }
   const change = (sandbox, changes) => (Object.assign(sandbox, changes), publish(sandbox.id), sandbox)
   const drop = ({ id }) => (sandboxes.delete(id), publish(id))
-  const launch = ({ name, labels = {}, target = 'us', ttlMinutes = 0, cpu = 1, memory = 1, disk = 3, snapshot }) => {
+  const launch = ({ name, labels = {}, target = 'us', ttlMinutes = 0, cpu = 1, memory = 1, disk = 3, snapshot, env = {} }) => {
     const sandbox = {
       id: randomUUID(),
       organizationId,
@@ -45,10 +45,10 @@ export const startDaytona = async () => {
       disk,
       gpu: 0,
       user: 'daytona',
-      env: {},
+      env,
     }
     sandboxes.set(sandbox.id, sandbox)
-    const access = { public: false, networkBlockAll: false, toolboxProxyUrl: 'http://127.0.0.1/toolbox' }
+    const access = { public: false, networkBlockAll: false, toolboxProxyUrl: endpoint.replace(/api$/, 'toolbox') }
     const times = { createdAt: inMinutes(0), autoDestroyAt: ttlMinutes ? inMinutes(ttlMinutes) : undefined }
     return change(sandbox, { ...access, ...times, state: 'started', desiredState: 'started' })
   }
@@ -105,6 +105,8 @@ export const startDaytona = async () => {
     if (path === '/sandbox/ssh-access/validate') return refusal(403, 'Invalid authentication context')
     if (collection === 'snapshots')
       return snapshots.includes(key) ? ok({ state: 'active', cpu: 1, mem: 1, disk: 3 }) : refusal(404, `Snapshot ${key} not found`)
+    if (collection === 'toolbox' && `${method} ${action}/${value}` === 'POST process/execute' && sandboxes.get(key)?.state === 'started')
+      return ok({ exitCode: 0, result: fake.onExecute?.(sandboxes.get(key), body.command) ?? '' })
     if (collection !== 'sandbox') return refusal(404, `Cannot ${method} ${path}`)
     const needed = { POST: 'write:sandboxes', PUT: 'write:sandboxes', DELETE: 'delete:sandboxes' }[method]
     if (needed && !fake.permissions.includes(needed)) return refusal(403, 'Access denied')
