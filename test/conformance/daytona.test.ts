@@ -33,8 +33,11 @@ const setup = async (): Promise<ConformanceWorld> => {
     tagged: async (ref) => launch({ name: 'tagged', labels: { leasehold_ref: ref } }).name,
     breakListing: () => fail(({ method, path }) => method === 'GET' && path === '/sandbox' && refusal(503, 'Search is unavailable')),
     loseAccount: () => fail(() => refusal(404, `Organization with ID ${organizationId} not found`)),
+    failOnce() {
+      const restore = daytona.inject(() => (restore(), refusal(503, 'Service Unavailable')))
+    },
     dispose: () => daytona.stop(),
   }
 }
 
-providerConformance('daytona', setup)
+providerConformance('daytona', setup, { tags: true, retriesReads: true })

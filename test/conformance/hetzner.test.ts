@@ -34,8 +34,11 @@ const setup = async (): Promise<ConformanceWorld> => {
     tagged: async (ref) => launch('tagged', { leasehold_ref: ref }),
     breakListing: () => fail(({ path }) => path === 'servers' && refusal(503, 'unavailable')),
     loseAccount: () => fail(() => refusal(401, 'unauthorized')),
+    failOnce() {
+      const restore = inject(() => (restore(), refusal(503, 'unavailable')))
+    },
     dispose: async () => {},
   }
 }
 
-providerConformance('hetzner', setup, { unattached: ['ssh-key'] })
+providerConformance('hetzner', setup, { unattached: ['ssh-key'], tags: true, retriesReads: true })

@@ -6,7 +6,7 @@ import type { OperationClass } from '../../model/budget.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { CloudError } from '../cloud/errors.ts'
 import { connectionProblem, outboundAgent, outboundFetch } from '../cloud/outbound.ts'
-import { retryRead } from '../cloud/retry.ts'
+import { createReadRetry } from '../cloud/retry.ts'
 import { lazySdk } from '../cloud/sdk.ts'
 import type { CallContext } from '../contract.ts'
 import { fallbackRegion, type DaytonaConfig } from './config.ts'
@@ -69,7 +69,7 @@ const sender = async (config: DaytonaConfig, key: string, { signal, charge }: Ca
     },
   }
   const clean = (text: unknown): string => redact(String(text).replaceAll(key, '[redacted]'))
-  const once: Send = async (operation, request) => {
+  return async (operation, request) => {
     await charge?.(operation === 'write' ? 'read' : operation, config.regions[0] ?? fallbackRegion)
     const { status, headers, data } = await request(apis).catch((error: unknown) => {
       const why = connectionProblem(error, "Check the network and the backend's endpoint")
@@ -86,18 +86,20 @@ const sender = async (config: DaytonaConfig, key: string, { signal, charge }: Ca
     const wait = Object.entries(headers).find(([name]) => name.startsWith('retry-after'))
     throw daytonaError(status, clean(body?.message ?? 'no reason given'), permissions[operation], 1000 * Number(wait?.[1]) || null)
   }
-  return (operation, request) => (operation === 'read' ? retryRead(signal, () => once(operation, request)) : once(operation, request))
 }
 
 export const describeKey = (send: Send): Promise<ApiKeyList> => send('read', ({ keys }) => keys.getCurrentApiKey())
 
 export const connect = (config: DaytonaConfig): ((context: CallContext) => Promise<Daytona>) => {
+  const retryRead = createReadRetry()
   // A key belongs to one organization for life.
   let known: { key: string; scope: ScopeId } | undefined
   return async (context) => {
     context.signal.throwIfAborted()
     const key = await readKey(config)
-    const send = await sender(config, key, context)
+    const once = await sender(config, key, context)
+    const send: Send = (operation, request) =>
+      operation === 'read' ? retryRead(context.signal, () => once(operation, request)) : once(operation, request)
     if (known?.key !== key) {
       const { organizationId } = await describeKey(send)
       if (!organizationId) throw new Error("Daytona did not name the API key's organization. Check the endpoint, or upgrade that server")

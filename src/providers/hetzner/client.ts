@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../../lib/redact.ts'
 import { CloudError, hasCode } from '../cloud/errors.ts'
 import { connectionProblem } from '../cloud/outbound.ts'
-import { retryRead } from '../cloud/retry.ts'
+import { createReadRetry } from '../cloud/retry.ts'
 import type { CallContext } from '../contract.ts'
 import type { HetznerConfig } from './config.ts'
 import { hetznerError, tokenAdvice, type ErrorBody } from './errors.ts'
@@ -62,7 +62,7 @@ const probing = (send: Api['send']): Api['send'] => {
 }
 
 const retryingReads =
-  (send: Api['send']): Api['send'] =>
+  (send: Api['send'], retryRead = createReadRetry()): Api['send'] =>
   <T>(request: Request, context: CallContext): Promise<T> =>
     request.method === undefined ? retryRead(context.signal, () => send<T>(request, context)) : send<T>(request, context)
 

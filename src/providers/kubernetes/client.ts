@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers'
 import type { ScopeId } from '../../model/ids.ts'
 import { CloudError, isFailure } from '../cloud/errors.ts'
 import { connectionProblem } from '../cloud/outbound.ts'
-import { retryRead } from '../cloud/retry.ts'
+import { createReadRetry } from '../cloud/retry.ts'
 import type { CallContext } from '../contract.ts'
 import { location } from './config.ts'
 import { authenticate, loadCredentials, revisionOf, type Credentials, type Wanted } from './credentials.ts'
@@ -89,6 +89,7 @@ export const connect = (wanted: Wanted): ((context: CallContext) => Cluster) => 
   let loaded: { revision: string; credentials: Promise<Credentials> } | null = null
   let scope: ScopeId | null = null
   let time = NaN
+  const retryRead = createReadRetry()
   const forget = (stale: Promise<Credentials>): void => {
     if (loaded?.credentials === stale) loaded = null
   }

@@ -1,9 +1,8 @@
 /** Proxies, required labels, ephemeral sandboxes and revoked tokens. */
 import { expect, it, onTestFinished } from 'vitest'
 import { accessTo } from '../../../src/engine/leases/index.ts'
-import { context, createRequest, created } from '../../../src/plugin/conformance/request.ts'
+import { context, createRequest } from '../../../src/plugin/conformance/request.ts'
 import { cloudEngine } from '../../support/cloud-engine.ts'
-import { refusal } from '../../support/daytona/fake.ts'
 import { root } from '../../support/engine.ts'
 import { useForwardProxy } from '../../support/forward-proxy.ts'
 import { daytonaWorld } from './support.ts'
@@ -33,14 +32,6 @@ it.each([
   daytona.ephemeralRegion = 'eu'
   expect(await create(changes)).toMatchObject({ kind: 'created' })
   expect(daytona.requests.filter(({ method }) => method === 'POST').map(({ body }) => body.autoDeleteInterval)).toEqual(intervals)
-})
-
-it('retries a read', async () => {
-  const { daytona, provider, config, create } = await open()
-  const resource = created(await create())
-  let failures = 1
-  daytona.inject(() => failures-- > 0 && refusal(503, 'unavailable'))
-  expect(await provider.read(resource, config, context())).toMatchObject({ kind: 'present' })
 })
 
 it('does not build a broken image again', async () => {
