@@ -16,7 +16,7 @@ export const meetsCompanyRules = (cluster) => {
     const [w, proxy] = [await kubernetesWorld(cluster()), await useForwardProxy()]
     const file = JSON.parse(readFileSync(w.kubeconfig, 'utf8'))
     const [{ cluster: server }] = file.clusters
-    Object.assign(server, { server: proxy.named(server.server), 'tls-server-name': 'localhost' })
+    server.server = proxy.named(server.server)
     writeFileSync(w.kubeconfig, JSON.stringify(file))
     const e = await w.engineWith(w.config)
     const lease = await e.lease()

@@ -39,7 +39,7 @@ END
 openssl rand -hex 20 > token
 echo "$(< token),admin,admin,system:masters" > users.csv
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout tls.key -out tls.crt -subj /CN=leasehold-test \
-  -addext "subjectAltName=DNS:localhost,IP:127.0.0.1,IP:$node_ip" 2> /dev/null
+  -addext "subjectAltName=DNS:cloud.test,IP:127.0.0.1,IP:$node_ip" 2> /dev/null
 kubectl config set-cluster test --server https://127.0.0.1:6443 --certificate-authority tls.crt > /dev/null
 kubectl config set-credentials admin --token "$(< token)" > /dev/null
 kubectl config set-context test --cluster test --user admin > /dev/null
