@@ -37,14 +37,18 @@ it('waits for a running script, and starts one that the provider did not', async
 it.each([
   [
     "seq 30; printf '\\033[31mE: no such package\\a\\n' >&2; (exit 7); echo unreached",
-    /exited with status 7.*log:\n12\n.*30\nE: no such package$/s,
+    'exited with status 7',
+    /^12\n.*30\nE: no such package$/s,
   ],
-  ['#!/no/such/shell\n', /status 127.*no\/such\/shell/s],
-  ['echo started; kill -KILL $PPID', /was killed.*started$/s],
-])('reports the failure of %j each time', async (script, message) => {
+  ['#!/no/such/shell\n', 'status 127', /no\/such\/shell/],
+  ['echo started; kill -KILL $PPID', 'was killed', /started$/],
+])('reports the failure of %j each time', async (script, message, log) => {
   const { wait, boot } = open(script)
   boot()
-  for (const _ of [1, 2]) await expect(wait()).rejects.toThrow(message)
+  for (const lines of [[], []]) {
+    await expect(wait({ showLog: (line) => lines.push(line) })).rejects.toThrow(message)
+    expect(lines.join('\n')).toMatch(log)
+  }
 })
 
 it('takes neither a lost connection nor an interrupt for success', async () => {

@@ -67,7 +67,7 @@ withDocker('a Docker box', () => {
       err: expect.stringContaining('process cannot run'),
     })
     await cli(`backend add boxes --provider docker --image ${image} --set pull=never --set graceSeconds=0 --default --setup-file bad.sh`)
-    const failed = { err: expect.stringMatching(/setup script exited with status 100.*E: no such package/s) }
+    const failed = { err: expect.stringMatching(/setup: E: no such package\n.*setup script exited with status 100/s) }
     expect(await cli('run -- echo ran')).toMatchObject({ status: 125, out: '', ...failed })
     expect(shell(`docker ps --all --quiet --filter ancestor=${image}`)).toBe('')
     await cli(`warmup --id ${box.id}`)

@@ -136,7 +136,8 @@ const waitedForSetup = (
   signal: AbortSignal,
 ): Promise<boolean> => {
   const spawn = (words: string[]): ChildProcess => entrance.spawn(words, { stdio: 'pipe' })
-  return waitForSetup({ folder, notes: claims.privateFiles(lease.id).folder, spawn, signal, say }).catch((error: unknown) => {
+  const showLog = (line: string): void => cli.say(`setup: ${line}`)
+  return waitForSetup({ folder, notes: claims.privateFiles(lease.id).folder, spawn, signal, say, showLog }).catch((error: unknown) => {
     if (!flags['entersRetained'] || signal.aborted) throw error
     cli.warn(messageOf(error))
     return false

@@ -15,12 +15,14 @@ export interface SetupWait {
   spawn: (words: string[]) => ChildProcess
   signal: AbortSignal
   say: (text: string) => void
+  /** Receives each of the last lines of a failed script's log. */
+  showLog: (line: string) => void
 }
 
 const problems: Record<string, string> = { killed: 'was killed, or the box was restarted', unstarted: 'did not start within 10 minutes' }
 
 /** @returns whether the script was still running. @throws CliError unless it has succeeded */
-export const waitForSetup = async ({ folder, notes, spawn, signal, say }: SetupWait): Promise<boolean> => {
+export const waitForSetup = async ({ folder, notes, spawn, signal, say, showLog }: SetupWait): Promise<boolean> => {
   const note = join(notes, 'setup-succeeded')
   if (existsSync(note)) return false
   const child = spawn(['/bin/sh', '-c', awaitSetup, 'leasehold', folder])
@@ -49,6 +51,9 @@ export const waitForSetup = async ({ folder, notes, spawn, signal, say }: SetupW
     .replaceAll(/[^\P{C}\n\t]/gu, '')
     .trimEnd()
     .slice(-4000)
-  const end = lines && `. The end of ${folder}/log:\n${lines}`
-  throw new CliError(`the setup script ${what}${end}`, exitCodes.runFailed)
+  if (lines !== '') for (const line of lines.split('\n')) showLog(line.replaceAll('\t', '  '))
+  throw new CliError(
+    `the setup script ${what}. Its log is ${folder}/log in the box; "leasehold ssh" enters a box that was leased with "run --keep" or "warmup"`,
+    exitCodes.runFailed,
+  )
 }

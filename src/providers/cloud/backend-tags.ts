@@ -38,7 +38,7 @@ export const readTagSettings = (read: SettingsReader, rules: TagRules): TagSetti
     const name = rules.ignoresCase ? key.toLowerCase() : key
     const isWritten = (isWrittenByUs(name) && name === name.toLowerCase()) || [...movingKeys, ...(rules.written ?? [])].includes(name)
     if (key.toLowerCase() === 'owner') {
-      if (settings.ownerTag) refuse("conflicts with Leasehold's owner tag; set ownerTag to false to omit that one")
+      if (settings.ownerTag) refuse("conflicts with Leasehold's owner tag; set ownerTag to false to omit Leasehold's")
     } else if (isReserved(key) || isWritten) refuse('is set by Leasehold; use another key')
     if (!rules.key[0].test(key)) refuse(`is not a valid key: use ${rules.key[1]}`)
     if (!rules.value[0].test(value)) refuse(`has an invalid value: use ${rules.value[1]}`)

@@ -1,5 +1,6 @@
 /** The run's one-node Swarm. A controller sees everything on its Swarm, so one file uses it at a time. */
-import { mkdir, rmdir } from 'node:fs/promises'
+import { rmdirSync } from 'node:fs'
+import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { inject } from 'vitest'
 import { until } from '../until.ts'
@@ -37,6 +38,6 @@ export const borrowSwarm = async (): Promise<Swarm> => {
       () => false,
     )
   await until(take, 'the shared Swarm is free', borrowDeadlineMs)
-  const swarm = swarmAt({ ...shared, stop: () => empty(swarm).finally(() => rmdir(lock)) })
+  const swarm = swarmAt({ ...shared, stop: () => empty(swarm).finally(() => rmdirSync(lock)) })
   return swarm
 }
