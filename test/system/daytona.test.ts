@@ -122,7 +122,8 @@ withGateway('daytona', () => {
     const [lease] = JSON.parse(await ok('list', '--json'))
     expect([lease.cleanup.state === 'gone', copy.state]).toEqual([false, 'started'])
     const events = await ok('events', '--json')
-    const files = readdirSync(root, { withFileTypes: true }).filter((one) => one.isFile())
+    // The coordinator renames its temporary mark files at any moment.
+    const files = readdirSync(root, { withFileTypes: true }).filter((one) => one.isFile() && !one.name.includes('.mark.'))
     const written = [events, coordinator.log(), ...files.map(({ name }) => readFileSync(join(root, name), 'latin1'))]
     expect(written.join('')).toContain('in progress for [redacted]')
     expect(written.filter((text) => text.includes(apiKey))).toHaveLength(0)
