@@ -60,7 +60,7 @@ withGateway('daytona', () => {
     expect([echoed.status, echoed.err, echoed.out === input.toString('latin1')]).toEqual([3, 'problem\n', true])
     expect(await box.start(['sh', '-c', '"$@" yes | head -1', 'sh', ...box.prefix]).ended).toMatchObject({ out: 'y\n' })
 
-    const running = box.start([...box.prefix, 'sh', '-c', 'trap "echo caught; exit 9" TERM; echo ready; sleep 60 & wait'])
+    const running = box.start([...box.prefix, 'sh', '-c', 'sleep 60 & trap "kill -KILL $!; echo caught; exit 9" TERM; echo ready; wait'])
     await running.printed('ready')
     const [token] = daytona.tokens.values()
     const processes = execFileSync('ps', ['-eww', '-o', 'args'], { encoding: 'utf8' }).split('\n')

@@ -36,7 +36,7 @@ it('keeps variables and tokens out of every argument list, and leaves no file', 
 })
 
 it('passes a signal to the command', async () => {
-  const { access, child } = enter(['sh', '-c', 'trap "exit 7" TERM; echo ready; sleep 60 & wait'])
+  const { access, child } = enter(['sh', '-c', 'sleep 60 & trap "kill -KILL $!; exit 7" TERM; echo ready; wait'])
   await once(child.stdout, 'data')
   signalInBox(access, child, 'SIGTERM')
   expect((await once(child, 'exit'))[0]).toBe(7)
