@@ -1,9 +1,9 @@
 /** From the `Authorization` header to who asks. Only a token's hash is looked up, compared and remembered. */
 import type { Actor } from '../engine/actor.ts'
 import { hashOfToken, tokenPrefix } from '../engine/admin/index.ts'
-import { oidcSession, sessionPrefix, tokenOfSession } from '../engine/admin/sessions.ts'
+import { oidcSession, sessionPrefix, tokenOfSession } from '../engine/admin/access/sessions.ts'
 import type { EngineContext } from '../engine/context.ts'
-import { leaseOfToken } from '../engine/leases/token.ts'
+import { leaseOfToken } from '../engine/lease-token.ts'
 import { LeaseholdError } from '../model/errors.ts'
 import { tokenByHash } from '../store/tokens.ts'
 import type { Oidc } from './oidc/index.ts'

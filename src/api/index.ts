@@ -4,7 +4,7 @@
  */
 import { fastify, type FastifyRequest } from 'fastify'
 import { requireFull, type Actor } from '../engine/actor.ts'
-import { sessionPrefix } from '../engine/admin/sessions.ts'
+import { sessionPrefix } from '../engine/admin/access/sessions.ts'
 import type { EngineContext, Log } from '../engine/context.ts'
 import { openOutbox, type Outbox } from '../engine/notify/outbox.ts'
 import { hex } from '../lib/ids.ts'

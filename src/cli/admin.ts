@@ -5,11 +5,11 @@ import { leaseStates } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { patiently, segment } from './support/http.ts'
-import { defineList } from './support/lease-actions.ts'
-import { describeLease } from './support/lease-text.ts'
+import { defineList } from './leasing/lease-actions.ts'
+import { describeLease } from './output/lease-text.ts'
 import { examples, wholeNumber, withConnection, withDelete, withJson } from './support/options.ts'
 import { emptyText } from './support/report-options.ts'
-import { relative, stateStyle } from './support/text.ts'
+import { relative, stateStyle } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   examples(command, 'admin token create ci --expires 30d', 'admin removals list --stuck', 'admin audit verify')

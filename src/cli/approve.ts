@@ -8,7 +8,7 @@ import { segment } from './support/http.ts'
 import { shortPlanId } from '../model/sweep/limits.ts'
 import type { PlanView } from '../model/wire/index.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { describePlan } from './support/plan-text.ts'
+import { describePlan } from './output/plan-text.ts'
 import { noProject } from '../model/sweep/plans.ts'
 
 /** @throws CliError exit 2 without a reason: what it deletes is asked about afterwards */

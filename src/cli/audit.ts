@@ -8,7 +8,7 @@ import { act, type Cli } from './support/cli.ts'
 import { CliError, usageError } from './support/errors.ts'
 import type { Client } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
-import { paint, relative } from './support/text.ts'
+import { paint, relative } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   defineVerify(command.command('verify'), cli)

@@ -2,14 +2,14 @@
 import type { Command } from 'commander'
 import type { BackendView } from '../model/wire/index.ts'
 import { providerNames } from '../providers/registry.ts'
-import { definePolicy } from './support/backend-policy.ts'
+import { definePolicy } from './settings/backend-policy.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
-import { defineTest } from './support/backend-test.ts'
+import { defineTest } from './leasing/backend-test.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, keyValue, withConnection, withJson } from './support/options.ts'
-import { readSetupFile, withSetupFile } from './support/setup-file.ts'
-import { relative } from './support/text.ts'
+import { readSetupFile, withSetupFile } from './settings/setup-file.ts'
+import { relative } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   defineAdd(command.command('add'), cli)

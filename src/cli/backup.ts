@@ -5,7 +5,7 @@ import type { Command } from 'commander'
 import { act, type Cli } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
 import { examples } from './support/options.ts'
-import { sqliteFolder, withFolder } from './support/sqlite-folder.ts'
+import { sqliteFolder, withFolder } from './settings/sqlite-folder.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command

@@ -6,7 +6,7 @@ import { isLeaseId } from '../model/ids.ts'
 import { act, type Cli } from './support/cli.ts'
 import { CliError, usageError } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { labelsText } from './support/text.ts'
+import { labelsText } from './output/text.ts'
 
 export const defineAdopt = (command: Command, cli: Cli): void => {
   command

@@ -7,7 +7,7 @@ import { defineAdopt } from './claims-adopt.ts'
 import { act, type Cli } from './support/cli.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { labelsText, relative } from './support/text.ts'
+import { labelsText, relative } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   const list = command

@@ -5,9 +5,9 @@ import type { CleanupReport, CleanupRow } from '../model/direct/cleanup.ts'
 import { act, type Cli } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
-import { proofMs } from './support/release-after-run.ts'
+import { proofMs } from './leasing/release-after-run.ts'
 import { findCoordinator, readAdminToken } from './support/session.ts'
-import { printable } from './support/text.ts'
+import { printable } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command

@@ -13,7 +13,7 @@ import { ApiError } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { isCloud, providerNames } from '../providers/registry.ts'
 import { connect, findCoordinator, readAdminToken } from './support/session.ts'
-import { stateStyle } from './support/text.ts'
+import { stateStyle } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command.option('--provider <provider>', 'in direct mode, check only this provider (default: all providers used from this machine)')

@@ -6,7 +6,7 @@ import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, messageOf } from './support/errors.ts'
 import { isTransient, type Client } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
-import { paint, printable, stateStyle } from './support/text.ts'
+import { paint, printable, stateStyle } from './output/text.ts'
 
 const pageSize = 500
 /** The API holds a long poll for at most 50 s. */

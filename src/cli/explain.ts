@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type { ExplanationView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
-import { explanationText } from './support/explain-text.ts'
+import { explanationText } from './output/explain-text.ts'
 import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 

@@ -9,8 +9,8 @@ import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from './support/report-options.ts'
-import type { Column } from './support/table.ts'
-import { relative, stateStyle } from './support/text.ts'
+import type { Column } from './output/table.ts'
+import { relative, stateStyle } from './output/text.ts'
 
 /** A resource by its key, as everywhere: its name is what somebody wrote on it, and a copy has that of its original. */
 const targetText = ({ target }: FindingView): string =>

@@ -5,13 +5,13 @@ import { formatDuration } from '../lib/duration.ts'
 import { largestFleet } from '../model/fleet.ts'
 import type { FleetView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
-import { asTyped } from './support/create-lease.ts'
+import { asTyped } from './leasing/create-lease.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, keyValue, wholeNumber, wholeSeconds, withConnection, withJson } from './support/options.ts'
-import { machineRequest, withMachineOptions } from './support/request.ts'
-import { readSetupFile, withSetupFile } from './support/setup-file.ts'
-import { relative, stateStyle } from './support/text.ts'
+import { machineRequest, withMachineOptions } from './leasing/request.ts'
+import { readSetupFile, withSetupFile } from './settings/setup-file.ts'
+import { relative, stateStyle } from './output/text.ts'
 
 const size = wholeNumber(0, largestFleet)
 

@@ -5,7 +5,7 @@ import { act, type Cli, type Flags } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { guardNotHeld, printable, relative } from './support/text.ts'
+import { guardNotHeld, printable, relative } from './output/text.ts'
 
 const listFreezes = async (client: Client): Promise<FreezeView[]> => (await client.get<{ freezes: FreezeView[] }>('/v1/freezes')).freezes
 

@@ -1,7 +1,7 @@
 /** `leasehold heartbeat ID`, also `touch`. */
 import type { Command } from 'commander'
 import type { Cli } from './support/cli.ts'
-import { defineHeartbeat } from './support/lease-actions.ts'
+import { defineHeartbeat } from './leasing/lease-actions.ts'
 import { examples } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {

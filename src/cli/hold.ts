@@ -2,13 +2,13 @@
 import type { Command } from 'commander'
 import type { HoldView } from '../model/wire/index.ts'
 import { isLeaseId } from '../model/ids.ts'
-import { keepClaims } from './support/claim-keeper.ts'
+import { keepClaims } from './leasing/claim-keeper.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
-import { getLease } from './support/leases.ts'
+import { getLease } from './leasing/get-lease.ts'
 import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
-import { guardNotHeld, relative } from './support/text.ts'
+import { guardNotHeld, relative } from './output/text.ts'
 
 const types = ['resource', 'instance', 'lease', 'project', 'scope'] as const
 

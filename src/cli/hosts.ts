@@ -7,7 +7,7 @@ import { confirmCost } from './support/confirm.ts'
 import { CliError, usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { relative } from './support/text.ts'
+import { relative } from './output/text.ts'
 
 const path = '/v1/admin/mac-hosts'
 const polls = 300

@@ -4,7 +4,7 @@ import type { InstallationView } from '../model/wire/installation.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { printable, relative } from './support/text.ts'
+import { printable, relative } from './output/text.ts'
 
 interface Answer {
   installation: InstallationView

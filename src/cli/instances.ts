@@ -5,7 +5,7 @@ import { act, type Cli } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from './support/report-options.ts'
-import { relative, stateStyle } from './support/text.ts'
+import { relative, stateStyle } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command

@@ -1,12 +1,12 @@
 /** `leasehold lease create|list|get|heartbeat|release`: the API's own lease operations, one for one. */
 import type { Command } from 'commander'
 import type { LeaseView } from '../model/wire/index.ts'
-import { keepClaims } from './support/claim-keeper.ts'
+import { keepClaims } from './leasing/claim-keeper.ts'
 import { act, type Cli } from './support/cli.ts'
 import { patiently } from './support/http.ts'
-import { defineCreate, defineHeartbeat, defineList, showLease } from './support/lease-actions.ts'
-import { describeLease } from './support/lease-text.ts'
-import { getLease, leasePath } from './support/leases.ts'
+import { defineCreate, defineHeartbeat, defineList, showLease } from './leasing/lease-actions.ts'
+import { describeLease } from './output/lease-text.ts'
+import { getLease, leasePath } from './leasing/get-lease.ts'
 import { examples, withConnection, withDelete, withJson } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {

@@ -7,7 +7,7 @@ import { asCliError, exitCodes, messageOf, usageError } from './support/errors.t
 import { processIo, type Io } from './support/io.ts'
 import { load, mount } from './support/mount.ts'
 import { examples, withConnection } from './support/options.ts'
-import { printable } from './support/text.ts'
+import { printable } from './output/text.ts'
 import { packageVersion } from './support/version.ts'
 
 const pathOf = (command: Command): string => (command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name())

@@ -4,8 +4,8 @@ import type { NotificationTargetView, NotificationTestView } from '../model/wire
 import { act, type Cli } from './support/cli.ts'
 import { exitCodes } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import type { Column } from './support/table.ts'
-import { relative } from './support/text.ts'
+import type { Column } from './output/table.ts'
+import { relative } from './output/text.ts'
 
 const target: Column<NotificationTestView>[] = [
   { title: 'NAME', cell: (one) => one.name },

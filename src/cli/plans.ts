@@ -6,9 +6,9 @@ import { approvalReason, define as defineApprove } from './approve.ts'
 import { act, type Cli } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
-import { describePlan } from './support/plan-text.ts'
+import { describePlan } from './output/plan-text.ts'
 import { emptyText } from './support/report-options.ts'
-import { relative } from './support/text.ts'
+import { relative } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command

@@ -5,7 +5,7 @@ import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { relative } from './support/text.ts'
+import { relative } from './output/text.ts'
 
 const capText = ({ monthlyCap: cap }: ProjectView): string | null =>
   cap ? `${cap.amount} ${cap.currency} (${cap.spent.toFixed(2)} spent)` : null

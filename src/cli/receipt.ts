@@ -5,8 +5,8 @@ import { act, type Cli } from './support/cli.ts'
 import { CliError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { receiptText, shortReceiptText } from './support/receipt-text.ts'
-import { printable } from './support/text.ts'
+import { receiptText, shortReceiptText } from './output/receipt-text.ts'
+import { printable } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command.argument('<id>', 'lease ID or slug, provider/location/native-id, or the ID of a removal, instance, attempt, ref or finding')

@@ -5,7 +5,7 @@ import { define as defineSingle } from './removal.ts'
 import { act, type Cli } from './support/cli.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
 import { emptyText } from './support/report-options.ts'
-import { relative, stateStyle } from './support/text.ts'
+import { relative, stateStyle } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   defineList(

@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { act, type Cli } from './support/cli.ts'
 import { examples } from './support/options.ts'
-import { sqliteFolder, withFolder } from './support/sqlite-folder.ts'
+import { sqliteFolder, withFolder } from './settings/sqlite-folder.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command

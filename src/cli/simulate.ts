@@ -11,7 +11,7 @@ import type * as simulatedCloud from '../providers/simulated/cloud.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { examples, keyValue, positiveDuration, wholeNumber, withConnection, withJson } from './support/options.ts'
-import { relative, type Style } from './support/text.ts'
+import { relative, type Style } from './output/text.ts'
 
 /** What is printed of a resource with --json. */
 interface ResourceView extends Omit<Resource, 'createdAt' | 'version'> {

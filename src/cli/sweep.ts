@@ -5,9 +5,9 @@ import { approvalReason, approve, approvedText } from './approve.ts'
 import { act, type Cli } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'
 import { alsoKnownAs, examples, withConnection, withJson } from './support/options.ts'
-import { dismissedIn, findingsForPerson, personText } from './support/person-text.ts'
-import { describePlan } from './support/plan-text.ts'
-import { describeSweep, reviewCount } from './support/sweep-text.ts'
+import { dismissedIn, findingsForPerson, personText } from './output/review-findings-text.ts'
+import { describePlan } from './output/plan-text.ts'
+import { describeSweep, reviewCount } from './output/sweep-text.ts'
 import { defineList, defineShow } from './sweeps.ts'
 
 /** The coordinator answers within 55 s, with what is known; a dry run answers when its listing has ended. */

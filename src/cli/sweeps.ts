@@ -5,9 +5,9 @@ import type { SweepView } from '../model/wire/index.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { segment } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
-import { dismissedIn } from './support/person-text.ts'
-import { describeSweep, outcomeStyle, outcomeText } from './support/sweep-text.ts'
-import { relative } from './support/text.ts'
+import { dismissedIn } from './output/review-findings-text.ts'
+import { describeSweep, outcomeStyle, outcomeText } from './output/sweep-text.ts'
+import { relative } from './output/text.ts'
 
 const took = (one: SweepView): string =>
   one.startedAt === null || one.endedAt === null ? '' : briefDuration(Date.parse(one.endedAt) - Date.parse(one.startedAt))

@@ -5,7 +5,7 @@ import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
-import { relative } from './support/text.ts'
+import { relative } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   defineCreate(command.command('create'), cli)

@@ -2,9 +2,9 @@
 import { Option, type Command } from 'commander'
 import type { UsageRow, UsageView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
-import { csv } from './support/csv.ts'
+import { csv } from './output/csv.ts'
 import { examples, withConnection } from './support/options.ts'
-import type { Column } from './support/table.ts'
+import type { Column } from './output/table.ts'
 
 const columns: Column<UsageRow>[] = [
   { title: 'PROJECT', cell: (row) => row.project },

@@ -1,7 +1,7 @@
 /** `leasehold warmup`: create without run. */
 import type { Command } from 'commander'
 import type { Cli } from './support/cli.ts'
-import { defineCreate } from './support/lease-actions.ts'
+import { defineCreate } from './leasing/lease-actions.ts'
 import { examples } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {

@@ -14,7 +14,7 @@ import type { Session } from '../store/store.ts'
 import { providerOf, type EngineContext } from './context.ts'
 import { leaseFacts } from './facts.ts'
 import { backstopSeconds, rearm } from './rearm.ts'
-import { iso } from './views.ts'
+import { iso } from './leases/views.ts'
 
 const atOnce = 16
 const patienceMs = 20_000

@@ -7,7 +7,7 @@ import { longestTickMs, pollInMs } from '../model/poll.ts'
 import { dueProjects, extendLocks, lockDue, nextDueAt, putOffForRate, takeDue, type Locked, type QueueTable } from '../store/due.ts'
 import type { Tx } from '../store/store.ts'
 import { errorText } from '../lib/redact.ts'
-import { WaitsForBudget } from './budget/waits.ts'
+import { WaitsForBudget } from './budget/deferral.ts'
 import type { EngineContext } from './context.ts'
 import type { PipelineName } from './signals.ts'
 

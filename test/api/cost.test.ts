@@ -1,6 +1,6 @@
 /** Prices, totals, usage and monthly caps, with the clock and the background work under the test's control. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { compactOld } from '../../src/engine/background/retain.ts'
+import { compactOld } from '../../src/engine/background/retention.ts'
 import { createPricer } from '../../src/engine/cost/pricer.ts'
 import { recountFleet } from '../../src/engine/fleet/wake.ts'
 import { reportFinding } from '../../src/engine/record.ts'

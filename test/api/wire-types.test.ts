@@ -3,7 +3,7 @@ import { Compile } from 'typebox/compile'
 import type { TSchema } from 'typebox'
 import { describe, expect, test } from 'vitest'
 import { Cleanup, Lease } from '../../src/api/schemas/leases.ts'
-import { leaseViews } from '../../src/engine/views.ts'
+import { leaseViews } from '../../src/engine/leases/views.ts'
 import { benchForAll } from './support.ts'
 
 describe('the schemas of the API', () => {

@@ -1,9 +1,9 @@
 /** The short output of `explain` must say whether a resource will be deleted, when, and what to run next. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createCli } from '../../src/cli/support/cli.ts'
-import { explanationText } from '../../src/cli/support/explain-text.ts'
+import { explanationText } from '../../src/cli/output/explain-text.ts'
 import type { Io } from '../../src/cli/support/io.ts'
-import { shortReceiptText } from '../../src/cli/support/receipt-text.ts'
+import { shortReceiptText } from '../../src/cli/output/receipt-text.ts'
 import { addFreeze, addHold } from '../../src/engine/admin/index.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import { readReceipt } from '../../src/engine/receipt/index.ts'

@@ -1,6 +1,6 @@
 /** The review queue in `status`, and `findings resolve|dismiss`, against the real engine through its API. */
 import { expect, it, onTestFinished } from 'vitest'
-import { reviewList } from '../../src/cli/support/review-text.ts'
+import { reviewList } from '../../src/cli/output/review-text.ts'
 import type { FindingView } from '../../src/model/wire/index.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
 import { makeBench } from '../api/support.ts'

@@ -1,6 +1,6 @@
 /** The commands of sweeps against the real engine through its API. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { outcomeText } from '../../src/cli/support/sweep-text.ts'
+import { outcomeText } from '../../src/cli/output/sweep-text.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import type { RemovalView } from '../../src/model/wire/removals.ts'
 import type { ExplanationView, FindingView, SweepView } from '../../src/model/wire/index.ts'

@@ -2,7 +2,7 @@
 import { sql, type CompiledQuery } from 'kysely'
 import { afterEach, expect, it } from 'vitest'
 import { readStatus, runDoctor } from '../../src/engine/admin/index.ts'
-import { compactOld, defaultRetain } from '../../src/engine/background/retain.ts'
+import { compactOld, defaultRetain } from '../../src/engine/background/retention.ts'
 import { timeHex } from '../../src/lib/ids.ts'
 import { usedLocations } from '../../src/store/attempts.ts'
 import { insertEach } from '../../src/store/bulk.ts'

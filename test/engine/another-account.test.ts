@@ -1,6 +1,6 @@
 /** The credentials of a backend reach another account than that of its boxes: told in every mode, shown as stuck, and nothing is concluded meanwhile. */
 import { expect, it } from 'vitest'
-import { countTroubles } from '../../src/engine/admin/attention.ts'
+import { countTroubles } from '../../src/engine/admin/health/problems.ts'
 import { auditLeases, getRemoval } from '../../src/engine/admin/index.ts'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
 import type { ScopeId } from '../../src/model/ids.ts'

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { applyToKnown } from '../../src/engine/leases/beat-apply.ts'
+import { applyToKnown } from '../../src/engine/leases/heartbeat-batch.ts'
 import { leaseById, type LeaseRow } from '../../src/store/leases.ts'
 import type { Tx } from '../../src/store/store.ts'
 import { createHeartbeat, createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'

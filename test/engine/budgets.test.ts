@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { getRemoval, readStatus } from '../../src/engine/admin/index.ts'
 import { createBudgets } from '../../src/engine/budget/budgets.ts'
-import { WaitsForBudget } from '../../src/engine/budget/waits.ts'
+import { WaitsForBudget } from '../../src/engine/budget/deferral.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { createHeartbeat, createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'

@@ -2,7 +2,7 @@
 import { afterEach, expect, inject, it } from 'vitest'
 import { silentLog } from '../../src/engine/context.ts'
 import { installationOf } from '../../src/engine/installation/index.ts'
-import { createWhereabouts } from '../../src/engine/installation/whereabouts.ts'
+import { createWhereabouts } from '../../src/engine/installation/location-check.ts'
 import { openPostgresStore } from '../../src/store/postgres/index.ts'
 import { listStops } from '../../src/store/stops.ts'
 import { startPostgres } from '../support/services/postgres.ts'

@@ -1,7 +1,7 @@
 /** Two replicas on one PostgreSQL: what one does, the other hears of at once rather than at its next look. */
 import { sql } from 'kysely'
 import { expect, inject, it, onTestFinished } from 'vitest'
-import { createNewsroom } from '../../src/engine/background/news.ts'
+import { createNewsroom } from '../../src/engine/background/replica-signals.ts'
 import { silentLog } from '../../src/engine/context.ts'
 import { createSignals, type PipelineName, type Signals } from '../../src/engine/signals.ts'
 import type { News, Store } from '../../src/store/store.ts'

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { addFreeze, addHold, approvePlan, dropPlan, getPlan, listPlans, makePlans, removeFreeze } from '../../src/engine/admin/index.ts'
-import { receiptText } from '../../src/cli/support/receipt-text.ts'
+import { receiptText } from '../../src/cli/output/receipt-text.ts'
 import { readReceipt } from '../../src/engine/receipt/index.ts'
 import type { Actor } from '../../src/engine/actor.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest'
 import { releaseLease } from '../../src/engine/leases/index.ts'
-import { receiptText } from '../../src/cli/support/receipt-text.ts'
+import { receiptText } from '../../src/cli/output/receipt-text.ts'
 import { verify } from '../support/audit-chain.ts'
 import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
 import { only, receipt, released, seal } from '../support/receipts.ts'

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest'
-import { addFreeze, removeFreeze } from '../../src/engine/admin/freezes.ts'
-import { addHold, removeHold } from '../../src/engine/admin/holds.ts'
+import { addFreeze, removeFreeze } from '../../src/engine/admin/blocks/freezes.ts'
+import { addHold, removeHold } from '../../src/engine/admin/blocks/holds.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import { createHeartbeat, getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'

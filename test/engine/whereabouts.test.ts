@@ -5,7 +5,7 @@ import { adoptInstallation, readInstallationView } from '../../src/engine/admin/
 import { silentLog } from '../../src/engine/context.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import { installationOf } from '../../src/engine/installation/index.ts'
-import { createWhereabouts } from '../../src/engine/installation/whereabouts.ts'
+import { createWhereabouts } from '../../src/engine/installation/location-check.ts'
 import { listStops } from '../../src/store/stops.ts'
 import { makeEngine, root } from '../support/engine.ts'
 import { copyFileOf } from '../support/copies.ts'

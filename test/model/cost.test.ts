@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { csv } from '../../src/cli/support/csv.ts'
+import { csv } from '../../src/cli/output/csv.ts'
 import { tablePrice } from '../../src/model/cost.ts'
 
 it.each([

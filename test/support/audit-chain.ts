@@ -1,5 +1,5 @@
 /** Audit records without an engine: written, sealed, tampered with, verified. */
-import { verifyAudit, type VerifyInput } from '../../src/engine/admin/audit-verify.ts'
+import { verifyAudit, type VerifyInput } from '../../src/engine/admin/audit/verify.ts'
 import { sealAll } from '../../src/engine/background/seal.ts'
 import { sha256 } from '../../src/lib/sha256.ts'
 import { sealsFor, type ChainPoint } from '../../src/model/audit-chain.ts'

@@ -3,7 +3,7 @@
  * the test; what the Swarm does takes the time it takes.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { approvePlan } from '../../src/engine/admin/plans.ts'
+import { approvePlan } from '../../src/engine/admin/sweeps/plans.ts'
 import { silentLog } from '../../src/engine/context.ts'
 import { createEngine } from '../../src/engine/engine.ts'
 import { createEngineClient } from '../../src/lib/docker/client.ts'

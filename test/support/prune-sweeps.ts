@@ -1,6 +1,6 @@
 /** A controller that prunes, on a played Swarm whose answers a test can bend. Everything ends with the test. */
 import { onTestFinished } from 'vitest'
-import { approvePlan } from '../../src/engine/admin/plans.ts'
+import { approvePlan } from '../../src/engine/admin/sweeps/plans.ts'
 import { silentLog } from '../../src/engine/context.ts'
 import { createEngine } from '../../src/engine/engine.ts'
 import type { EngineCalls, EngineRequest } from '../../src/providers/swarm/index.ts'

@@ -1,6 +1,6 @@
 /** Sweeps as their schedule makes them, on a clock that stands still until it is moved: for suites about the gate and what it leaves on its rows. */
 import { releaseLease } from '../../src/engine/leases/index.ts'
-import type { Certificate } from '../../src/engine/sweep/certificate.ts'
+import type { Certificate } from '../../src/engine/sweep/report.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import type { Log } from '../../src/engine/context.ts'
 import type { SweepMode } from '../../src/model/settings/sweep.ts'

@@ -4,7 +4,7 @@
  */
 import { createHmac } from 'node:crypto'
 import * as client from 'openid-client'
-import { startOidcSession, type Issued } from '../../engine/admin/sessions.ts'
+import { startOidcSession, type Issued } from '../../engine/admin/access/sessions.ts'
 import type { EngineContext, Log } from '../../engine/context.ts'
 import { secret as newSecret } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'

@@ -1,7 +1,7 @@
 /** Access policies of cloud backends, and each cloud's orphan sweep as a whole. */
 import { Type } from 'typebox'
-import { backendPolicies } from '../../engine/admin/backend-policy.ts'
-import { readProviderSweeps, runProviderSweeps } from '../../engine/admin/provider-sweep.ts'
+import { backendPolicies } from '../../engine/admin/backends/policy.ts'
+import { readProviderSweeps, runProviderSweeps } from '../../engine/admin/sweeps/provider-sweep.ts'
 import { sweepModes } from '../../model/settings/sweep.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
 import { byName, ofProject } from '../schemas/admin.ts'

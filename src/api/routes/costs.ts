@@ -1,6 +1,6 @@
 /** Hourly totals, usage and monthly caps. */
 import { Type } from 'typebox'
-import { setMonthlyCap } from '../../engine/admin/projects.ts'
+import { setMonthlyCap } from '../../engine/admin/access/projects.ts'
 import { readCosts, readUsage } from '../../engine/cost/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { byName } from '../schemas/admin.ts'

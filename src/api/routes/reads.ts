@@ -1,8 +1,8 @@
 /** What is there and what happened: instances, findings, events. */
 import { Type } from 'typebox'
 import { createFeedWatch, getInstance, listFindings, listInstances, readFeed } from '../../engine/admin/index.ts'
-import { readActivity } from '../../engine/admin/activity.ts'
-import { getFinding } from '../../engine/admin/findings.ts'
+import { readActivity } from '../../engine/admin/health/activity.ts'
+import { getFinding } from '../../engine/admin/sweeps/findings.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'

@@ -1,5 +1,5 @@
 /** Browser sign-in. A session is a bearer secret and never a cookie, which a browser would also send to other ports of this host. */
-import { createSignInLink, endSession, startSession } from '../../engine/admin/sessions.ts'
+import { createSignInLink, endSession, startSession } from '../../engine/admin/access/sessions.ts'
 import { roles } from '../../model/wire/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { tokenIn } from '../authenticate.ts'

@@ -6,8 +6,8 @@ import { act, type Cli } from '../support/cli.ts'
 import { exitCodes, usageError } from '../support/errors.ts'
 import { examples, withConnection, withJson } from '../support/options.ts'
 import { swarmText } from './text.ts'
-import { printable } from '../support/text.ts'
-import { serveOptions, withServe } from '../support/start-serve.ts'
+import { printable } from '../output/text.ts'
+import { serveOptions, withServe } from '../settings/start-serve.ts'
 
 export const defineController = (command: Command, cli: Cli): void => {
   command

@@ -6,7 +6,7 @@ import { exitCodes, usageError } from '../support/errors.ts'
 import { segment } from '../support/http.ts'
 import { examples, withConnection, withJson } from '../support/options.ts'
 import { faultsText, printableLines, swarmText } from './text.ts'
-import { printable, relative } from '../support/text.ts'
+import { printable, relative } from '../output/text.ts'
 import { pruneSweepText } from './sweep-text.ts'
 
 /** Repositories and Swarms are asked meanwhile. */

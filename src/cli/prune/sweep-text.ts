@@ -1,7 +1,7 @@
 /** What prune would do, does and did, for people. */
 import { objectText } from '../../model/prune/sweep/unit.ts'
 import type { PruneItemView, PruneSweepView } from '../../prune/wire.ts'
-import { printable, relative } from '../support/text.ts'
+import { printable, relative } from '../output/text.ts'
 
 const lines = (all: readonly string[]): string => all.map((line) => `${printable(line)}\n`).join('')
 

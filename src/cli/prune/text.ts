@@ -5,8 +5,8 @@ import { faultLine, type Fault } from '../../model/prune/fault.ts'
 import { namespaceLabel } from '../../model/prune/swarm/stamp.ts'
 import type { ApplicationView, AppSetView, LeftoversView, PruneStatusView, SwarmView } from '../../prune/wire.ts'
 import type { Cli } from '../support/cli.ts'
-import type { Column } from '../support/table.ts'
-import { printable, relative, type Style } from '../support/text.ts'
+import type { Column } from '../output/table.ts'
+import { printable, relative, type Style } from '../output/text.ts'
 import { pruneSweepText } from './sweep-text.ts'
 
 /** Each line for itself: they are made of texts of others. */

@@ -5,7 +5,7 @@ import type { FileReport, ReleaseSummary } from '../../prune/validate.ts'
 import { act, type Cli } from '../support/cli.ts'
 import { exitCodes, usageError } from '../support/errors.ts'
 import { examples, withJson } from '../support/options.ts'
-import { printable } from '../support/text.ts'
+import { printable } from '../output/text.ts'
 
 const andAlso = (file: string, before: string[] | undefined): string[] => [...(before ?? []), file]
 

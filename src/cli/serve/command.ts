@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { act, type Cli } from '../support/cli.ts'
 import { examples } from '../support/options.ts'
-import { serveOptions, withServe } from '../support/start-serve.ts'
+import { serveOptions, withServe } from '../settings/start-serve.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command.option('--allow-zero-grace', 'allow a grace period of 0 in delete mode')

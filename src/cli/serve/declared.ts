@@ -1,11 +1,11 @@
 /** Applies the declared backends and fleets when `serve` starts, and retries those that fail. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createDeclarations } from '../../engine/admin/declared.ts'
+import { createDeclarations } from '../../engine/admin/backends/declared.ts'
 import type { EngineContext } from '../../engine/context.ts'
 import type { AtEnd } from '../../lib/teardown.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import { parseBackends, parseFleets } from '../../model/settings/declared.ts'
-import { checkDeclared } from '../support/declared.ts'
+import { checkDeclared } from '../settings/declared.ts'
 
 const longestWaitMs = 10_000
 const retryEveryMs = 30_000

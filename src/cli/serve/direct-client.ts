@@ -2,11 +2,11 @@
  * Answers a command's requests inside its own process, so that one command works with and without a coordinator. Leases go to the direct door. Records and
  * safety switches go through the API's own routes, which are loaded only then and listen on nothing.
  */
-import type { Door } from '../../engine/direct/door.ts'
+import type { Door } from '../../engine/direct/session.ts'
 import { postponeForRetention } from '../../engine/backstop.ts'
 import { continueDirect, releaseDirect } from '../../engine/direct/end.ts'
 import { asClaimed, resolveDirect, viewDirect } from '../../engine/direct/record.ts'
-import { touchDirect } from '../../engine/direct/touch.ts'
+import { touchDirect } from '../../engine/direct/heartbeat.ts'
 import { accessTo, listLeases } from '../../engine/leases/find.ts'
 import { secret } from '../../lib/ids.ts'
 import { directAddress } from '../../model/direct/claim-file.ts'

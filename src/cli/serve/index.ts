@@ -24,7 +24,7 @@ import { openPrune, startPrune } from './prune.ts'
 import { openReceivers } from './receivers.ts'
 import { packageVersion } from '../support/version.ts'
 import { CliError, exitCodes, messageOf } from '../support/errors.ts'
-import type { ServeOptions } from '../support/serve-options.ts'
+import type { ServeOptions } from '../settings/serve-options.ts'
 import { sweepsOff } from '../../model/settings/sweep.ts'
 
 const stopGraceMs = 10_000

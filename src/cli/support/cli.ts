@@ -4,10 +4,10 @@ import type { Settings } from '../../model/settings/config.ts'
 import type { DirectSession } from './direct.ts'
 import { usageError } from './errors.ts'
 import type { Io } from './io.ts'
-import { createProgress, type Progress } from './progress.ts'
+import { createProgress, type Progress } from '../output/progress.ts'
 import type { Session, SettingFlags } from './session.ts'
-import { renderFields, renderTable, type Column } from './table.ts'
-import { printable } from './text.ts'
+import { renderFields, renderTable, type Column } from '../output/table.ts'
+import { printable } from '../output/text.ts'
 
 /** Every option of a command line as commander gathers them. */
 export type Flags = Record<string, unknown> & { json?: boolean; url?: string; data?: string; config?: string }

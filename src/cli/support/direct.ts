@@ -1,7 +1,7 @@
 /** What a command can ask of the direct door besides the API's requests. Types only: `serve/direct.ts` loads the engine. */
 import type { CleanupInput } from '../../engine/direct/cleanup.ts'
 import type { DirectCreated } from '../../engine/direct/create.ts'
-import type { DirectTouch } from '../../engine/direct/touch.ts'
+import type { DirectTouch } from '../../engine/direct/heartbeat.ts'
 import type { CreateInput } from '../../engine/leases/create.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
 import type { Settings } from '../../model/settings/config.ts'

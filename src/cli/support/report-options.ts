@@ -5,7 +5,7 @@ import { parseLabel } from '../../model/report-filter.ts'
 import type { Cli, Flags } from './cli.ts'
 import { usageError } from './errors.ts'
 import { wholeSeconds } from './options.ts'
-import type { Column } from './table.ts'
+import type { Column } from '../output/table.ts'
 
 type Row = { unknown?: string[] }
 

@@ -50,7 +50,7 @@ export const loadSettings = async (flags: SettingFlags, io: Io): Promise<Setting
         `${origin}: providerPackages runs code, so it is not read from the working directory. If you trust the file, pass --config leasehold.yml`,
       )
     const names = packages.split(',').map((name) => name.trim())
-    await (await import('./provider-packages.ts')).loadProviderPackages(names, origin, namedIn)
+    await (await import('../settings/provider-packages.ts')).loadProviderPackages(names, origin, namedIn)
   }
   return result.settings
 }

@@ -7,7 +7,7 @@ import { queueTables, voidLocks } from '../../store/due.ts'
 import { insertReplica, markStopped, runningReplicas, type ReplicaRow } from '../../store/replicas.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import type { RetainPolicy } from './retain.ts'
+import type { RetainPolicy } from './retention.ts'
 
 export type Self = Omit<ReplicaRow, 'started_at' | 'alive_at' | 'stopped_at' | 'skew_ms'>
 

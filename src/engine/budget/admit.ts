@@ -4,7 +4,7 @@ import { classOf, type Demand } from '../../model/budget.ts'
 import type { CallContext, Provider } from '../../providers/contract.ts'
 import type { Store } from '../../store/store.ts'
 import type { Account, Budgets } from './budgets.ts'
-import { WaitsForBudget } from './waits.ts'
+import { WaitsForBudget } from './deferral.ts'
 
 type Counted = Pick<Provider, 'name' | 'countsRequests' | 'accountBurst'>
 

@@ -17,7 +17,7 @@ import {
 } from '../../model/budget.ts'
 import { lockBudget, readBudget, saveBudget } from '../../store/budgets.ts'
 import type { Store } from '../../store/store.ts'
-import { WaitsForBudget } from './waits.ts'
+import { WaitsForBudget } from './deferral.ts'
 
 const freshMs = 1_000
 /** A granted call that was not made for so long goes back. */

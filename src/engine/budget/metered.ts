@@ -5,7 +5,7 @@ import type { CallContext, Config, ListingItem, Provider, Rated, ResourceIdentit
 import { measured, type Meter } from '../meter.ts'
 import { accountOf, demandOf } from './admit.ts'
 import type { Account, Budgets } from './budgets.ts'
-import { WaitsForBudget } from './waits.ts'
+import { WaitsForBudget } from './deferral.ts'
 
 /** A call in progress is slowed down by at most this much for each request, rather than restarted. */
 const longestPaceMs = 5_000

@@ -6,8 +6,8 @@ import { leaseSums, machineTimes, orphanSums, type HourlySum } from '../../store
 import type { Store } from '../../store/store.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { requireKnown } from '../known.ts'
-import { iso } from '../views.ts'
+import { requireKnown } from '../validate-filters.ts'
+import { iso } from '../leases/views.ts'
 
 const totalOf = (sums: readonly HourlySum[]): CostTotal => ({
   count: sums.reduce((all, { count }) => all + count, 0),

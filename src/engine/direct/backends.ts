@@ -6,10 +6,10 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { resourceKey } from '../../model/removal/index.ts'
 import type { ListedResource, Provider } from '../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
-import { addBackend, providerNamed, storedConfig } from '../admin/backends.ts'
+import { addBackend, providerNamed, storedConfig } from '../admin/backends/backends.ts'
 import { missingProvider } from '../context.ts'
 import { listAll } from '../list-all.ts'
-import type { Door } from './door.ts'
+import type { Door } from './session.ts'
 
 const backendsOf = async ({ context }: Door, provider: string | undefined): Promise<BackendRow[]> =>
   (await context.store.read((session) => listBackends(session, null))).filter(

@@ -11,11 +11,11 @@ import { judgeLookUp } from '../../model/provision.ts'
 import { preflight } from '../../model/removal/index.ts'
 import type { CallContext, FoundResource, Provider, RelabelOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { adoptedFrom, identityOf } from '../../store/attempts.ts'
-import { scopeOf } from '../admin/backends.ts'
+import { scopeOf } from '../admin/backends/backends.ts'
 import { providerOf } from '../context.ts'
-import type { Door } from './door.ts'
+import type { Door } from './session.ts'
 import type { LeaseRecord } from './record.ts'
-import { youngUntil } from '../young.ts'
+import { youngUntil } from '../consistency-window.ts'
 
 /** One call, within the provider's deadline. */
 export const ask = <T>(provider: Provider, what: string, call: (context: CallContext) => Promise<T>): Promise<T> =>

@@ -2,12 +2,12 @@
 import { redact } from '../../lib/redact.ts'
 import { directChecks } from '../../model/direct/doctor.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
-import { providerNamed, scopeOf } from '../admin/backends.ts'
-import { defaultProject } from '../admin/bootstrap.ts'
-import { checkFreezes, checkInstallation, checkProvider, checkRemovals } from '../admin/doctor.ts'
+import { providerNamed, scopeOf } from '../admin/backends/backends.ts'
+import { defaultProject } from '../admin/access/bootstrap.ts'
+import { checkFreezes, checkInstallation, checkProvider, checkRemovals } from '../admin/health/doctor.ts'
 import { placesOf, type DirectPlace } from './backends.ts'
 import { cleanupDirect } from './cleanup.ts'
-import type { Door } from './door.ts'
+import type { Door } from './session.ts'
 
 /** Whether `check` only repeats the cause of a sign-in error. A provider may move the error's last sentence into its remedy. */
 const repeats = (check: DoctorCheck, signIn: DoctorCheck): boolean => {

@@ -12,8 +12,8 @@ import { openRemovals } from '../remove/open.ts'
 import { failLease } from '../provision/end.ts'
 import { loadProvision } from '../provision/load.ts'
 import { lookAtBox, moveLabels } from './box.ts'
-import { underClaim, type Door } from './door.ts'
-import { drive, resume } from './drive.ts'
+import { underClaim, type Door } from './session.ts'
+import { drive, resume } from './run-steps.ts'
 import { isGone, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
 
 /** Works on what was ordered. Without a proof the claim stays. */

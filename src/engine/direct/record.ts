@@ -14,7 +14,7 @@ import { leaseById, type LeaseRow } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { getLease } from '../leases/find.ts'
-import type { Door } from './door.ts'
+import type { Door } from './session.ts'
 
 export interface LeaseRecord {
   lease: LeaseRow

@@ -11,7 +11,7 @@ import type { RemovalRow } from '../../store/removals.ts'
 import type { StopRow } from '../../store/stops.ts'
 import { canWithdraw, isFound } from '../../model/removal/index.ts'
 import { baselineOf, identitiesOf, leftTexts, progressOf, stoppedOf } from '../remove/row.ts'
-import type { Conclusion } from './told.ts'
+import type { Conclusion } from './types.ts'
 
 /** Stops, freezes and holds block every removal, whatever ordered it. */
 export const obstacles = (holds: readonly HoldRow[], freezes: readonly FreezeRow[], stops: readonly StopRow[] = []): HeldBack[] => [

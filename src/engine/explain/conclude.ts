@@ -13,7 +13,7 @@ import { isOpenRemoval } from '../../model/removal/index.ts'
 import { concludeRemoval, deleted, final, waiting } from './conclude-removal.ts'
 import type { Owner } from './owner.ts'
 import { absentText, endOfLife } from './owner-tree.ts'
-import type { Conclusion } from './told.ts'
+import type { Conclusion } from './types.ts'
 
 /** After a fork its end is the other installation's matter, and no word of this database is a ground to touch it (decisions 6). */
 export const concludeLeft = (leftTo: string): Conclusion => ({

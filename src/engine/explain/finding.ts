@@ -9,13 +9,13 @@ import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { concludeRemoval, deleted, obstacles } from './conclude-removal.ts'
-import { explainStanding, providerOfTarget, standingOf, subjectsOf } from './judged.ts'
+import { explainStanding, providerOfTarget, standingOf, subjectsOf } from './verdicts.ts'
 import { withMembers } from './member.ts'
 import { loadOwner, type Owner } from './owner.ts'
 import { ownerNodes } from './owner-tree.ts'
-import type { ShownMember } from '../sweep/shown.ts'
-import { inventoryNodes, settingsNode } from './seen.ts'
-import { conclusionNode, node, type Conclusion, type Told } from './told.ts'
+import type { ShownMember } from '../member-snapshot.ts'
+import { inventoryNodes, settingsNode } from './coverage.ts'
+import { conclusionNode, node, type Conclusion, type Told } from './types.ts'
 
 /** Of a resource that a sweep met. */
 const membersOf = (row: FindingRow): ShownMember[] =>

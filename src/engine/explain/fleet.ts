@@ -6,10 +6,10 @@ import { endedMembers, livingMembers, type FleetRow } from '../../store/fleets.t
 import type { InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
-import { readObstaclesOfBoxes, setAside } from '../fleet/aside.ts'
+import { readObstaclesOfBoxes, setAside } from '../fleet/blocked.ts'
 import { fleetFacts, memberFacts } from '../fleet/index.ts'
 import { leaseNode } from './owner-tree.ts'
-import { conclusionNode, node, type Told } from './told.ts'
+import { conclusionNode, node, type Told } from './types.ts'
 
 const recentMs = 1_800_000
 

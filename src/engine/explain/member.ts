@@ -1,8 +1,8 @@
 /** A resource as a listing showed it, with what a verdict on it rests on: from a finding's evidence, or from a look just now. */
 import type { ExplanationNode } from '../../model/explain.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
-import type { ShownMember } from '../sweep/shown.ts'
-import { node } from './told.ts'
+import type { ShownMember } from '../member-snapshot.ts'
+import { node } from './types.ts'
 
 /** Attempts whose tokens may be named. */
 export type Tokens = readonly Pick<AttemptRow, 'id' | 'number' | 'token'>[]

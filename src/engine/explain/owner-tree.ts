@@ -11,7 +11,7 @@ import type { FreezeRow, HoldRow } from '../../store/holds.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import type { Owner } from './owner.ts'
-import { node } from './told.ts'
+import { node } from './types.ts'
 
 export const endOfLife = (lease: LeaseRow): number => hardEnd({ createdAt: lease.created_at, ttlSeconds: lease.ttl_seconds })
 

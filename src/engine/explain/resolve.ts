@@ -22,7 +22,7 @@ import { compare } from '../../model/sweep/group.ts'
 import type { Session } from '../../store/store.ts'
 import { seesProject, type Actor } from '../actor.ts'
 import { keyOfAttempt } from './owner.ts'
-import type { EventFacts } from './things.ts'
+import type { EventFacts } from './records.ts'
 
 export type Named =
   | { kind: 'owner'; type: string; ref: string; subject: string; attemptId?: string; removalId?: string }

@@ -15,12 +15,12 @@ import { lockInstances, machineOf, type InstanceRow } from '../../store/instance
 import { findProject } from '../../store/projects.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { choosePlace } from '../leases/backend.ts'
+import { choosePlace } from '../provision/choose-backend.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { Held, PipelineSpec } from '../pipeline.ts'
 import { insertPlaceholder, type Place } from '../provision/placeholder.ts'
 import { event, fleetTarget, reportFinding } from '../record.ts'
-import { readObstaclesOfBoxes, setAside } from './aside.ts'
+import { readObstaclesOfBoxes, setAside } from './blocked.ts'
 
 const recentMs = 1_800_000
 const unreachedMs = 60_000

@@ -9,11 +9,11 @@ import { hostRecord, type HostRecord } from '../../store/hosts.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { lookAt } from '../fleet/look.ts'
+import { lookAt } from '../fleet/verify.ts'
 import type { Held } from '../pipeline.ts'
 import { reload, type ProvisionWork } from '../provision/load.ts'
 import { openRemovals } from '../remove/open.ts'
-import { hostPolicy } from './policy.ts'
+import { hostPolicy } from '../host-policy.ts'
 
 /** The create's deadline is the latest time at which the host can have been allocated. */
 export const releasableAt = ({ providers }: EngineContext, { instance, attempt }: HostRecord): number =>

@@ -9,7 +9,7 @@
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { capSeconds } from '../../model/clocks.ts'
 import { appendEvents } from '../../store/events.ts'
-import { silentMembers, wipeIdle } from '../../store/fleets-of-stops.ts'
+import { silentMembers, wipeIdle } from '../../store/fleet-adoption.ts'
 import { insertHold } from '../../store/holds.ts'
 import type { StopRow } from '../../store/stops.ts'
 import type { Tx } from '../../store/store.ts'

@@ -12,7 +12,7 @@ import { findBackend } from '../../store/backends.ts'
 import { removalsOfLeases } from '../../store/removals.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { RefreshOutcome, ResourceIdentity } from '../../providers/contract.ts'
-import { WaitsForBudget } from '../budget/waits.ts'
+import { WaitsForBudget } from '../budget/deferral.ts'
 import { isSkipped, providerOf, type EngineContext } from '../context.ts'
 import { remoteAccess } from '../remote-access.ts'
 

@@ -8,9 +8,9 @@ import { errorText } from '../../lib/redact.ts'
 import { giveWay } from '../../lib/turns.ts'
 import type { BackendRow } from '../../store/backends.ts'
 import { backendsToCheck, claimCheck, leasedMachines, type LeasedMachine } from '../../store/lease-checks.ts'
-import { passWaits, WaitsForBudget } from '../budget/waits.ts'
+import { passWaits, WaitsForBudget } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
-import { createReach } from '../reach.ts'
+import { createReach } from '../reachability.ts'
 import { checkMachines, type Checked } from './check-machine.ts'
 
 const pageSize = 1_000

@@ -12,14 +12,14 @@ import { leaseById, listLeaseColumns, listLeases as list, liveLeasesBySlug, type
 import type { Session } from '../../store/store.ts'
 import { mayManageLease, maySeeLease, requireFull, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
-import { requireKnown, requireLabel } from '../known.ts'
+import { requireKnown, requireLabel } from '../validate-filters.ts'
 import { isRemote } from '../remote-access.ts'
 import { refreshAccess, storedAccess } from './access.ts'
 import { checkIfWarned } from './check-machine.ts'
 import { columnsFor, fieldsOfRow, fieldsOfView, type LeaseField } from './fields.ts'
-import { leaseToken } from './token.ts'
+import { leaseToken } from '../lease-token.ts'
 import { companionsOf, conditionsOf, marked } from '../report-marks.ts'
-import { leaseViews } from '../views.ts'
+import { leaseViews } from './views.ts'
 
 export const leaseNotFound = (key: string): LeaseholdError =>
   new LeaseholdError(

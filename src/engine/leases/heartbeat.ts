@@ -8,9 +8,9 @@ import { instancesByIds, type InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { leaseView } from '../views.ts'
+import { leaseView } from './views.ts'
 import { createAccessRefresh } from './access.ts'
-import { applyBeats, applyToKnown, type Beat, type BeatAnswer, type HeartbeatInput } from './beat-apply.ts'
+import { applyBeats, applyToKnown, type Beat, type BeatAnswer, type HeartbeatInput } from './heartbeat-batch.ts'
 import { resolveLease } from './find.ts'
 
 interface Made {

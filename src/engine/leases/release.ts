@@ -23,7 +23,7 @@ import { beginReturn, stopReturn, wouldReturn } from '../fleet/return.ts'
 import { wakeFleet } from '../fleet/wake.ts'
 import { openRemovals } from '../remove/open.ts'
 import { event, instanceTarget, leaseTarget, resolveAbout } from '../record.ts'
-import { leaseViews } from '../views.ts'
+import { leaseViews } from './views.ts'
 import { leaseNotFound, requireManage, resolveLease } from './find.ts'
 
 const locked = async (tx: Tx, id: LeaseId): Promise<LeaseRow> => {

@@ -3,9 +3,9 @@ import { redact } from '../../lib/redact.ts'
 import type { Notification, OrphanNews } from '../../model/notify/messages.ts'
 import type { EventView } from '../../model/wire/index.ts'
 import { rowsIn } from '../../store/bulk.ts'
-import { findingView } from '../admin/findings.ts'
+import { findingView } from '../admin/sweeps/findings.ts'
 import type { EngineContext } from '../context.ts'
-import { providerOfTarget } from '../explain/judged.ts'
+import { providerOfTarget } from '../explain/verdicts.ts'
 
 const orphanNews = async (context: EngineContext, findingId: string, url: string): Promise<OrphanNews | null> => {
   const [row] = await context.store.read((session) => rowsIn(session, 'findings', 'id', [findingId]))

@@ -13,9 +13,9 @@ import type { NotificationTargetView, NotificationTestView } from '../../model/w
 import { newestEvent, readEvents } from '../../store/events.ts'
 import { addOutbox, claimOutbox, readOutbox, updateOutbox } from '../../store/outbox.ts'
 import { requireGlobalAdmin, type Actor } from '../actor.ts'
-import { eventView } from '../admin/events.ts'
+import { eventView } from '../admin/audit/events.ts'
 import type { EngineContext } from '../context.ts'
-import { iso, isoOrNull } from '../views.ts'
+import { iso, isoOrNull } from '../leases/views.ts'
 import { describeEvent } from './describe.ts'
 
 export interface Receiver extends Pick<Target, 'name' | 'type' | 'events' | 'projects'> {

@@ -17,7 +17,7 @@ import { openRemovals } from '../remove/open.ts'
 import type { Held } from '../pipeline.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, giveUp, insertNextAttempt } from './end.ts'
-import { placementsOf, rejectedPlacements } from './place.ts'
+import { placementsOf, rejectedPlacements } from './placement.ts'
 import { reload, type ProvisionWork } from './load.ts'
 import { event, instanceTarget, resolveAbout } from '../record.ts'
 

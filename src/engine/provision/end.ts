@@ -10,11 +10,11 @@ import { closeOwners } from '../../store/ledger.ts'
 import { markGaveUp } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
 import type { Held } from '../pipeline.ts'
-import { outOfReachMs } from '../reach.ts'
+import { outOfReachMs } from '../reachability.ts'
 import { reload, type ProvisionWork } from './load.ts'
 import { event, leaseTarget, instanceTarget } from '../record.ts'
 import { openRemovals } from '../remove/open.ts'
-import { rejectedPlacements } from './place.ts'
+import { rejectedPlacements } from './placement.ts'
 
 /** An event about an instance and its lease. */
 export const attemptEvent = <Code extends EventCode>(

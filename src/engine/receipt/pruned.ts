@@ -7,10 +7,10 @@ import type { ReceiptCallView, ReceiptFoundView, ReceiptRecordView, ReceiptRemov
 import type { RemovalState } from '../../model/removal/state.ts'
 import { recordsOfRemovals } from '../../store/audit.ts'
 import type { Session } from '../../store/store.ts'
-import { bodyOf } from '../admin/audit.ts'
-import { iso, isoOrNull } from '../views.ts'
-import { detailOf, inner, numberIn, resourceIn, textIn } from './bodies.ts'
-import { chainedRecords } from './chained.ts'
+import { bodyOf } from '../admin/audit/records.ts'
+import { iso, isoOrNull } from '../leases/views.ts'
+import { detailOf, inner, numberIn, resourceIn, textIn } from './record-fields.ts'
+import { chainedRecords } from './verify-chain.ts'
 
 const states: Readonly<Record<PruneState, RemovalState>> = {
   begun: 'preparing',

@@ -7,7 +7,7 @@ import { stillHeld, unlocked } from '../../store/due.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
 import type { Held } from '../pipeline.ts'
-import { outOfReachMs } from '../reach.ts'
+import { outOfReachMs } from '../reachability.ts'
 import type { RemovalWork } from './load.ts'
 import { stoppedOf } from './row.ts'
 

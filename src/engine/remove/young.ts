@@ -16,7 +16,7 @@ import { judge, type Judged } from './judge.ts'
 import type { RemovalWork } from './load.ts'
 import { boundMembers, isRecordedCascade, isRecordedMachine, machineVanished, orderOf } from './row.ts'
 import type { RemovalTools } from './tools.ts'
-import { youngUntil } from '../young.ts'
+import { youngUntil } from '../consistency-window.ts'
 
 /** Looked at again so soon, in case that it shows before. */
 const againMs = 15_000

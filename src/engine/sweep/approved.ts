@@ -9,10 +9,10 @@ import { appendEvents } from '../../store/events.ts'
 import { approvedPlans, dropOldPlans, planById, savePlan, type PlanRow } from '../../store/plans.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { event, type Target } from '../record.ts'
-import { iso } from '../views.ts'
-import type { Judged } from './judge-all.ts'
+import { iso } from '../leases/views.ts'
+import type { Judged } from './classify.ts'
 import type { SweepWork } from './load.ts'
-import { type OrphanEntry, findingsOf } from './stood-on.ts'
+import { type OrphanEntry, findingsOf } from './removal-evidence.ts'
 
 const mostFacts = 12
 

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto'
 import { giveWay } from '../../lib/turns.ts'
 import { createBoundTable, type BoundTable } from '../../model/sweep/bound-table.ts'
-import { boundAStatement, boundWordsOf, changedInstances } from '../../store/bound.ts'
+import { boundAStatement, boundWordsOf, changedInstances } from '../../store/bound-instances.ts'
 import type { EngineContext } from '../context.ts'
 import type { SweepWork } from './load.ts'
 

@@ -1,14 +1,14 @@
 /** What a sweep would do now: the same listing, judging and planning, and nothing written. Its only calls are scope, list and read. */
 import { sweepOutcome } from '../../model/sweep/index.ts'
 import type { EngineContext } from '../context.ts'
-import { certificateOf, type Certificate } from './certificate.ts'
+import { certificateOf, type Certificate } from './report.ts'
 import { countNewlyDenied } from './denied.ts'
 import { advanceOrphan, openOf, type Noted } from './findings.ts'
 import { factsOf, factsWithout } from './index.ts'
 import type { SweepWork } from './load.ts'
 import { loadApproved } from './approved.ts'
 import { beginsNow, countsIn, eligibleOrphans, planSweep, type Planned } from './plan.ts'
-import type { OrphanEntry } from './stood-on.ts'
+import type { OrphanEntry } from './removal-evidence.ts'
 import { inspect } from './run.ts'
 
 export interface DryRun {

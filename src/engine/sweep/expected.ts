@@ -2,7 +2,7 @@
 import { giveWay } from '../../lib/turns.ts'
 import type { BoundResource } from '../../model/sweep/missing.ts'
 import type { InstanceState } from '../../model/wire/index.ts'
-import { countBound } from '../../store/bound.ts'
+import { countBound } from '../../store/bound-instances.ts'
 import type { EngineContext } from '../context.ts'
 import type { Listing } from './listing.ts'
 import type { SweepWork } from './load.ts'

@@ -14,9 +14,9 @@ import { type FindingRow, markReported, unswept } from '../../store/findings.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { event, reportFinding, resolveAbout, type Target } from '../record.ts'
-import type { Judged } from './judge-all.ts'
+import type { Judged } from './classify.ts'
 import type { SweepWork } from './load.ts'
-import { membersOf, shownMember, unshown, type StillThere, type StillTold } from './shown.ts'
+import { membersOf, shownMember, unshown, type StillThere, type StillTold } from '../member-snapshot.ts'
 
 const codeOf = (verdict: Verdict): FindingCode | null => {
   if (!reasonOf(verdict.reason).finding) return null

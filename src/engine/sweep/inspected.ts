@@ -1,9 +1,9 @@
 /** The result of listing and classifying the resources of one backend. */
 import type { Expectation, Inventory } from '../../model/sweep/inventory.ts'
 import type { VerdictReason } from '../../model/sweep/verdict-reasons.ts'
-import type { Judged } from './judge-all.ts'
+import type { Judged } from './classify.ts'
 import type { Listing } from './listing.ts'
-import type { StillTold } from './shown.ts'
+import type { StillTold } from '../member-snapshot.ts'
 import type { Vanished } from './vanished.ts'
 
 export interface Inspected {

@@ -8,7 +8,7 @@ import { findBackend, type BackendRow } from '../../store/backends.ts'
 import type { CleanupRow } from '../../store/cleanups.ts'
 import { standingHolds } from '../../store/holds.ts'
 import type { EngineContext } from '../context.ts'
-import { ownOf } from '../own.ts'
+import { ownOf } from '../own-identity.ts'
 
 export interface SweepWork {
   cleanup: CleanupRow

@@ -21,7 +21,7 @@ import type { Ended } from '../remove/ended.ts'
 import { openRemovals } from '../remove/open.ts'
 import { type Noted, fingerprintOf } from './findings.ts'
 import type { SweepWork } from './load.ts'
-import { findingsOf, stoodOn, type Ground, type OrphanEntry } from './stood-on.ts'
+import { findingsOf, stoodOn, type Ground, type OrphanEntry } from './removal-evidence.ts'
 
 const dayMs = 86_400_000
 /** A kind of removal that is so long ago that none of it is among these begins as a canary again, which is the careful side. */

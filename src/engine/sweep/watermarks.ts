@@ -4,7 +4,7 @@ import { nextCleanAt, type Ended } from '../../model/sweep/index.ts'
 import { mostRemembered } from '../../model/sweep/tag-shape.ts'
 import { cellsOf, saveCells, type CellRow, type CellsOf } from '../../store/cells.ts'
 import type { Tx } from '../../store/store.ts'
-import { tagsIn } from './guard.ts'
+import { tagsIn } from './sanity-check.ts'
 import type { SweepWork } from './load.ts'
 import type { Inspected } from './inspected.ts'
 

@@ -1,6 +1,6 @@
 /** A person moves the releases of another controller id to this one, after its id was changed or it was given up (prune R75). */
 import type { Actor } from '../../engine/actor.ts'
-import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { keysOf } from '../../model/prune/controller.ts'
 import { currentOf, newestOf } from '../../model/prune/history.ts'

@@ -1,6 +1,6 @@
 /** A person claims a release that is declared, and whose revisions lost their stamps (prune R11). */
 import type { Actor } from '../../engine/actor.ts'
-import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { controllerOf, parseStamp } from '../../model/prune/owner.ts'
 import { unclaimedFingerprint, whyNoClaim } from '../../model/prune/unclaimed.ts'

@@ -1,5 +1,5 @@
 /** At the start: every Swarm on which this controller has releases is in the settings, or a person abandons it (prune 7.2). */
-import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { resolveAbout, systemActor } from '../../engine/record.ts'
 import { standingOfSwarm, strandedText, type OwnedSwarm } from '../../model/prune/dropped-swarms.ts'
 import { swarmScope } from '../../model/prune/sweep/unit.ts'

@@ -2,7 +2,7 @@
  * One pass of one application (prune 2.4): fetched and pinned, rendered whole, planned beside one look at its Swarm, shown; and then, if its policy or a person
  * says so and nothing is unknown, applied wave by wave and planned once more.
  */
-import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { event, systemActor } from '../../engine/record.ts'
 import { errorText } from '../../lib/redact.ts'
 import { adopts } from '../../model/prune/adoption.ts'

@@ -1,5 +1,5 @@
 /** What the doors ask for, answered by any replica: from the database, and for plans and history by a look of its own (`service.ts`). */
-import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { event } from '../../engine/record.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'

@@ -1,6 +1,6 @@
 /** Every open removal of a Swarm, taken as far as it can go now. One that fails keeps no other waiting, and costs one sweep (prune R25, R28). */
 import { event, reportFinding, resolveAbout } from '../../engine/record.ts'
-import { iso } from '../../engine/views.ts'
+import { iso } from '../../engine/leases/views.ts'
 import { errorText } from '../../lib/redact.ts'
 import { courseOf, type CourseInput } from '../../model/prune/sweep/course.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'

@@ -1,6 +1,6 @@
 /** The first step of a removal, and its reversal: services run nothing and are marked, for one more grace (prune 7.1). */
 import { event } from '../../engine/record.ts'
-import { iso } from '../../engine/views.ts'
+import { iso } from '../../engine/leases/views.ts'
 import type { SeenObject } from '../../model/prune/diff/observed.ts'
 import { newestOf } from '../../model/prune/history.ts'
 import { known, type FindingStage } from '../../model/prune/sweep/facts.ts'

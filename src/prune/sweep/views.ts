@@ -1,5 +1,5 @@
 /** What prune would do, does and did, as people see it. Times are ms. */
-import { iso } from '../../engine/views.ts'
+import { iso } from '../../engine/leases/views.ts'
 import type { Watched } from '../../model/prune/sweep/admit.ts'
 import type { Place } from '../../model/prune/places.ts'
 import { releaseKey, type PruneRemoval, type PruneRule, type Unit } from '../../model/prune/sweep/unit.ts'

@@ -1,6 +1,6 @@
 /** The stage of a removal that concerns volumes: after the stack is gone, and before the records go (prune R31, R33). The work is done in `../volumes`. */
-import { bodyOf } from '../../engine/admin/audit.ts'
-import { inner, textIn } from '../../engine/receipt/bodies.ts'
+import { bodyOf } from '../../engine/admin/audit/records.ts'
+import { inner, textIn } from '../../engine/receipt/record-fields.ts'
 import type { RemovalId } from '../../model/ids.ts'
 import { labelOf } from '../../model/prune/diff/observed.ts'
 import { approvedAdopted } from '../../model/prune/sweep/unit.ts'

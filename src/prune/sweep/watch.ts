@@ -2,7 +2,7 @@
 import { event, reportFinding, resolveAbout, systemActor } from '../../engine/record.ts'
 import { approvalOf, entriesOf, loadApproved, settleGranted, writeShownPlan } from '../../engine/sweep/approved.ts'
 import { quarantineOf } from '../../engine/sweep/findings.ts'
-import { iso } from '../../engine/views.ts'
+import { iso } from '../../engine/leases/views.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'

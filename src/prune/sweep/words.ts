@@ -1,6 +1,6 @@
 /** What a person asks of prune, and says to it. Answered from the database, by any replica. */
 import type { Actor } from '../../engine/actor.ts'
-import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { approvalMs } from '../../model/sweep/plans.ts'

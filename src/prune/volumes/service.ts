@@ -1,6 +1,6 @@
 /** What people ask about the volumes of pruned releases; any replica answers, from the database (prune 7.4). */
 import type { Actor } from '../../engine/actor.ts'
-import { auditOperator } from '../../engine/admin/operator-audit.ts'
+import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { acknowledge, isComplete, isCovered } from '../../model/prune/sweep/coverage.ts'
 import { nodeText } from '../../model/prune/sweep/facts.ts'

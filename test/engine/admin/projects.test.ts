@@ -10,7 +10,7 @@ import {
   listTokens,
   revokeToken,
 } from '../../../src/engine/admin/index.ts'
-import { choosePlace } from '../../../src/engine/leases/backend.ts'
+import { choosePlace } from '../../../src/engine/provision/choose-backend.ts'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { ConfigError } from '../../../src/providers/contract.ts'
 import { eachStore } from '../../support/stores.ts'

@@ -1,7 +1,7 @@
 /** When nothing may be concluded from what is not declared, and when only a person may. */
 import { copyFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { approvePlan } from '../../../src/engine/admin/plans.ts'
+import { approvePlan } from '../../../src/engine/admin/sweeps/plans.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { root } from '../../support/engine.ts'
 import { mentions } from '../../support/mentions.ts'

@@ -1,7 +1,7 @@
 /** The way of a release whose application left: watched, scaled to zero, deleted in order, and every way back from there. */
 import { describe, expect, it } from 'vitest'
-import { addFreeze, removeFreeze } from '../../../src/engine/admin/freezes.ts'
-import { addHold, removeHold } from '../../../src/engine/admin/holds.ts'
+import { addFreeze, removeFreeze } from '../../../src/engine/admin/blocks/freezes.ts'
+import { addHold, removeHold } from '../../../src/engine/admin/blocks/holds.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { removalsOfIntents, removalsWithoutRow } from '../../../src/store/audit-chain.ts'
 import { addStop, endStops } from '../../../src/store/stops.ts'

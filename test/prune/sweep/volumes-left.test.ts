@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { pruneSweepText } from '../../../src/cli/prune/sweep-text.ts'
 import { notWell } from '../../../src/cli/prune/text.ts'
-import { addHold, removeHold } from '../../../src/engine/admin/holds.ts'
+import { addHold, removeHold } from '../../../src/engine/admin/blocks/holds.ts'
 import { wire } from '../../../src/prune/wire.ts'
 import { root } from '../../support/engine.ts'
 import { volumeWorld, type VolumeWorld } from '../../support/prune-volumes.ts'

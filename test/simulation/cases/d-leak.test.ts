@@ -2,7 +2,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { addBackend, runDoctor } from '../../../src/engine/admin/index.ts'
 import { cancelCreate, createLease, getLease, releaseLease } from '../../../src/engine/leases/index.ts'
-import { isHistory, leaseColumns } from '../../../src/cli/support/lease-text.ts'
+import { isHistory, leaseColumns } from '../../../src/cli/output/lease-text.ts'
 import { drain } from '../../support/drain.ts'
 import { ann, root } from '../../support/engine.ts'
 import { gate } from '../../support/scripted-provider.ts'

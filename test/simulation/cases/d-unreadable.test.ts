@@ -1,6 +1,6 @@
 /** Class D: a create whose answer was lost, in an account where the tags of something else can't be read. */
 import { afterEach, expect, it } from 'vitest'
-import { forPerson, openFindingsByCode } from '../../../src/engine/admin/attention.ts'
+import { forPerson, openFindingsByCode } from '../../../src/engine/admin/health/problems.ts'
 import { createLease } from '../../../src/engine/leases/index.ts'
 import { ann } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'

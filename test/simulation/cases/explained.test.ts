@@ -1,9 +1,9 @@
 /** The short output of `explain` and `receipt` for groups of several resources. */
 import { afterEach, expect, it } from 'vitest'
 import { createCli } from '../../../src/cli/support/cli.ts'
-import { explanationText } from '../../../src/cli/support/explain-text.ts'
+import { explanationText } from '../../../src/cli/output/explain-text.ts'
 import type { Io } from '../../../src/cli/support/io.ts'
-import { shortReceiptText } from '../../../src/cli/support/receipt-text.ts'
+import { shortReceiptText } from '../../../src/cli/output/receipt-text.ts'
 import { addHold } from '../../../src/engine/admin/index.ts'
 import { explainKey } from '../../../src/engine/explain/index.ts'
 import { createLeaseChecks } from '../../../src/engine/leases/check.ts'

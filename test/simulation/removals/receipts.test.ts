@@ -1,6 +1,6 @@
 /** Receipts of removals that did not go straight through: each call is told with what it stood on, and no record is called missing that never was. */
 import { afterEach, expect, it } from 'vitest'
-import { receiptText } from '../../../src/cli/support/receipt-text.ts'
+import { receiptText } from '../../../src/cli/output/receipt-text.ts'
 import { addFreeze, addHold, approvePlan, makePlans, removeHold } from '../../../src/engine/admin/index.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { dropSweepsAfter } from '../../../src/store/compacted.ts'

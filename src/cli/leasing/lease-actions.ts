@@ -1,0 +1,151 @@
+/** What `lease …` and the short commands do alike. */
+import type { Command } from 'commander'
+import { beat } from '../../client/heartbeat.ts'
+import { isDirectClaim } from '../../model/direct/claim-file.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
+import { isLeaseId } from '../../model/ids.ts'
+import { leaseStates } from '../../model/wire/index.ts'
+import { keepClaims, settleAll } from './claim-keeper.ts'
+import { act, type Cli } from '../support/cli.ts'
+import { createLease } from './create-lease.ts'
+import { usageError } from '../support/errors.ts'
+import { patiently } from '../support/http.ts'
+import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
+import { describeLease, isHistory, isLeftToOther, leaseColumns, named } from '../output/lease-text.ts'
+import { getLease } from './get-lease.ts'
+import { alsoKnownAs, wholeNumber, wholeSeconds, withConnection, withJson } from '../support/options.ts'
+import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from '../support/report-options.ts'
+import { idleSeconds, leaseRequest, withLeaseOptions } from './request.ts'
+
+/** `lease create`, `warmup`: prints the lease, and the token that may beat and release it. */
+export const defineCreate = (command: Command, cli: Cli): void => {
+  command
+    .option('--id <lease id>', 'client-chosen ID (lh_ and 12 hex digits); repeating the command returns the same lease')
+    .option('--keep', 'keep the box when the lease is released through the API; "leasehold stop" still deletes it')
+  withJson(withConnection(withLeaseOptions(command)))
+  act(command, async (flags) => {
+    const fixedID = typeof flags['id'] === 'string' ? flags['id'] : null
+    if (fixedID !== null && !isLeaseId(fixedID)) throw usageError(`--id: ${JSON.stringify(fixedID)} is not lh_ and 12 hex digits`)
+    const session = await cli.session(flags)
+    const keeper = keepClaims(cli, session)
+    const interrupts = catchInterrupts()
+    try {
+      const request = leaseRequest(flags, session.settings)
+      const { lease, leaseToken } = await createLease(flags, {
+        cli,
+        ...session,
+        keeper,
+        request,
+        fixedID,
+        signal: interrupts.abortOnNext(),
+      })
+      cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () => describeLease(cli, lease))
+      // Nothing runs in a simulated machine.
+      const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${named(flags, lease)} -- COMMAND", `
+      if (!flags.json) cli.say(`${use}release it with "leasehold stop ${named(flags, lease)}"`)
+    } catch (error) {
+      if (!(error instanceof Interrupted)) throw error
+      cli.exitCode = signalStatus(error.signal)
+    } finally {
+      interrupts.close()
+    }
+  })
+}
+
+/** `list`, `lease list`, `admin leases`. */
+export const defineList = (command: Command, cli: Cli): void => {
+  command
+    .option('--state <state>', `filter by state: ${leaseStates.join(', ')}`)
+    .option('--provider <provider>', 'filter by provider')
+    .option('--limit <n>', 'maximum number of leases, newest first (default 100)', wholeNumber(1, 500))
+    .option('--all', 'include ended leases whose boxes are deleted (--json always does)')
+  withReportFilters(command, 'created')
+  withJson(withConnection(command))
+  act(command, async (flags) => {
+    const state = flags['state'] as string | undefined
+    if (state !== undefined && !leaseStates.some((one) => one === state))
+      throw usageError(`--state must be one of ${leaseStates.join(', ')}`)
+    const { project: _, ...rest } = flags
+    // A project here narrows the list; the setting of that name is for new leases and must not hide any.
+    const session = await cli.session(rest)
+    const filter = { ...reportQuery(flags), state, provider: flags['provider'] as string | undefined }
+    const read = async (query: Record<string, string | number | undefined>): Promise<LeaseView[]> =>
+      (await session.client.get<{ leases: LeaseView[] }>('/v1/leases', { query })).leases
+    const fresh = (rows: readonly LeaseView[]): LeaseView[] =>
+      flags.json || flags['all'] || state ? [...rows] : rows.filter((lease) => !isHistory(lease))
+    const leases = await read({ ...filter, limit: flags['limit'] as number | undefined })
+    const shown = fresh(leases)
+    const hidden = leases.length - shown.length
+    const ended = leases.filter((lease) => !shown.includes(lease))
+    const others = ended.filter(isLeftToOther).length
+    const notShown = [
+      ...(hidden > others ? [`${hidden - others} ended and deleted`] : []),
+      ...(others > 0 ? [`${others} owned by another installation since a fork`] : []),
+    ]
+    cli.list(
+      flags,
+      shown,
+      [...leaseColumns(cli.io.now()), ...unknownColumn(shown)],
+      await emptyText(
+        flags,
+        shown,
+        filter,
+        { none: hidden > 0 ? 'no leases' : 'no leases; create one with "leasehold warmup" or "leasehold run -- COMMAND"', one: 'lease' },
+        async (limit) => fresh(await read({ limit })),
+      ),
+    )
+    sayUnknown(cli, shown)
+    if (hidden > 0) cli.say(`${notShown.join(', ')}, not shown (--all)`)
+    const keeper = keepClaims(cli, session)
+    if (!flags.json && !session.direct && keeper.store.list().claims.some(isDirectClaim))
+      cli.say('this machine also has direct leases: "leasehold list --direct"')
+    if (!flags.json && session.direct && shown.some((lease) => !lease.keep && Date.parse(lease.expiresAt) < cli.io.now()))
+      cli.say('some leases have expired; delete them with "leasehold cleanup"')
+    await settleAll(keeper, leases)
+  })
+}
+
+/** `heartbeat`, `touch`, `lease heartbeat`. */
+export const defineHeartbeat = (command: Command, cli: Cli): void => {
+  command
+    .argument('<id|slug>')
+    .option('--idle <duration>', 'set a new idle timeout', wholeSeconds)
+    .option('--provider <provider>', 'fail unless the lease uses this provider')
+  alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds)
+  withJson(withConnection(command))
+  act(command, async (flags, identifier = '') => {
+    const session = await cli.session(flags)
+    const { client } = session
+    const idle = idleSeconds(flags)
+    const id = isLeaseId(identifier) ? identifier : (await getLease(client, identifier, keepClaims(cli, session).store)).id
+    const lease = await beat(
+      client,
+      id,
+      {
+        ...(idle === undefined ? {} : { idleTimeoutSeconds: idle }),
+        ...(typeof flags['provider'] === 'string' ? { expectedProvider: flags['provider'] } : {}),
+      },
+      patiently,
+    )
+    if (lease.accessWarning !== null) cli.warn(lease.accessWarning)
+    cli.show(flags, lease, () => `Renewed lease ${lease.id} (${lease.slug}). Expires at ${lease.expiresAt}.\n`)
+  })
+}
+
+/** The lease of one command line, by argument or `--id`; exit 2 for none or two. */
+export const identifierOf = (argument: string | undefined, option: unknown): string => {
+  if (argument !== undefined && option !== undefined && argument !== option)
+    throw usageError('the argument and --id name different leases: use only one')
+  const identifier = argument ?? option
+  if (typeof identifier !== 'string' || identifier === '') throw usageError('a lease ID or slug is required')
+  return identifier
+}
+
+/** `lease get`, `status ID`. */
+export const showLease = async (cli: Cli, flags: Parameters<Cli['session']>[0], identifier: string): Promise<void> => {
+  const session = await cli.session(flags)
+  const keeper = keepClaims(cli, session)
+  const lease = await getLease(session.client, identifier, keeper.store)
+  cli.show(flags, lease, () => describeLease(cli, lease))
+  await settleAll(keeper, [lease])
+}

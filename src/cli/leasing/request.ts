@@ -1,0 +1,60 @@
+/** The options that describe a new lease, shared by `run`, `warmup` and `lease create`. */
+import type { Command } from 'commander'
+import type { LeaseRequest } from '../../client/create.ts'
+import { normaliseMachine, type MachineSpec } from '../../model/machine.ts'
+import type { Settings } from '../../model/settings/config.ts'
+import type { Flags } from '../support/cli.ts'
+import { usageError } from '../support/errors.ts'
+import { alsoKnownAs, keyValue, wholeNumber, wholeSeconds } from '../support/options.ts'
+
+export const withLeaseOptions = (command: Command): Command => {
+  command
+    .optionsGroup('Lease:')
+    .option('--ttl <duration>', 'maximum lifetime (default 90m, at most 24h)', wholeSeconds)
+    .option('--idle <duration>', 'idle timeout (default 30m, at most 24h)', wholeSeconds)
+    .option('--slug <slug>', 'readable name (default: generated)')
+    .option('--provider <provider>', 'provider (default: that of the default backend)')
+    .option('--backend <backend>', "backend (default: the project's default backend)")
+    .option('--fleet <fleet>', 'take a ready box from this fleet, or create one if none is ready')
+    .option('--project <project>', 'project that owns the lease')
+    .option('--label <key=value>', 'label; repeatable', keyValue)
+  return withMachineOptions(alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds))
+}
+
+const gigabytes = (text: string): number => wholeNumber(1, 65_536)(text.replace(/\s*g(i?b)?$/i, ''))
+
+export const withMachineOptions = (command: Command): Command =>
+  command
+    .optionsGroup("Machine (default: the backend's settings):")
+    .option('--type <type>', 'instance type')
+    .option('--image <image>', 'machine or container image')
+    .option('--region <region>', "one of the backend's regions")
+    .option('--disk <size>', 'boot disk size in GB', gigabytes)
+    .option('--spot', 'use spot capacity, which the provider can terminate at any time')
+
+/** Empty without machine options, so that older coordinators accept the request. */
+export const machineRequest = (flags: Flags): { machine?: MachineSpec } => {
+  const machine = normaliseMachine({ ...flags, diskGB: flags['disk'] } as MachineSpec)
+  return Object.keys(machine).length === 0 ? {} : { machine }
+}
+
+export const idleSeconds = (flags: Flags): number | undefined => (flags['idle'] ?? flags['idleTimeout']) as number | undefined
+
+const given = (flags: Flags, name: string): Record<string, unknown> => (flags[name] === undefined ? {} : { [name]: flags[name] })
+
+export const leaseRequest = (flags: Flags, settings: Settings): LeaseRequest => {
+  if (flags['slug'] === '') throw usageError('--slug must not be empty')
+  const idle = idleSeconds(flags)
+  return {
+    ...given(flags, 'slug'),
+    ...given(flags, 'provider'),
+    ...given(flags, 'backend'),
+    ...given(flags, 'fleet'),
+    ...(settings.project.value === null ? {} : { project: settings.project.value }),
+    ...(flags['ttl'] === undefined ? {} : { ttlSeconds: flags['ttl'] as number }),
+    ...(idle === undefined ? {} : { idleTimeoutSeconds: idle }),
+    ...(flags['keep'] ? { keep: true } : {}),
+    ...(flags['label'] === undefined ? {} : { labels: flags['label'] as Record<string, string> }),
+    ...machineRequest(flags),
+  }
+}

@@ -1,0 +1,117 @@
+import { hasEnded } from '../../client/leases.ts'
+import { formatDuration } from '../../lib/duration.ts'
+import { waitText } from '../../model/budget.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
+import type { Cli, Flags } from '../support/cli.ts'
+import type { Column } from './table.ts'
+import { labelsText, relative, stateStyle } from './text.ts'
+
+export { hasEnded }
+
+/** What is still owed of an ended lease's resource, or what goes on with it. */
+const cleanupText = (lease: LeaseView): string => {
+  const { foundAgain } = lease.cleanup
+  const text = ownCleanupText(lease)
+  return foundAgain.length === 0 ? text : `${text === '' ? '' : `${text}; `}found again with its ref: ${foundAgain.join(', ')}`
+}
+
+const ownCleanupText = (lease: LeaseView): string => {
+  const { state, stuck, heldBy, closedBy, mayBeLeft, leftTo } = lease.cleanup
+  if (leftTo !== null) return `owned by installation ${leftTo}`
+  if (mayBeLeft !== null)
+    return `closed by ${closedBy ?? 'an unknown user'}, ${mayBeLeft.length === 0 ? 'resources' : mayBeLeft.join(', ')} may still exist`
+  if (lease.retainedAt !== null && state === 'none') return 'retained'
+  if (state === 'none') return ''
+  if (state === 'wiping') return 'being wiped for its fleet'
+  if (state === 'returned') return 'returned to its fleet'
+  return `${state}${stuck ? ' (stuck)' : ''}${heldBy === null ? '' : `, blocked by ${heldBy}`}`
+}
+
+/** A fork gave it to another installation: it is none of this one's, and it is not gone. */
+export const isLeftToOther = (lease: LeaseView): boolean => lease.cleanup.leftTo !== null
+
+/** Nothing of it is left to look after here: ended, and its resource is gone, there never was one, or it is another installation's. */
+export const isHistory = (lease: LeaseView): boolean =>
+  hasEnded(lease) &&
+  lease.cleanup.foundAgain.length === 0 &&
+  (isLeftToOther(lease) ||
+    lease.cleanup.state === 'gone' ||
+    lease.cleanup.state === 'returned' ||
+    (lease.cleanup.state === 'closed' && lease.cleanup.mayBeLeft === null) ||
+    (lease.cleanup.state === 'none' && lease.retainedAt === null && lease.cloudID === null && !lease.provisioningResourceMayExist))
+
+export const cannotBeEntered = (lease: LeaseView): boolean => lease.state === 'active' && lease.accessWarning !== null
+
+export const leaseColumns = (nowMs: number): Column<LeaseView>[] => [
+  { title: 'ID', cell: (lease) => lease.id },
+  { title: 'SLUG', cell: (lease) => lease.slug },
+  {
+    title: 'STATE',
+    cell: (lease) => (cannotBeEntered(lease) ? 'active (no access)' : lease.state),
+    style: (lease) => (cannotBeEntered(lease) ? 'yellow' : stateStyle(lease.state)),
+  },
+  { title: 'CLEANUP', cell: cleanupText, style: (lease) => stateStyle(lease.cleanup.state) },
+  { title: 'PROJECT', cell: (lease) => lease.project },
+  { title: 'PROVIDER', cell: (lease) => lease.provider },
+  { title: 'OWNER', cell: (lease) => lease.owner },
+  { title: 'CREATED', cell: (lease) => relative(lease.createdAt, nowMs) },
+  { title: 'ENDS', cell: (lease) => (hasEnded(lease) ? relative(lease.endedAt, nowMs) : relative(lease.expiresAt, nowMs)) },
+  { title: 'KEEP', cell: (lease) => (lease.keep ? 'keep' : '') },
+]
+
+const time = (value: string | null, nowMs: number): string | null => (value === null ? null : `${value} (${relative(value, nowMs)})`)
+
+export const describeLease = (cli: Cli, lease: LeaseView): string => {
+  const now = cli.io.now()
+  const { cleanup } = lease
+  return cli.fields([
+    ['id', lease.id],
+    ['slug', lease.slug],
+    ['state', lease.state],
+    ['project', lease.project],
+    ['owner', lease.owner],
+    ['provider', `${lease.provider} (backend ${lease.backend})`],
+    ['fleet', lease.fleet],
+    ['scope', lease.scope],
+    ['instance', `${lease.instanceID} (ref ${lease.ref})`],
+    ['resource', lease.cloudID],
+    ['location', lease.location],
+    [
+      'machine',
+      lease.machine === undefined
+        ? null
+        : Object.entries(lease.machine)
+            .map((entry) => entry.join('='))
+            .join(', '),
+    ],
+    ['created', time(lease.createdAt, now)],
+    ['last heartbeat', time(lease.lastTouchedAt, now)],
+    [hasEnded(lease) ? 'would have expired' : 'expires', time(lease.expiresAt, now)],
+    ['ttl, idle', `${formatDuration(lease.ttlSeconds * 1000)}, ${formatDuration(lease.idleTimeoutSeconds * 1000)}`],
+    ['keep', lease.keep ? 'yes' : null],
+    ['labels', labelsText(lease.labels)],
+    ['ended', time(lease.endedAt, now)],
+    ['retained', lease.retainedAt !== null && cleanup.state === 'none' ? `the box keeps running until "leasehold stop ${lease.id}"` : null],
+    ['reminder due', time(lease.retainUntil, now)],
+    ['failure', lease.failureCode === null ? null : `${lease.failureCode}: ${lease.failureError ?? ''}`],
+    ['may exist', lease.provisioningResourceMayExist ? 'yes: the result of the create call is unknown' : null],
+    ['progress', lease.progress ?? null],
+    ['access warning', lease.accessWarning],
+    ['waiting', lease.waitsUntil === undefined ? null : waitText(Date.parse(lease.waitsUntil))],
+    ['cleanup', cleanup.state === 'none' && cleanup.foundAgain.length === 0 ? null : cleanupText(lease)],
+    ['cleanup attempts', cleanup.attempts > 0 ? cleanup.attempts : null],
+    ['cleanup error', cleanup.error],
+    ['cleanup retry', time(cleanup.retryAt, now)],
+    ['gone', time(cleanup.goneAt, now)],
+  ])
+}
+
+/** How the next command names this lease. */
+export const named = (flags: Flags, lease: LeaseView): string => (flags['direct'] ? `${lease.slug} --direct` : lease.slug)
+
+export const blockedText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>
+  `lease ${id} is ${state}, but deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}. ` +
+  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes it; see "leasehold hold list", "leasehold freeze --list" or "leasehold admin installation"`
+
+/** Without a coordinator nothing goes on once the command has ended. */
+export const directRetry = (lease: LeaseView): string => `Its claim is kept; retry with "leasehold stop ${lease.id}" or "leasehold cleanup"`

@@ -1,0 +1,48 @@
+/** Plans for people: what would go, each with its proof. */
+import { counted } from '../../lib/counted.ts'
+import { shortPlanId } from '../../model/sweep/limits.ts'
+import type { PlanView } from '../../model/wire/index.ts'
+import type { Cli } from '../support/cli.ts'
+import { printable, relative } from './text.ts'
+import { noProject } from '../../model/sweep/plans.ts'
+
+const became = (plan: PlanView, target: string): string => {
+  if (plan.state === 'waiting') return ''
+  const hold = plan.held.find((one) => one.target === target)
+  if (hold !== undefined) return `dropped: blocked by ${hold.by}`
+  if (plan.dropped.includes(target)) return 'dropped: changed since planning'
+  if (plan.project === noProject && plan.pending.includes(target)) return 'not started yet'
+  return plan.pending.includes(target) ? 'waiting for a complete listing of its location' : 'started'
+}
+
+const nextStep = (plan: PlanView): string => {
+  if (plan.project === noProject && plan.state === 'waiting')
+    return `Approve: leasehold prune apply --approve ${shortPlanId(plan.id)}   (resources that change before then are skipped)`
+  if (plan.project === noProject) return 'Check a target: leasehold prune explain TARGET'
+  switch (plan.state) {
+    case 'waiting':
+      return `Approve: leasehold plans approve ${shortPlanId(plan.id)} --reason TEXT   (needs delete mode; resources that change before then are skipped)`
+    case 'approved':
+      return 'The next sweep starts these deletions. To start now: leasehold sweep'
+    case 'begun':
+    case 'dropped':
+      return 'Check a target: leasehold receipt TARGET'
+  }
+}
+
+export const describePlan = (cli: Cli, plan: PlanView): string => {
+  const now = cli.io.now()
+  const head = `${plan.id}\n${plan.state}: ${counted(plan.removals.length, 'removal')} ${plan.project === noProject ? 'by prune' : `on backend ${plan.project}/${plan.backend}`} (${printable(plan.scope)}), out of ${plan.oursInScope} managed groups in that scope\n`
+  const made = `created by ${printable(plan.madeBy)} ${relative(plan.madeAt, now)}${plan.why === null ? '' : `: ${printable(plan.why)}`}\n`
+  const approval =
+    plan.approvedBy === null
+      ? ''
+      : `approved by ${printable(plan.approvedBy)} ${relative(plan.approvedAt, now)}${plan.approvalReason ? `: ${printable(plan.approvalReason)}` : ''}\n`
+  const each = plan.removals.map((one) => {
+    const what = became(plan, one.target)
+    const seen = `${one.rule}; seen ${one.timesSeen}x, first ${relative(one.firstSeenAt, now)}`
+    const proof = one.proof.map((fact) => `      ${printable(fact)}\n`).join('')
+    return `  ${printable(one.target)}  ${printable(one.name)}  ${seen}${what === '' ? '' : `  [${what}]`}\n${proof}`
+  })
+  return `${head}${made}${approval}${each.join('')}${nextStep(plan)}\n`
+}

@@ -1,0 +1,49 @@
+/** The findings that only a person makes better, under a sweep: whatever its outcome says, they stand. */
+import { counted } from '../../lib/counted.ts'
+import { needsPerson } from '../../model/codes.ts'
+import type { FindingView, SweepView } from '../../model/wire/index.ts'
+import type { Cli } from '../support/cli.ts'
+import type { Client } from '../support/http.ts'
+import { dismissedCount, reviewCount } from './sweep-text.ts'
+import { relative } from './text.ts'
+
+const most = 500
+
+/** Of the backends that were swept, and those of no backend in particular: a removal that stopped, a database that was copied. Last seen first. */
+export const findingsForPerson = async (client: Client, sweeps: readonly SweepView[]): Promise<FindingView[]> => {
+  const query = { state: 'open', code: [...needsPerson].join(','), limit: most }
+  const { findings } = await client.get<{ findings: FindingView[] }>('/v1/findings', { query })
+  const concerns = (one: FindingView): boolean =>
+    one.project === null || sweeps.some(({ project, backend }) => one.project === project && (one.backend ?? backend) === backend)
+  return findings.filter(concerns)
+}
+
+/** How many of each sweep's groups for review have a dismissed finding. The API lists those as resolved. */
+export const dismissedIn = async (client: Client, sweeps: readonly SweepView[]): Promise<Map<SweepView, number>> => {
+  const flagged = sweeps.filter((one) => reviewCount(one) > 0)
+  const counts = new Map<SweepView, number>()
+  if (flagged.length === 0) return counts
+  const { findings } = await client.get<{ findings: FindingView[] }>('/v1/findings', { query: { state: 'resolved', limit: most } })
+  for (const sweep of flagged) {
+    const query = { project: sweep.project, backend: sweep.backend, limit: 1 }
+    const last = sweep.state === 'dry-run' ? (await client.get<{ sweeps: SweepView[] }>('/v1/sweeps', { query })).sweeps[0] : sweep
+    counts.set(sweep, dismissedCount(sweep, findings, last))
+  }
+  return counts
+}
+
+export const personText = (cli: Cli, findings: readonly FindingView[]): string => {
+  if (findings.length === 0) return ''
+  const now = cli.io.now()
+  const table = cli.table(
+    [
+      { title: 'NEEDS REVIEW', cell: (one: FindingView) => one.code },
+      { title: 'TARGET', cell: (one: FindingView) => one.target.id },
+      { title: 'FIRST SEEN', cell: (one: FindingView) => relative(one.firstSeenAt, now) },
+      { title: 'FINDING', cell: (one: FindingView) => one.id },
+      { title: 'MESSAGE', cell: (one: FindingView) => one.message },
+    ],
+    findings,
+  )
+  return `\n${table}${counted(findings.length, 'finding needs', 'findings need')} manual review. For the next step, run "leasehold explain FINDING".\n`
+}

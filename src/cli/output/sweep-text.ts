@@ -1,0 +1,159 @@
+/** Sweep reports: the outcome, the coverage matrix, the verdicts and the state of each orphan. */
+import { counted } from '../../lib/counted.ts'
+import { formatDuration } from '../../lib/duration.ts'
+import { triggersText } from '../../model/sweep/index.ts'
+import { shortPlanId } from '../../model/sweep/limits.ts'
+import { verdictReasons, type VerdictReason } from '../../model/sweep/verdict-reasons.ts'
+import type { FindingView, SweepCellView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
+import type { Cli } from '../support/cli.ts'
+import { paint, printable, relative, type Style } from './text.ts'
+
+export const outcomeStyle = (outcome: string): Style => (outcome === 'clean' ? 'green' : outcome === 'failed' ? 'red' : 'yellow')
+
+const countOf = ({ verdicts }: SweepView, matches: (reason: string) => boolean): number =>
+  Object.entries(verdicts).reduce((sum, [reason, count]) => (matches(reason) ? sum + count : sum), 0)
+
+const orphanCount = (sweep: SweepView): number => countOf(sweep, (reason) => reason.startsWith('orphan.'))
+
+/** A warning or an error about a group that no later sweep will delete. */
+const isForReview = (reason: string): boolean => !reason.startsWith('orphan.') && verdictReasons[reason as VerdictReason]?.level !== 'info'
+
+export const reviewCount = (sweep: SweepView): number => countOf(sweep, isForReview)
+
+/**
+ * Of the groups that `reviewCount` counts, those whose finding is dismissed.
+ * @param seenBy the sweep that recorded the findings; a dry run records none
+ */
+export const dismissedCount = (sweep: SweepView, findings: readonly FindingView[], seenBy: SweepView = sweep): number => {
+  const { project, backend, startedAt, endedAt } = seenBy
+  if (startedAt === null || endedAt === null) return 0
+  const dismissed = findings.filter(
+    (one) =>
+      one.review?.action === 'dismiss' &&
+      one.project === project &&
+      one.backend === backend &&
+      one.firstSeenAt <= endedAt &&
+      one.lastSeenAt >= startedAt,
+  )
+  return Object.entries(sweep.verdicts)
+    .filter(([reason]) => isForReview(reason))
+    .reduce((sum, [reason, count]) => sum + Math.min(count, dismissed.filter((one) => one.reason === reason).length), 0)
+}
+
+/** The stored outcome `clean` only means that the sweep need not be repeated soon, so it is shown only if nothing was found either. */
+export const outcomeText = (sweep: SweepView, needsReview = false, dismissed = 0): string => {
+  const [orphans, review] = [orphanCount(sweep), reviewCount(sweep) - dismissed]
+  const found = [
+    orphans > 0 && counted(orphans, 'orphan'),
+    review > 0 && `${counted(review, 'group needs', 'groups need')} review`,
+    dismissed > 0 && counted(dismissed, 'dismissed finding'),
+  ].filter(Boolean)
+  return [sweep.outcome === 'clean' && (needsReview || found.length > 0) ? 'completed' : (sweep.outcome ?? 'unknown'), ...found].join(', ')
+}
+
+const reasonText = (code: string): string =>
+  Object.hasOwn(verdictReasons, code) ? verdictReasons[code as keyof typeof verdictReasons].text : ''
+
+const matrix = (cli: Cli, cells: readonly SweepCellView[]): string => {
+  const locations = [...new Set(cells.map((cell) => cell.location))]
+  const kinds = [...new Set(cells.map((cell) => cell.kind))]
+  const at = (location: string, kind: string): string => {
+    const cell = cells.find((one) => one.location === location && one.kind === kind)
+    return cell === undefined ? '-' : `${cell.state} (${cell.resources} listed)`
+  }
+  const table = cli.table(
+    [
+      { title: 'COVERAGE', cell: (location: string) => location },
+      ...kinds.map((kind) => ({ title: kind, cell: (location: string) => at(location, kind) })),
+    ],
+    locations,
+  )
+  const notes = cells
+    .filter((cell) => cell.why !== null)
+    .map(
+      (cell) =>
+        `${printable(cell.location)}, ${printable(cell.kind)}: ${cell.state === 'denied' ? `permission ${printable(cell.why ?? '')} is missing` : `${cell.state}: ${printable(cell.why ?? '')}`}\n`,
+    )
+  return `${table}${notes.join('')}`
+}
+
+const verdicts = (cli: Cli, sweep: SweepView): string => {
+  const rows = Object.entries(sweep.verdicts).toSorted(([a], [b]) => (a < b ? -1 : 1))
+  const { listed, seen, expected, groups } = sweep.counts
+  const head = cli.fields([
+    ['resources listed', listed],
+    ['active boxes found', `${seen} of ${expected} expected`],
+    ['groups classified', `${groups} (a group is a resource with its attachments; boxes in active use are skipped)`],
+  ])
+  if (rows.length === 0) return head
+  return `${head}\n${cli.table(
+    [
+      { title: 'GROUPS', cell: ([, count]: [string, number]) => count, align: 'right' as const },
+      { title: 'VERDICT', cell: ([reason]: [string, number]) => reason },
+      { title: 'REASON', cell: ([reason]: [string, number]) => reasonText(reason) },
+    ],
+    rows,
+  )}`
+}
+
+/** What the plan does, did, or would do. */
+const planText = (sweep: SweepView): string => {
+  const { plan } = sweep
+  const dry = sweep.state === 'dry-run'
+  if (plan === null) return sweep.mode === 'delete' || dry ? '' : `Nothing is deleted in ${sweep.mode} mode.\n`
+  const would = sweep.mode === 'delete' ? 'A real sweep would' : `Nothing is deleted in ${sweep.mode} mode. Delete mode would`
+  const why = [plan.why, plan.whatToDo].filter((one) => one !== null).join('; ')
+  if (plan.kind === 'wait')
+    return `${dry ? `${would} start no deletions:` : 'No deletions started:'} plan ${shortPlanId(plan.id ?? '')} (${counted(plan.waiting, 'group')}) needs approval: ${printable(why)}\n`
+  const lines = plan.removals.map((target) => `  ${printable(target)}\n`).join('')
+  return `${dry ? `${would} start deleting` : 'Started deleting'} ${counted(plan.removals.length, 'group')}:\n${lines}${why === '' ? '' : `${printable(why)}\n`}`
+}
+
+/** The plan's own text stands above the table, once. */
+const stateOf = (one: SweepOrphanView, planId: string | null, nowMs: number): string => {
+  if (one.removalID !== null) return `nothing: being deleted (${one.removalID})`
+  if (one.heldBack.length === 0) return 'nothing: eligible for deletion'
+  return one.heldBack
+    .map(({ what, until }) => {
+      if (planId !== null && what.startsWith(`plan ${shortPlanId(planId)} `)) return 'the plan above'
+      return until === null ? what : `${what} until ${until} (${relative(until, nowMs)})`
+    })
+    .join('; ')
+}
+
+const orphans = (cli: Cli, rows: readonly SweepOrphanView[], planId: string | null): string =>
+  rows.length === 0
+    ? ''
+    : cli.table(
+        [
+          { title: 'ORPHAN', cell: (one) => one.target },
+          { title: 'NAME', cell: (one) => one.name },
+          { title: 'REASON', cell: (one) => one.reason },
+          { title: 'BLOCKED BY', cell: (one) => stateOf(one, planId, cli.io.now()) },
+        ],
+        rows,
+      )
+
+/** @param needsReview whether the same output lists anything that needs review */
+export const describeSweep = (cli: Cli, sweep: SweepView, needsReview = false, dismissed = 0): string => {
+  const place = `backend ${sweep.project}/${sweep.backend}${sweep.provider === null ? '' : ` (${sweep.provider})`}`
+  if (sweep.state === 'pending') return `${printable(place)}: still running; check later with "leasehold sweep list"\n`
+  const shown = outcomeText(sweep, needsReview, dismissed)
+  const outcome = paint(cli.io.colours, outcomeStyle(shown), shown)
+  const took =
+    sweep.startedAt !== null && sweep.endedAt !== null ? formatDuration(Date.parse(sweep.endedAt) - Date.parse(sweep.startedAt)) : null
+  const head = cli.fields([
+    ['sweep', sweep.id ?? 'dry run (nothing changed)'],
+    ['account', sweep.scope],
+    ['mode', sweep.mode],
+    ['started', sweep.startedAt],
+    ['took', took],
+    ['triggered by', triggersText(sweep.reasons)],
+    ['issues', sweep.why.join('; ')],
+    ['error', sweep.error],
+    ['inventory check', sweep.guard === 'none' ? null : sweep.guard],
+  ])
+  const coverage = sweep.cells.length === 0 ? '' : `\n${matrix(cli, sweep.cells)}\n${verdicts(cli, sweep)}`
+  const rest = [planText(sweep), orphans(cli, sweep.orphans ?? [], sweep.plan?.id ?? null)].filter((part) => part !== '').join('\n')
+  return `${printable(place)}: ${outcome}\n${head}${coverage}${rest === '' ? '' : `\n${rest}`}`
+}

@@ -1,0 +1,91 @@
+/** Browser sign-in. A one-time link or a token is exchanged for a session, which ends when that token does. Only hashes are stored. */
+import { secret as newSecret } from '../../../lib/ids.ts'
+import { LeaseholdError } from '../../../model/errors.ts'
+import type { Claims } from '../../../model/oidc/match.ts'
+import type { Role } from '../../../model/wire/index.ts'
+import type { SessionsTable } from '../../../store/schema/index.ts'
+import type { Session, Tx } from '../../../store/store.ts'
+import { tokenByHash, tokenById, type TokenRow } from '../../../store/tokens.ts'
+import type { EngineContext } from '../../context.ts'
+import { iso } from '../../leases/views.ts'
+import { hashOfToken } from './tokens.ts'
+
+export const sessionPrefix = 'lhs_'
+
+const kinds = { link: { prefix: 'lhl_', lastsMs: 60_000 }, session: { prefix: sessionPrefix, lastsMs: 12 * 3_600_000 } }
+
+export interface Issued {
+  secret: string
+  expiresAt: string
+}
+
+const refuse = (message: string): never => {
+  throw new LeaseholdError('unauthorized', message)
+}
+
+const usable = (token: TokenRow | undefined, now: number): token is TokenRow =>
+  token !== undefined && token.revoked_at === null && (token.expires_at ?? Infinity) > now
+
+const issue = async (tx: Tx, kind: SessionsTable['kind'], token: TokenRow, role: Role): Promise<Issued> => {
+  const secret = newSecret(kinds[kind].prefix)
+  const expires = Math.min(tx.now + kinds[kind].lastsMs, token.expires_at ?? Infinity)
+  await tx.db.deleteFrom('sessions').where('expires_at', '<=', tx.now).execute()
+  await tx.db
+    .insertInto('sessions')
+    .values({ hash: hashOfToken(secret), kind, token_id: token.id, role, expires_at: expires })
+    .execute()
+  return { secret, expiresAt: iso(expires) }
+}
+
+/** A session cannot create a link, so it cannot extend itself. @throws LeaseholdError forbidden */
+export const createSignInLink = (context: EngineContext, bearer: string, readOnly: boolean): Promise<Issued> =>
+  context.store.write(async (tx) => {
+    const token = await tokenByHash(tx, hashOfToken(bearer))
+    if (!usable(token, tx.now)) throw new LeaseholdError('forbidden', 'only an API token can create a sign-in link')
+    return issue(tx, 'link', token, readOnly ? 'reader' : token.role)
+  })
+
+/** @param secret the code of a sign-in link, which this uses up, or an API token. @throws LeaseholdError unauthorized */
+export const startSession = (context: EngineContext, secret: string): Promise<Issued> =>
+  context.store.write(async (tx) => {
+    const hash = hashOfToken(secret)
+    if (!secret.startsWith(kinds.link.prefix)) {
+      const token = await tokenByHash(tx, hash)
+      if (!usable(token, tx.now)) return refuse('the token is not valid for this coordinator, or was revoked or has expired')
+      return issue(tx, 'session', token, token.role)
+    }
+    const link = await tx.db.deleteFrom('sessions').where('hash', '=', hash).where('kind', '=', 'link').returningAll().executeTakeFirst()
+    const token = link && link.expires_at > tx.now ? await tokenById(tx, link.token_id) : undefined
+    if (!link || !usable(token, tx.now)) return refuse('the sign-in link was already used or has expired; run "leasehold dashboard" again')
+    return issue(tx, 'session', token, link.role)
+  })
+
+/** The token behind a session, with the session's role and expiry. */
+export const tokenOfSession = async (session: Session, hash: string): Promise<TokenRow | undefined> => {
+  const row = await session.db.selectFrom('sessions').selectAll().where('hash', '=', hash).where('kind', '=', 'session').executeTakeFirst()
+  const token = row && (await tokenById(session, row.token_id))
+  return token && { ...token, role: row.role, expires_at: row.expires_at }
+}
+
+/** The session of a person who signed in with OIDC. It keeps the claims, so that every request is subject to the current rules. */
+export const startOidcSession = (context: EngineContext, issuer: string, claims: Claims): Promise<Issued> =>
+  context.store.write(async ({ db, now }) => {
+    const secret = newSecret(sessionPrefix)
+    const row = { hash: hashOfToken(secret), issuer, claims: JSON.stringify(claims), expires_at: now + kinds.session.lastsMs }
+    await db.deleteFrom('oidc_sessions').where('expires_at', '<=', now).execute()
+    await db.insertInto('oidc_sessions').values(row).execute()
+    return { secret, expiresAt: iso(row.expires_at) }
+  })
+
+export const oidcSession = async (
+  { db }: Session,
+  hash: string,
+): Promise<{ issuer: string; claims: Claims; expiresAt: number } | undefined> => {
+  const row = await db.selectFrom('oidc_sessions').selectAll().where('hash', '=', hash).executeTakeFirst()
+  return row && { issuer: row.issuer, claims: JSON.parse(row.claims) as Claims, expiresAt: row.expires_at }
+}
+
+export const endSession = (context: EngineContext, bearer: string): Promise<void> =>
+  context.store.write(async ({ db }) => {
+    for (const table of ['sessions', 'oidc_sessions'] as const) await db.deleteFrom(table).where('hash', '=', hashOfToken(bearer)).execute()
+  })

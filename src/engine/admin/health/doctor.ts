@@ -1,0 +1,267 @@
+/** What works and what does not, with a remedy each. Looks only. */
+import { stat } from 'node:fs/promises'
+import { counted } from '../../../lib/counted.ts'
+import { withDeadline } from '../../../lib/deadline.ts'
+import { briefDuration } from '../../../lib/duration.ts'
+import { errorText } from '../../../lib/redact.ts'
+import { stuckAfter } from '../../../model/removal/index.ts'
+import { comparePlaces, type Place } from '../../../model/place.ts'
+import { circuitText } from '../../../model/sweep/index.ts'
+import type { DoctorCheck, TroubleView } from '../../../model/wire/index.ts'
+import type { Provider } from '../../../providers/contract.ts'
+import { listBackends, type BackendRow } from '../../../store/backends.ts'
+import { readInstallation } from '../../../store/installation.ts'
+import { readPlace } from '../../../store/location.ts'
+import { shownReplicas } from '../../../store/replicas.ts'
+import type { Session } from '../../../store/store.ts'
+import { requireOperator, type Actor } from '../../actor.ts'
+import type { EngineContext } from '../../context.ts'
+import { countTroubles, forPerson, openFindingsByCode, sweepModes, troubles, visibleCircuits } from './problems.ts'
+import { checkDatabase } from './doctor-database.ts'
+import { checkReplicas } from './doctor-replicas.ts'
+import { visibleFreezes } from '../blocks/freezes.ts'
+import { visibleStops } from '../blocks/installation.ts'
+
+const ok = (name: string, message: string): DoctorCheck => ({ name, level: 'ok', message, remedy: null })
+const deadlineMs = 20_000
+const skewWarningMs = 1_000
+const skewErrorMs = 60_000
+
+const checkFolder = async (folder: string): Promise<DoctorCheck> => {
+  const name = 'coordinator data folder'
+  try {
+    const { mode } = await stat(folder)
+    if ((mode & 0o077) === 0) return ok(name, `${folder} is readable by its owner only`)
+    return { name, level: 'warning', message: `${folder} is readable by other users on this machine`, remedy: `chmod 700 ${folder}` }
+  } catch (error) {
+    return {
+      name,
+      level: 'error',
+      message: `cannot access ${folder}: ${errorText(error)}`,
+      remedy: 'make the user that runs the coordinator its owner, or set LEASEHOLD_DATA',
+    }
+  }
+}
+
+/** case D9: what it made and we lost the record of is found by nobody. */
+const cannotProve = (provider: Provider): DoctorCheck[] =>
+  provider.list === undefined
+    ? [
+        {
+          name: `${provider.name}: sweeps`,
+          level: 'warning',
+          message: `provider "${provider.name}" cannot list resources, so absence cannot be verified and leaked resources are not detected`,
+          remedy: 'check the account manually from time to time',
+        },
+      ]
+    : []
+
+type Backend = Pick<BackendRow, 'project' | 'name' | 'provider' | 'config'> & Partial<Pick<BackendRow, 'scope'>>
+
+/** @param backends at least one, all configured alike */
+export const checkProvider = async (context: EngineContext, backends: readonly Backend[]): Promise<DoctorCheck[]> => {
+  const [first] = backends as [Backend]
+  const names = backends.map((row) => `${row.project}/${row.name}`).join(', ')
+  const failed = (message: string, remedy: string): DoctorCheck[] => [
+    { name: `${first.provider}: backend`, level: 'error', message: `backend ${names}: ${message}`, remedy },
+  ]
+  const provider = context.providers.get(first.provider)
+  if (!provider)
+    return failed(`this coordinator has no provider "${first.provider}"`, 'run a Leasehold version that includes this provider')
+  try {
+    const config = JSON.parse(first.config) as Record<string, unknown>
+    const checks = await withDeadline(`the ${first.provider} provider check`, deadlineMs, new AbortController().signal, (signal) =>
+      provider.doctor(config, { signal, ...(first.scope ? { scope: first.scope } : {}) }),
+    )
+    return [...checks, ...cannotProve(provider)].map((check) => ({ ...check, message: `backend ${names}: ${check.message}` }))
+  } catch (error) {
+    return failed(errorText(error), 'see the coordinator log, and check the configuration of the backend')
+  }
+}
+
+/** What the provider makes of it: `{}` and the defaults written out are the same. A configuration that it refuses stands for itself. */
+const meaningOf = (context: EngineContext, { provider, config }: BackendRow): string => {
+  try {
+    const parsed = context.providers.get(provider)?.parseConfig(JSON.parse(config)) ?? {}
+    return JSON.stringify(Object.entries(parsed).toSorted(([a], [b]) => (a < b ? -1 : 1)))
+  } catch {
+    return config
+  }
+}
+
+/** Backends that are configured alike are looked at once; deleted ones take no new lease, and nobody would mend them. */
+const checkProviders = async (context: EngineContext, all: readonly BackendRow[]): Promise<DoctorCheck[]> => {
+  const backends = all.filter((row) => row.deleted_at === null)
+  const alike = Map.groupBy(backends, (row) => `${row.provider} ${meaningOf(context, row)}`)
+  return (await Promise.all([...alike.values()].map((rows) => checkProvider(context, rows)))).flat()
+}
+
+const checkDeclared = ({ unapplied }: EngineContext, actor: Actor): DoctorCheck[] =>
+  [...(actor.project === null ? (unapplied?.values() ?? []) : [])].map((message) => ({
+    name: 'configuration file',
+    level: 'error',
+    message,
+    remedy: 'fix the cause; the coordinator retries every 30 s, and reads the file again when it restarts',
+  }))
+
+const checkClocks = async (session: Session, now: number, self: string): Promise<DoctorCheck> => {
+  const name = 'clocks'
+  const skews = (await shownReplicas(session, self, now)).map((row) => ({
+    who: row.id === self ? 'this process' : `replica ${row.id} on ${row.host}`,
+    ms: row.id === self ? Date.now() - now : row.skew_ms,
+  }))
+  const worst = skews.toSorted((a, b) => Math.abs(b.ms) - Math.abs(a.ms))[0] ?? { who: 'this process', ms: Date.now() - now }
+  const ms = Math.round(Math.abs(worst.ms))
+  if (ms < skewWarningMs) return ok(name, `the clocks agree within ${ms} ms`)
+  const level = ms < skewErrorMs ? 'warning' : 'error'
+  return {
+    name,
+    level,
+    message: `the wall clock of ${worst.who} is ${ms} ms ${worst.ms > 0 ? 'ahead of' : 'behind'} the clock used for deadlines`,
+    remedy: 'run time synchronization (NTP) on every machine',
+  }
+}
+
+export const checkRemovals = async (session: Session, project: string | null): Promise<DoctorCheck[]> => {
+  const { failing, stuck, gaveUp } = await countTroubles(session, project)
+  const rows = await troubles(session, project)
+  const said = (row: TroubleView | undefined): string =>
+    row ? `${row.removalID} of ${row.name}: ${row.error ?? 'no reason recorded'}` : 'not among the latest failures'
+  const failed = rows.find((row) => row.state !== 'gave-up')
+  const tried: DoctorCheck =
+    failing === 0
+      ? ok('removals', 'no failing removals')
+      : {
+          name: 'removals',
+          level: stuck > 0 ? 'error' : 'warning',
+          message: `${counted(failing, 'removal is', 'removals are')} failing and being retried; ${stuck} stuck (${stuckAfter} or more consecutive failures, failing for an hour, or account unreachable); latest: ${said(failed)}`,
+          remedy: 'fix the cause; see "leasehold admin lease-audit", and run "leasehold explain" on the removal',
+        }
+  if (gaveUp === 0) return [tried]
+  return [
+    tried,
+    {
+      name: 'given-up removals',
+      level: 'error',
+      message: `${counted(gaveUp, 'removal', 'removals')} ran out of retries without verifying deletion; latest: ${said(rows.find((row) => row.state === 'gave-up'))}`,
+      remedy:
+        'delete the resource manually (Leasehold detects this), or fix the cause and run "leasehold stop" on its lease; see "leasehold admin instances --state terminating"',
+    },
+  ]
+}
+
+const checkFindings = async (session: Session, project: string | null): Promise<DoctorCheck> => {
+  const byCode = await openFindingsByCode(session, project)
+  const open = Object.values(byCode).reduce((sum, n) => sum + n, 0)
+  if (open === 0) return ok('findings', 'no open findings')
+  const mine = forPerson(byCode)
+  const rest = open - mine.reduce((sum, [, n]) => sum + n, 0)
+  const listed = mine.map(([code, n]) => `${n} ${code}`).join(', ')
+  return {
+    name: 'findings',
+    level: 'warning',
+    message:
+      mine.length === 0
+        ? `${open} open; no manual review needed`
+        : `manual review needed for ${listed}${rest === 0 ? '' : `; ${rest} more open`}`,
+    remedy: 'run "leasehold findings --state open", then "leasehold explain" on each finding',
+  }
+}
+
+/** orphans R75a: whether anything found is taken back at all, where nobody would look for it. */
+const checkSweeps = async (session: Session, context: EngineContext, actor: Actor): Promise<DoctorCheck[]> =>
+  (await sweepModes(session, context, actor))
+    .filter((one) => one.canList && one.backends > 0)
+    .map((one) => {
+      const every = briefDuration(one.intervalSeconds * 1000)
+      const says = {
+        report: 'orphans are reported but not deleted',
+        delete: `orphans are deleted after a grace period of ${briefDuration(one.graceSeconds * 1000)}`,
+        off: 'sweeps are disabled',
+      }[one.mode]
+      return ok(`${one.provider}: sweep mode`, `${one.mode} (${one.origin})${one.mode === 'off' ? '' : `, every ${every}`}: ${says}`)
+    })
+
+const checkCircuits = async (session: Session, actor: Actor, now: number): Promise<DoctorCheck[]> =>
+  (await visibleCircuits(session, actor, now)).map((one) => ({
+    name: `${one.provider}: listings`,
+    level: one.openUntil === null ? 'warning' : 'error',
+    message: `${one.scope}: ${circuitText(one)}`,
+    remedy: 'fix the account\'s credentials or network, then run "leasehold sweep" to retry now',
+  }))
+
+export const checkFreezes = async (session: Session, actor: Actor, runs: boolean): Promise<DoctorCheck> => {
+  const frozen = await visibleFreezes(session, actor)
+  // What a copy stops is told by its own check, and is no freeze of a person: that removals run would be untrue.
+  if (frozen.length === 0)
+    return ok('freezes', runs ? 'no scope is frozen' : 'no scope is frozen, but removals are stopped: see the installation check')
+  const list = frozen.map((one) => `${one.scope === '*' ? 'every scope' : one.scope} (${one.reason})`).join(', ')
+  return {
+    name: 'freezes',
+    level: 'warning',
+    message: `removals are frozen in ${list}`,
+    remedy: 'run "leasehold freeze --lift" to resume removals',
+  }
+}
+
+export const checkInstallation = async (session: Session, actor: Actor): Promise<DoctorCheck> => {
+  const name = 'installation'
+  const stops = await visibleStops(session, actor)
+  if (stops.length > 0)
+    return {
+      name,
+      level: 'error',
+      message: stops.map((one) => `removals are stopped in ${one.scope === '*' ? 'every scope' : one.scope}: ${one.why}`).join('; '),
+      remedy:
+        'see "leasehold admin installation", then confirm which database is authoritative with "leasehold admin installation adopt" or "fork"',
+    }
+  const row = await readInstallation(session)
+  if (!row || row.place === null) return ok(name, 'the database location has not been recorded yet')
+  const verdict = comparePlaces(JSON.parse(row.place) as Place, await readPlace(session))
+  if (verdict.kind === 'same')
+    return ok(name, `the database location is unchanged (installation ${row.installation_id}, epoch ${row.epoch})`)
+  if (verdict.kind === 'elsewhere')
+    return {
+      name,
+      level: 'error',
+      message: verdict.why,
+      remedy: 'its coordinator will stop all removals within 10 s: see "leasehold admin installation"',
+    }
+  return {
+    name,
+    level: 'warning',
+    message: `a copy of this database would not be detected: ${verdict.why}`,
+    remedy: 'run "grant execute on function pg_control_system() to USER" for the coordinator\'s database user',
+  }
+}
+
+/**
+ * For operators. An operator of one project sees only that project's backends and removals.
+ * @param dataFolder checked if given
+ * @throws LeaseholdError forbidden
+ */
+export const runDoctor = async (context: EngineContext, actor: Actor, dataFolder: string | null): Promise<DoctorCheck[]> => {
+  requireOperator(actor)
+  const { store } = context
+  const database = await checkDatabase(store)
+  const folder = dataFolder === null ? [] : [await checkFolder(dataFolder)]
+  if (!database.answers) return [database.check, ...folder]
+  const now = await store.now()
+  const { backends, checks } = await store.read(async (session) => {
+    const installation = await checkInstallation(session, actor)
+    return {
+      backends: await listBackends(session, actor.project),
+      checks: [
+        await checkClocks(session, now, context.replicaId),
+        ...(await checkReplicas(session, now, actor.project)),
+        ...(await checkSweeps(session, context, actor)),
+        ...(await checkCircuits(session, actor, now)),
+        ...(await checkRemovals(session, actor.project)),
+        await checkFindings(session, actor.project),
+        await checkFreezes(session, actor, installation.level !== 'error'),
+        installation,
+      ],
+    }
+  })
+  return [database.check, ...folder, ...(await checkProviders(context, backends)), ...checkDeclared(context, actor), ...checks]
+}

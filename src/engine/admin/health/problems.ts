@@ -1,0 +1,128 @@
+/** What may need a person, read for `status` and `doctor` alike: how sweeps run, which removals fail or were given up, which findings stand, which accounts wait. */
+import { sql } from 'kysely'
+import { findingCodes, needsPerson, type FindingCode } from '../../../model/codes.ts'
+import { longFailingMs, stuckAfter } from '../../../model/removal/index.ts'
+import { circuitOpenUntil } from '../../../model/sweep/index.ts'
+import type { CircuitView, SweepModeView, TroubleView } from '../../../model/wire/index.ts'
+import { listBackends } from '../../../store/backends.ts'
+import { listCircuits } from '../../../store/circuits.ts'
+import { readInstallation } from '../../../store/installation.ts'
+import { isInState } from '../../../store/removals.ts'
+import type { Session } from '../../../store/store.ts'
+import type { Actor } from '../../actor.ts'
+import type { EngineContext } from '../../context.ts'
+import { iso, isoOrNull } from '../../leases/views.ts'
+import { scopesOfProject } from '../access/scopes.ts'
+
+/** Told one by one; the counts are of all. */
+export const mostTroubles = 20
+
+/** Of each provider of this coordinator, and of those that only backends name (orphans R75a). */
+export const sweepModes = async (session: Session, context: EngineContext, { project }: Actor): Promise<SweepModeView[]> => {
+  const backends = (await listBackends(session, project)).filter((row) => row.deleted_at === null)
+  const names = new Set([...context.providers.keys(), ...backends.map((row) => row.provider)])
+  return [...names].toSorted().map((provider) => {
+    const settings = context.sweepSettings(provider)
+    return {
+      provider,
+      mode: settings.mode.value,
+      origin: settings.mode.origin,
+      intervalSeconds: settings.intervalMs.value / 1000,
+      graceSeconds: settings.graceMs.value / 1000,
+      canList: context.providers.get(provider)?.list !== undefined,
+      backends: backends.filter((row) => row.provider === provider).length,
+    }
+  })
+}
+
+/** What a fork left to another installation is nobody's trouble here. */
+export const ownSince = async (session: Session): Promise<number> => (await readInstallation(session))?.held_since ?? 0
+
+const isOutOfReach = sql<boolean>`coalesce(stopped, '') like '%"unreached":%'`
+/** It has failed, or its account is out of reach. */
+const isTroubled = sql<boolean>`(failures > 0 or ${isOutOfReach})`
+
+/** Removals that failed and are tried on, and those that were given up: newest failure first. */
+export const troubles = async (session: Session, project: string | null): Promise<TroubleView[]> => {
+  const rows = await session.db
+    .selectFrom('removals')
+    .selectAll()
+    .where(isInState('open', 'gave-up'))
+    .where((where) => where.or([where('state', '=', 'gave-up'), isTroubled]))
+    .where('opened_at', '>=', await ownSince(session))
+    .$if(project !== null, (query) => query.where('project', '=', project as string))
+    .orderBy('failed_at', 'desc')
+    .orderBy('id')
+    .limit(mostTroubles)
+    .execute()
+  return rows.map((row) => ({
+    removalID: row.id,
+    name: row.name,
+    project: row.project,
+    backend: row.backend,
+    leaseID: row.lease_id,
+    state: row.state,
+    failures: row.failures,
+    error: row.error,
+    retryAt: isoOrNull(row.state === 'gave-up' ? null : row.retry_at),
+  }))
+}
+
+/** How many failed and are tried on, how many of these are stuck, and how many were given up. */
+export const countTroubles = async (
+  session: Session,
+  project: string | null,
+): Promise<{ failing: number; stuck: number; gaveUp: number }> => {
+  const since = await ownSince(session)
+  const count = async (condition: 'failing' | 'stuck' | 'gave-up'): Promise<number> => {
+    const row = await session.db
+      .selectFrom('removals')
+      .select((select) => select.fn.countAll().as('n'))
+      .where('opened_at', '>=', since)
+      .$if(condition === 'gave-up', (query) => query.where(isInState('gave-up')))
+      .$if(condition !== 'gave-up', (query) => query.where(isInState('open')).where(isTroubled))
+      // As `isUnreached` and `failsOn` say it.
+      .$if(condition === 'stuck', (query) =>
+        query.where(sql<boolean>`(${isOutOfReach} or failures >= ${stuckAfter} or failed_at - first_failed_at >= ${longFailingMs})`),
+      )
+      .$if(project !== null, (query) => query.where('project', '=', project as string))
+      .executeTakeFirst()
+    return Number(row?.n ?? 0)
+  }
+  return { failing: await count('failing'), stuck: await count('stuck'), gaveUp: await count('gave-up') }
+}
+
+/** Counts the open findings by code, without dismissed ones. */
+export const openFindingsByCode = async (session: Session, project: string | null): Promise<Record<string, number>> => {
+  const rows = await session.db
+    .selectFrom('findings')
+    .select(['code', (select) => select.fn.countAll().as('n')])
+    .where('state', '=', 'open')
+    .where('dismissed_at', 'is', null)
+    .$if(project !== null, (query) => query.where('project', '=', project))
+    .groupBy('code')
+    .orderBy('code')
+    .execute()
+  return Object.fromEntries(rows.map((row) => [row.code, Number(row.n)]))
+}
+
+/** Of these codes nothing gets better by itself. */
+export const forPerson = (byCode: Readonly<Record<string, number>>): [FindingCode, number][] =>
+  (Object.keys(findingCodes) as FindingCode[]).flatMap((code) =>
+    needsPerson.has(code) && (byCode[code] ?? 0) > 0 ? [[code, byCode[code] ?? 0] as [FindingCode, number]] : [],
+  )
+
+/** Of one project: the accounts of its own backends. */
+export const visibleCircuits = async (session: Session, { project }: Actor, now: number): Promise<CircuitView[]> => {
+  const own = project === null ? null : await scopesOfProject(session, project)
+  return (await listCircuits(session))
+    .filter((row) => own === null || own.has(row.scope))
+    .map((row) => ({
+      provider: row.provider,
+      scope: row.scope,
+      failures: row.failures,
+      failedAt: iso(row.failed_at),
+      openUntil: isoOrNull(circuitOpenUntil({ openUntil: row.open_until }, now)),
+      error: row.error,
+    }))
+}

@@ -1,0 +1,86 @@
+/** Reads the review queue for `status` and the metrics. */
+import type { FindingCode } from '../../../model/codes.ts'
+import { isOverRemoval } from '../../../model/removal/index.ts'
+import { asksWhy } from '../../../model/removal/stopped.ts'
+import { reviewCodes, reviewCommand, waitsForOperator, type ReviewFacts } from '../../../model/review.ts'
+import type { ReviewQueueView } from '../../../model/wire/status.ts'
+import { listFindings, type FindingRow } from '../../../store/findings.ts'
+import { removalsByIds } from '../../../store/removals.ts'
+import type { Session } from '../../../store/store.ts'
+import type { EngineContext } from '../../context.ts'
+import { providerOfTarget } from '../../explain/verdicts.ts'
+import { fingerprintOf, stoppedOf } from '../../remove/row.ts'
+import { iso } from '../../leases/views.ts'
+import { scopesOfProject } from '../access/scopes.ts'
+
+const mostItems = 20
+const pageSize = 1_000
+
+interface Evidence {
+  verdict?: { reason: string }
+  plan?: string
+  targets?: unknown[]
+  removal?: string
+  untagged?: unknown[]
+}
+
+interface Waiting extends Omit<ReviewFacts, 'removal'> {
+  row: FindingRow
+  removalId: string | null
+  resources: number
+}
+
+const waitingOf = (context: EngineContext, row: FindingRow): Waiting[] => {
+  const evidence = JSON.parse(row.evidence) as Evidence
+  const waiting: Waiting = {
+    row,
+    id: row.id,
+    code: row.code as FindingCode,
+    project: row.project,
+    target: { id: row.target_id, name: row.target_name },
+    reason: evidence.verdict?.reason ?? null,
+    mode: row.code === 'orphan' ? context.sweepSettings(providerOfTarget(row.target_id)).mode.value : 'off',
+    plan: row.code === 'plan-waiting' ? (evidence.plan ?? null) : null,
+    removalId: evidence.removal ?? null,
+    resources: evidence.targets?.length ?? 1,
+  }
+  return waitsForOperator(waiting, evidence.untagged?.length ?? 0) ? [waiting] : []
+}
+
+/** Counts all that waits, and lists the oldest. */
+export const readReviewQueue = async (
+  session: Session,
+  context: EngineContext,
+  project: string | null,
+  now: number,
+): Promise<ReviewQueueView> => {
+  const scopes = project === null ? {} : { scopes: await scopesOfProject(session, project) }
+  const filter = { project, ...scopes, state: 'open', codes: reviewCodes, dismissedAsResolved: true, limit: pageSize } as const
+  const waiting: Waiting[] = []
+  for (let after: FindingRow | null | undefined = null; after !== undefined;) {
+    const rows: FindingRow[] = await listFindings(session, { ...filter, after })
+    waiting.push(...rows.flatMap((row) => waitingOf(context, row)))
+    after = rows[pageSize - 1]
+  }
+  const oldest = waiting.toSorted((a, b) => a.row.first_seen_at - b.row.first_seen_at).slice(0, mostItems)
+  const removals = await removalsByIds(
+    session,
+    oldest.flatMap(({ removalId }) => removalId ?? []),
+  )
+  const items = oldest.map(({ row, removalId, resources, ...facts }) => {
+    const open = removals.find(({ id, state }) => id === removalId && !isOverRemoval(state))
+    const removal = open ? { id: open.id, fingerprint: asksWhy(stoppedOf(open)) ? fingerprintOf(open) : null } : null
+    return {
+      findingID: row.id,
+      code: row.code,
+      target: row.target_id,
+      message: row.message,
+      resources,
+      since: iso(row.first_seen_at),
+      ageSeconds: Math.max(0, Math.floor((now - row.first_seen_at) / 1000)),
+      command: reviewCommand({ ...facts, removal }),
+    }
+  })
+  const resources = waiting.reduce((sum, one) => sum + one.resources, 0)
+  return { findings: waiting.length, resources, oldestAgeSeconds: items[0]?.ageSeconds ?? 0, items }
+}

@@ -1,0 +1,112 @@
+/** The coordinator about itself. For a token of one project the counts are that project's. */
+import { sql } from 'kysely'
+import { errorText } from '../../../lib/redact.ts'
+import type { StatusView } from '../../../model/wire/index.ts'
+import type { QueueTable } from '../../../store/due.ts'
+import { countRemovals } from '../../../store/removal-tally.ts'
+import { shownReplicas } from '../../../store/replicas.ts'
+import type { Session } from '../../../store/store.ts'
+import { requireFull, type Actor } from '../../actor.ts'
+import type { EngineContext } from '../../context.ts'
+import { lockMs } from '../../pipeline.ts'
+import { iso } from '../../leases/views.ts'
+import { forPerson, openFindingsByCode, sweepModes, troubles, visibleCircuits } from './problems.ts'
+import { countWaiting, visibleBudgets } from './budgets.ts'
+import { visibleFreezes } from '../blocks/freezes.ts'
+import { visibleStops } from '../blocks/installation.ts'
+import { readReviewQueue } from './review-queue.ts'
+
+const countByState = async (session: Session, table: QueueTable, project: string | null): Promise<Record<string, number>> => {
+  const where = project === null ? sql`` : sql`where project = ${project}`
+  const { rows } = await sql<{
+    state: string
+    n: number
+  }>`select state, count(*) as n from ${sql.table(table)} ${where} group by state order by state`.execute(session.db)
+  return Object.fromEntries(rows.map((row) => [row.state, Number(row.n)]))
+}
+
+const queues = { provision: 'instances', expire: 'leases', remove: 'removals', sweep: 'cleanups', fleet: 'fleets' } as const
+
+type Locks = StatusView['replicas'][number]['locksOf']
+
+/** By replica. Only rows in work are read, by the index of due times. A lock stands 30 s from its last renewal, so this is when it was last renewed. */
+const readLocks = async (session: Session, now: number): Promise<Map<string, Locks>> => {
+  const locks = new Map<string, Locks>()
+  for (const [pipeline, table] of Object.entries(queues) as [keyof typeof queues, QueueTable][]) {
+    const query = sql<{ owner: string; n: number; oldest: number }>`select lock_owner as owner, count(*) as n, min(lock_until) as oldest
+      from ${sql.table(table)} where due_at > ${now} and due_at <= ${now + lockMs} and lock_owner is not null and lock_until > ${now} group by lock_owner`
+    for (const row of (await query.execute(session.db)).rows) {
+      const mine = locks.get(row.owner) ?? []
+      locks.set(row.owner, [...mine, { pipeline, count: Number(row.n), oldestRenewedAt: iso(Number(row.oldest) - lockMs) }])
+    }
+  }
+  return locks
+}
+
+/** What only the running process knows. */
+export interface Running {
+  version: string
+  /** Why expiry stands still, or null. */
+  expiryPaused: string | null
+}
+
+export const readStatus = async (context: EngineContext, actor: Actor, running: Running): Promise<StatusView> => {
+  requireFull(actor)
+  const { project } = actor
+  const now = await context.store.now()
+  const clockSkewMs = Math.round(Date.now() - now)
+  return context.store.read(async (session) => {
+    const locks = await readLocks(session, now)
+    const findingsByCode = await openFindingsByCode(session, project)
+    return {
+      version: running.version,
+      installation: context.installation.installation_id,
+      database: session.dialect,
+      now: iso(now),
+      clockSkewMs,
+      expiryPaused: running.expiryPaused,
+      freezes: await visibleFreezes(session, actor),
+      stops: await visibleStops(session, actor),
+      circuits: await visibleCircuits(session, actor, now),
+      budgets: await visibleBudgets(session, context, actor, now),
+      waiting: await countWaiting(session, project),
+      sweeps: await sweepModes(session, context, actor),
+      troubles: await troubles(session, project),
+      findingsByCode,
+      forPerson: forPerson(findingsByCode).map(([code]) => code),
+      review: await readReviewQueue(session, context, project, now),
+      replicas: (await shownReplicas(session, context.replicaId, now)).map((row) => ({
+        id: row.id,
+        host: row.host,
+        pid: row.pid,
+        version: row.version,
+        startedAt: iso(row.started_at),
+        aliveAt: iso(row.alive_at),
+        self: row.id === context.replicaId,
+        clockSkewMs: Math.round(row.id === context.replicaId ? clockSkewMs : row.skew_ms),
+        locks: (locks.get(row.id) ?? []).reduce((sum, one) => sum + one.count, 0),
+        locksOf: locks.get(row.id) ?? [],
+      })),
+      counts: {
+        leases: await countByState(session, 'leases', project),
+        instances: await countByState(session, 'instances', project),
+        removals: await countRemovals(session, project),
+        findings: Object.values(findingsByCode).reduce((sum, n) => sum + n, 0),
+      },
+    }
+  })
+}
+
+/** Returns why the database cannot be used, or null. A PostgreSQL standby answers reads, so the probe there is an update of no rows. */
+export const databaseTrouble = async ({ store }: EngineContext): Promise<string | null> => {
+  const probe =
+    store.dialect === 'postgresql' ? sql`update installation set installation_id = installation_id where false` : sql`select 1 as one`
+  try {
+    await store.read((session) => probe.execute(session.db))
+    // SQLite still reads from a full disk. Every transaction writes the clock row, so an empty one tests the disk.
+    if (store.dialect === 'sqlite' && store.outages?.()) await store.write(async () => {})
+    return null
+  } catch (error) {
+    return errorText(error)
+  }
+}

@@ -1,0 +1,115 @@
+/** What the provider itself says of a lease's resource, read now: found, missing, or not known. A failed read is never `missing` (I5, leases R50). */
+import { DeadlineError, withDeadline } from '../../../lib/deadline.ts'
+import { errorText } from '../../../lib/redact.ts'
+import { absenceCountsFrom, tooYoung } from '../../../model/absence.ts'
+import type { Ref } from '../../../model/ids.ts'
+import type { AuditRow } from '../../../model/wire/index.ts'
+import type { FoundResource, Provider, ResourceIdentity } from '../../../providers/contract.ts'
+import { tellAccount, type OfBackend } from '../../account.ts'
+import type { EngineContext } from '../../context.ts'
+import { youngUntil } from '../../consistency-window.ts'
+
+export interface Look {
+  cloudStatus: AuditRow['cloudStatus']
+  cloudState: string | null
+  message: string | null
+}
+export interface Subject {
+  provider: string
+  of: OfBackend
+  config: Record<string, unknown>
+  ref: Ref | null
+  /** The account that its attempts were for; null: nothing was ever attempted. */
+  scope: string | null
+  /** As an attempt recorded it; null while none did. */
+  identity: ResourceIdentity | null
+  /** ms: the newest of its creates had ended by then; null: of none is the outcome open. */
+  deadlineAt: number | null
+  /** Something beside the recorded identity may exist (leases R7). */
+  mayExist: boolean
+}
+
+const longestCallMs = 15_000
+const failed = (message: string): Look => ({ cloudStatus: 'error', cloudState: null, message })
+const missing = (state: string | null, message: string | null): Look => ({ cloudStatus: 'missing', cloudState: state, message })
+
+/** What is already going counts as missing, as a terminated machine does (leases R50). */
+const byExistence = (found: FoundResource): Look =>
+  found.existence === 'exists'
+    ? { cloudStatus: 'found', cloudState: found.providerState, message: null }
+    : missing(found.providerState, null)
+
+/** Nothing found says nothing of what was made just now (I5). */
+const notFound = (until: number | null, why: string): Look => (until === null ? missing(null, why) : failed(tooYoung(until)))
+
+const readIdentity = async (
+  until: number | null,
+  provider: Provider,
+  subject: Subject,
+  identity: ResourceIdentity,
+  signal: AbortSignal,
+): Promise<Look> => {
+  const answer = await provider.read(identity, subject.config, { signal })
+  switch (answer.kind) {
+    case 'present':
+      return byExistence(answer.found)
+    case 'absent':
+      return notFound(until, answer.proof)
+    case 'replaced':
+      return missing(null, answer.why)
+    case 'unknown':
+      return failed(errorText(answer.error))
+  }
+}
+
+const findByRef = async (until: number | null, provider: Provider, subject: Subject, ref: Ref, signal: AbortSignal): Promise<Look> => {
+  const answer = await provider.find(ref, subject.config, { signal })
+  if (answer.kind === 'incomplete') return failed(errorText(answer.why))
+  const looks = answer.found.map(byExistence)
+  return looks.find((look) => look.cloudStatus === 'found') ?? looks[0] ?? notFound(until, `no resource has the ref ${ref}`)
+}
+
+/** What another account does not have is not missing (leases R50, orphans R100, case leases 19). Null: it is the right one. */
+const wrongAccount = async (
+  context: EngineContext,
+  provider: Provider,
+  { scope, config, of }: Subject,
+  signal: AbortSignal,
+): Promise<Look | null> => {
+  if (scope === null) return null
+  const account = await provider.scope(config, { signal })
+  if (account.kind === 'unknown') return failed(`cannot read the account: ${errorText(account.error)}`)
+  if (account.scope === scope) return null
+  await tellAccount(context, of, account.scope, scope)
+  return failed(`this coordinator's credentials are for ${account.scope}, not ${scope}`)
+}
+
+const look = async (context: EngineContext, provider: Provider, subject: Subject, signal: AbortSignal): Promise<Look> => {
+  const { identity, ref, deadlineAt } = subject
+  const wrong = await wrongAccount(context, provider, subject, signal)
+  if (wrong !== null) return wrong
+  const from = deadlineAt === null ? 0 : absenceCountsFrom({ deadlineAt, knownAt: null }, provider.visibilitySeconds)
+  const until = await youngUntil(context.store, from)
+  if (identity !== null) {
+    const known = await readIdentity(until, provider, subject, identity, signal)
+    if (known.cloudStatus !== 'missing' || !subject.mayExist) return known
+  }
+  return ref === null ? missing(null, 'no resource was ever requested') : findByRef(until, provider, subject, ref, signal)
+}
+
+/** @param signal ends the look; what it then does not know is `error` */
+export const lookAt = async (context: EngineContext, subject: Subject, signal: AbortSignal): Promise<Look> => {
+  const provider = context.providers.get(subject.provider)
+  if (!provider) return failed(`this coordinator has no provider "${subject.provider}"`)
+  if (signal.aborted) return failed('not checked: the audit timed out')
+  try {
+    return await withDeadline(
+      `reading from ${subject.provider}`,
+      Math.min(longestCallMs, provider.callDeadlineSeconds * 1000),
+      signal,
+      (inner) => look(context, provider, subject, inner),
+    )
+  } catch (error) {
+    return failed(signal.aborted && !(error instanceof DeadlineError) ? 'not fully checked: the audit timed out' : errorText(error))
+  }
+}

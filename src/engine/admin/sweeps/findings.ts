@@ -1,0 +1,130 @@
+/** Reading findings: what was seen and needs time or a person. */
+import { storedPrice } from '../../../model/cost.ts'
+import { LeaseholdError } from '../../../model/errors.ts'
+import { eligibleAt } from '../../../model/sweep/quarantine.ts'
+import type { FindingView } from '../../../model/wire/index.ts'
+import { shownBy, type ReportFilter, type Shown } from '../../../model/report-filter.ts'
+import { rowsIn } from '../../../store/bulk.ts'
+import { listFindings as list, type FindingFilter, type FindingRow } from '../../../store/findings.ts'
+import type { Session } from '../../../store/store.ts'
+import { requireFull, type Actor } from '../../actor.ts'
+import type { EngineContext } from '../../context.ts'
+import { judgementOf, providerOfTarget } from '../../explain/verdicts.ts'
+import { quarantineOf } from '../../sweep/findings.ts'
+import { requireKnown, requireLabel } from '../../validate-filters.ts'
+import { conditionsOf, marked } from '../../report-marks.ts'
+import { iso, isoOrNull } from '../../leases/views.ts'
+import { findingFacts, nothingKnown } from './finding-facts.ts'
+import { scopesOfProject } from '../access/scopes.ts'
+
+const quarantineView = (context: EngineContext, row: FindingRow): FindingView['quarantine'] => {
+  const quarantine = row.code === 'orphan' ? quarantineOf(row) : null
+  if (quarantine === null) return null
+  const grace = context.sweepSettings(providerOfTarget(row.target_id)).graceMs.value
+  const { firstSeenAt, timesSeen, lastSeenAt } = quarantine
+  return { since: iso(firstSeenAt), timesSeen, lastSeenAt: iso(lastSeenAt), eligibleAt: iso(eligibleAt(quarantine, grace)) }
+}
+
+const viewOf = (context: EngineContext, row: FindingRow, price: FindingView['price']): FindingView => ({
+  id: row.id,
+  code: row.code,
+  state: row.dismissed_at === null ? row.state : 'resolved',
+  project: row.project,
+  backend: row.backend,
+  ref: row.ref,
+  reason: judgementOf(row)?.verdict.reason ?? null,
+  quarantine: quarantineView(context, row),
+  price,
+  target: { type: row.target_type, id: row.target_id, name: row.target_name },
+  message: row.message,
+  evidence: JSON.parse(row.evidence) as Record<string, unknown>,
+  firstSeenAt: iso(row.first_seen_at),
+  lastSeenAt: iso(row.last_seen_at),
+  timesSeen: row.times_seen,
+  resolvedAt: isoOrNull(row.dismissed_at ?? row.resolved_at),
+  review:
+    row.reviewed_by === null
+      ? null
+      : { action: row.dismissed_at === null ? 'resolve' : 'dismiss', by: row.reviewed_by, reason: row.review_reason ?? '' },
+})
+
+const pricedAttempt = (row: FindingRow): string | null =>
+  (row.code === 'orphan' || row.code === 'protected') && row.has_machine === 1 ? row.attempt_id : null
+
+/** Reads the prices of these findings, and returns the function that shows one of them. */
+const viewer = async (context: EngineContext, session: Session, rows: readonly FindingRow[]): Promise<(row: FindingRow) => FindingView> => {
+  const ids = rows.flatMap((row) => pricedAttempt(row) ?? [])
+  const attempts = ids.length === 0 ? [] : await rowsIn(session, 'attempts', 'id', ids)
+  const prices = new Map<string | null, FindingView['price']>(attempts.map((attempt) => [attempt.id, storedPrice(attempt)]))
+  return (row) => viewOf(context, row, prices.get(pricedAttempt(row)) ?? null)
+}
+
+export const findingView = (context: EngineContext, row: FindingRow): Promise<FindingView> =>
+  context.store.read(async (session) => (await viewer(context, session, [row]))(row))
+
+/** A finding without a project, such as a stop of a whole account, is visible to the projects that it concerns. */
+export const getFinding = (context: EngineContext, actor: Actor, id: string): Promise<FindingView> =>
+  context.store.read(async (session) => {
+    const [row] = await rowsIn(session, 'findings', 'id', [id])
+    const { project } = actor
+    const inScope = async (scope: string | null): Promise<boolean> =>
+      scope === null || (await scopesOfProject(session, project ?? '')).has(scope)
+    if (row && (project === null || row.project === project || (row.project === null && (await inScope(row.scope)))))
+      return (await viewer(context, session, [row]))(row)
+    throw new LeaseholdError(
+      'not_found',
+      `no finding "${id}" exists, or this token cannot read it; "leasehold findings" lists the open ones`,
+    )
+  })
+
+export interface FindingsInput extends ReportFilter {
+  state?: 'open' | 'resolved'
+  code?: string[]
+  backend?: string
+  project?: string
+  limit: number
+}
+
+const pageSize = 500
+
+/** Pages through the list until enough of it fits: what a finding is about stands in its evidence, and in no column. */
+const fitting = async (session: Session, filter: FindingFilter, asked: ReportFilter): Promise<{ row: FindingRow; shown: Shown }[]> => {
+  const found: { row: FindingRow; shown: Shown }[] = []
+  for (let after: FindingRow | null = null; ;) {
+    const rows: FindingRow[] = await list(session, { ...filter, after, limit: pageSize })
+    const facts = await findingFacts(session, rows)
+    for (const row of rows) {
+      const shown = shownBy(asked, facts.get(row.id) ?? nothingKnown)
+      if (shown !== null) found.push({ row, shown })
+      if (found.length === filter.limit) return found
+    }
+    after = rows.at(-1) ?? null
+    if (rows.length < pageSize) return found
+  }
+}
+
+/** Last seen first. The age of a finding is how long it stands. */
+export const listFindings = async (context: EngineContext, actor: Actor, input: FindingsInput): Promise<FindingView[]> => {
+  requireFull(actor)
+  const { state = null, code = [], backend = null, limit } = input
+  const firstSeenUntil = conditionsOf(context.providers, input, await context.store.now()).createdUntil
+  return context.store.read(async (session) => {
+    const project = await requireKnown(context, session, actor, input)
+    // What stops every removal of an account is nobody's own, and everybody's there.
+    const scopes = project === null ? undefined : await scopesOfProject(session, project)
+    const filter = { project, ...(scopes ? { scopes } : {}), state, dismissedAsResolved: true, codes: code, backend, firstSeenUntil, limit }
+    const plain = input.owner === undefined && input.kind === undefined && input.label === undefined
+    if (plain) {
+      const rows = await list(session, filter)
+      return rows.map(await viewer(context, session, rows))
+    }
+    const found = await fitting(session, filter, input)
+    if (found.length === 0 && input.label !== undefined) await requireLabel(session, project, input.label)
+    const view = await viewer(
+      context,
+      session,
+      found.map(({ row }) => row),
+    )
+    return found.map(({ row, shown }) => marked(view(row), shown))
+  })
+}

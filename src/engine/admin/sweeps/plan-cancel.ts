@@ -1,0 +1,95 @@
+/** A person takes a plan back: what waits, what was approved and did not begin, and what began without a call yet (I8). */
+import { LeaseholdError } from '../../../model/errors.ts'
+import { objectIn } from '../../../model/removal/record.ts'
+import type { RemovalEvidence } from '../../../model/removal/evidence.ts'
+import type { PlanView } from '../../../model/wire/index.ts'
+import { appendEvents } from '../../../store/events.ts'
+import { restartQuarantineOf } from '../../../store/findings.ts'
+import { lockPlan, type PlanRow } from '../../../store/plans.ts'
+import { unfinishedRemovals, type RemovalRow } from '../../../store/removals.ts'
+import { lockScope } from '../../../store/scopes.ts'
+import type { Session, Tx } from '../../../store/store.ts'
+import { requireApprover, type Actor } from '../../actor.ts'
+import type { EngineContext } from '../../context.ts'
+import { event, resolveAbout } from '../../record.ts'
+import { droppedOf, entriesOf, planTargets } from '../../sweep/approved.ts'
+import { eachBounded } from '../bounded.ts'
+import { auditOperator } from '../audit/operator-audit.ts'
+import { getPlan, planNotFound, resolvePlan } from './plans.ts'
+import { isUntouched, withdrawRemoval } from '../leases/removal-review.ts'
+import { noProject, projectOf } from '../../../model/sweep/plans.ts'
+
+const atOnce = 4
+
+/** What this plan began and nobody called yet. */
+const untouchedOf = async (session: Session, row: PlanRow): Promise<RemovalRow[]> =>
+  (await unfinishedRemovals(session, row.project)).filter(
+    (one) => isUntouched(one) && objectIn<RemovalEvidence>(one.evidence)?.found?.plan?.id === row.id,
+  )
+
+/** No sweep begins anything of it from here on. */
+const settle = async (tx: Tx, actor: Actor, row: PlanRow, untouched: number, reason: string): Promise<void> => {
+  const pending = new Set(JSON.parse(row.pending) as string[])
+  const by = `${actor.name}: ${reason}`
+  const dropped = [...droppedOf(row), ...entriesOf(row).flatMap(({ target }) => (pending.has(target) ? [{ target, by }] : []))]
+  const isWhole = row.state !== 'begun' && dropped.length === entriesOf(row).length
+  await tx.db
+    .updateTable('plans')
+    .set({ state: isWhole ? 'dropped' : 'begun', pending: '[]', dropped: JSON.stringify(dropped), settled_at: row.settled_at ?? tx.now })
+    .where('id', '=', row.id)
+    .execute()
+  const ids = entriesOf(row).flatMap((one) => (pending.has(one.target) && one.findingID !== null ? [one.findingID] : []))
+  await restartQuarantineOf(tx, ids)
+  // The next sweep says what waits then.
+  if (row.state === 'waiting') await resolveAbout(tx, 'backend', [`${row.project}/${row.backend}`], 'plan-waiting')
+  const payload = { pending: pending.size, begun: untouched, reason }
+  await appendEvents(tx, [event(tx, 'plan.dropped', payload, { project: projectOf(row), actor: actor.name, targets: planTargets(row) })])
+  const about = { project: projectOf(row), scope: row.scope }
+  await auditOperator(tx, actor, about, {
+    action: 'drop-plan',
+    plan: row.id,
+    backend: row.backend,
+    was: row.state,
+    targets: [...pending],
+    reason,
+  })
+}
+
+/**
+ * Ends all of a plan that no call was made of: what waited begins never, and the removals that it began are closed. Each is an orphan again, counted from the
+ * beginning. What was called already goes on (a freeze stops it).
+ * @throws LeaseholdError forbidden, not_found, bad_request, plan_not_waiting: nothing of it can be taken back any more
+ */
+export const dropPlan = async (context: EngineContext, actor: Actor, key: string, reason: string): Promise<PlanView> => {
+  requireApprover(actor)
+  const why = reason.trim()
+  if (why === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
+  const { id } = await context.store.read((session) => resolvePlan(session, actor, key))
+  const began = await context.store.write(async (tx) => {
+    const known = await resolvePlan(tx, actor, id)
+    // Sweeps of the account plan under the same lock.
+    await lockScope(tx, known.scope)
+    const row = await lockPlan(tx, id)
+    if (!row) throw planNotFound(key)
+    const untouched = await untouchedOf(tx, row)
+    const isOver = row.state === 'begun' || row.state === 'dropped'
+    if (row.state === 'begun' && row.project === noProject)
+      throw new LeaseholdError(
+        'plan_not_waiting',
+        `plan ${id} has already started; "leasehold hold add TARGET" restores a release that is not deleted yet`,
+      )
+    if (isOver && untouched.length === 0)
+      throw new LeaseholdError('plan_not_waiting', `plan ${id} is ${row.state}, and none of its removals can be cancelled any more`)
+    await settle(tx, actor, row, untouched.length, why)
+    return untouched.map((one) => one.id)
+  })
+  await eachBounded(began, atOnce, async (removal) => {
+    try {
+      await withdrawRemoval(context, actor, removal, `plan ${id} was dropped: ${why}`)
+    } catch (error) {
+      // It was called a moment ago, and goes on.
+      if (!(error instanceof LeaseholdError && error.code === 'removal_not_stopped')) throw error
+    }
+  })
+  return getPlan(context, actor, id)
+}

@@ -1,0 +1,68 @@
+/** Says that a direct lease is in use: its labels move, and its claim gets a new revision (leases R98, R110). */
+import { claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/claim-file.ts'
+import { decideTouch, type Touch } from '../../model/direct/touch.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import { isLive } from '../../model/lease.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
+import { providerOf } from '../context.ts'
+import { leaseFacts } from '../facts.ts'
+import { isRemote } from '../remote-access.ts'
+import { boxEnded, guardWarning, lookAtBox, moveLabels, notMoved } from './box.ts'
+import { timeOf, underClaim, type Door } from './session.ts'
+import { finish, orderExpiry } from './end.ts'
+import { heldBack, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
+
+export interface DirectTouch extends Touch {
+  expectedProvider?: string
+  /** It is to be used from this repository. Missing: a heartbeat, which may come from anywhere. */
+  intent?: 'use' | 'reclaim'
+}
+
+const requireUsable = ({ lease, instance }: LeaseRecord, expectedProvider = lease.provider): void => {
+  if (expectedProvider !== lease.provider)
+    throw new LeaseholdError('provider_mismatch', `${lease.id} was not renewed: its provider is ${lease.provider}, not ${expectedProvider}`)
+  if (!isLive(lease.state)) throw new LeaseholdError('lease_ended', `${lease.id} is ${lease.state}; create a new lease`)
+  if (instance.state === 'terminating')
+    throw new LeaseholdError('cleanup_in_progress', `the box of ${lease.id} is being deleted; create a new lease`)
+}
+
+/**
+ * @returns the lease; its `accessWarning` tells of a guard that is not armed
+ * @throws LeaseholdError not_found, claim_refused, provider_mismatch, lease_not_ready, lease_ended, lease_expired, cleanup_in_progress, backend_unavailable
+ */
+export const touchDirect = (door: Door, leaseID: string, input: DirectTouch): Promise<LeaseView> =>
+  underClaim(door, leaseID, async (file) => {
+    const record = await loadRecord(door, leaseID)
+    requireUsable(record, input.expectedProvider)
+    const claim = requireClaim(file, record)
+    if (!isReady(claim))
+      throw new LeaseholdError(
+        'lease_not_ready',
+        `the creation of ${leaseID} was interrupted; run "leasehold stop ${leaseID}" to delete it`,
+      )
+    const use = input.intent === undefined ? null : claimUse(claim, door.repoRoot, input.intent)
+    if (use?.kind === 'refused') throw new LeaseholdError('claim_refused', claimRefusal(leaseID, use.owner))
+    const sight = await lookAtBox(door, record)
+    if (sight.kind === 'absent') throw boxEnded(leaseID, 'its box no longer exists')
+    if (sight.kind !== 'present' || sight.labels === null) throw notMoved(leaseID, 'why' in sight ? sight.why : 'the labels cannot be read')
+    const time = await timeOf(door)
+    const now = time.recorded
+    // One run's end does not make the box idle while another goes on.
+    const touch: Touch = input.state === 'ready' && (await file.hasLiveRun()) ? { ...input, state: 'running' } : input
+    const decision = decideTouch(leaseFacts(record.lease), sight.labels, touch, time)
+    const why = decision.kind === 'too-late' ? decision.why : 'its TTL has expired'
+    if (decision.kind === 'expire' && (await heldBack(door, record)) === null) {
+      await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'expired', keep: false, lastTouchedAt: now })
+      await orderExpiry(door, record, { why, claimRevision: claim.revision, at: now })
+      await finish(door, file, claim, 0)
+    }
+    if (decision.kind !== 'move') throw new LeaseholdError('lease_expired', `cannot renew ${leaseID}: ${why}; create a new lease`)
+    await moveLabels(door, record, decision.to, decision.to.lastTouchedAt)
+    const place = use?.kind === 'move' ? { repoRoot: door.repoRoot, claimedAt: claimTime(now) } : {}
+    file.write(claim, { ...claim, ...place, lastUsedAt: claimTime(now), idleTimeoutSeconds: decision.to.idleSeconds })
+    // Other boxes have no address to refresh, and the touch has just shown that they run.
+    if (isRemote(providerOf(door.context, record.lease.provider)) || record.lease.access_warning !== null)
+      await door.refreshAccess(record.lease, record.attempt)
+    const view = await viewDirect(door, leaseID)
+    return { ...view, accessWarning: guardWarning(leaseID, sight) ?? view.accessWarning }
+  })

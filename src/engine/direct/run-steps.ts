@@ -1,0 +1,72 @@
+/** Runs the pipelines' own steps on the rows of one lease. The caller holds the claim's lock, so no other command works on them. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { extendLocks, lockRow, putOffForRate, wakeRow } from '../../store/due.ts'
+import { WaitsForBudget } from '../budget/deferral.ts'
+import { lockMs, renewMs, type Held } from '../pipeline.ts'
+import { buryDeadCommands, type Door } from './session.ts'
+import { loadRecord, type LeaseRecord } from './record.ts'
+
+interface Due {
+  table: 'instances' | 'removals'
+  id: string
+  /** ms */
+  at: number
+}
+
+/** A row that is still locked was left by a command that died. */
+const dueOf = (table: Due['table'], row: { id: string; due_at: number | null; lock_owner: string | null }): Due[] =>
+  row.due_at === null ? [] : [{ table, id: row.id, at: row.lock_owner === null ? row.due_at : 0 }]
+
+const dueRows = ({ instance, removals }: LeaseRecord): Due[] =>
+  [...dueOf('instances', instance), ...removals.flatMap((row) => dueOf('removals', row))].toSorted((a, b) => a.at - b.at)
+
+const step = async (door: Door, { table, id }: Due, interrupt?: AbortSignal): Promise<void> => {
+  const { store, replicaId } = door.context
+  const lock = await store.write((tx) => lockRow(tx, table, id, replicaId, lockMs))
+  if (!lock) return
+  // The claim's lock is the kernel's and does not run out, so this one can't be lost. It is renewed for those who read the row.
+  const held: Held = { ...lock, signal: new AbortController().signal, interrupt }
+  const renewal = setInterval(() => void store.write((tx) => extendLocks(tx, table, [held], replicaId, lockMs)).catch(() => {}), renewMs)
+  try {
+    await (table === 'instances' ? door.provision : door.remove).process(held)
+  } catch (error) {
+    if (!(error instanceof WaitsForBudget)) throw error
+    await store.write((tx) => putOffForRate(tx, table, held, error.until))
+  } finally {
+    clearInterval(renewal)
+  }
+}
+
+export interface Driving {
+  /** How long to wait for steps that are not due yet, such as the next look for a proof. */
+  waitMs: number
+  /** Ends the work between two steps. A call in flight is finished and recorded. */
+  signal?: AbortSignal
+  /** Asked before each step; true ends the work. */
+  until?: (record: LeaseRecord) => boolean
+}
+
+/** A step that only asks for itself again at once must not keep a command for ever. */
+const overtimeMs = 600_000
+
+/** @returns the record once nothing more is due in time */
+export const drive = async (door: Door, leaseID: string, { waitMs, signal, until }: Driving): Promise<LeaseRecord> => {
+  const end = performance.now() + waitMs
+  for (;;) {
+    const record = await loadRecord(door, leaseID)
+    const [next] = dueRows(record)
+    if (until?.(record) === true || !next || signal?.aborted === true || performance.now() > end + overtimeMs) return record
+    const pauseMs = next.at - (await door.context.store.now())
+    if (pauseMs <= 0) await step(door, next, signal)
+    else if (performance.now() + pauseMs > end) return record
+    else await sleep(pauseMs, undefined, { signal }).catch(() => {})
+  }
+}
+
+/** Somebody asks again: what was put off until later is due now. */
+export const resume = async (door: Door, record: LeaseRecord): Promise<void> => {
+  await buryDeadCommands(door)
+  await door.context.store.write(async (tx) => {
+    for (const { table, id } of dueRows(record)) await wakeRow(tx, table, id)
+  })
+}

@@ -1,0 +1,110 @@
+/**
+ * The direct door: the engine inside one command, without a coordinator. No pipeline runs in the background. A command takes the lock of one claim and runs the
+ * usual steps of provisioning and removal for that lease alone, so any number of commands can share the database.
+ */
+import { directAddress } from '../../model/direct/claim-file.ts'
+import { directLabels } from '../../model/direct/labels.ts'
+import type { DirectTime } from '../../model/direct/time.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import { ClaimLockTimeout } from '../../store/claim-lock.ts'
+import type { ClaimStore, LockedClaim } from '../../store/claims.ts'
+import { markStopped } from '../../store/replicas.ts'
+import { catchUp, wallTime } from '../../store/time.ts'
+import type { Actor } from '../actor.ts'
+import { ensureDefaults } from '../admin/access/bootstrap.ts'
+import type { EngineContext } from '../context.ts'
+import type { Engine } from '../engine.ts'
+import { leaseFacts } from '../facts.ts'
+import { createAccessRefresh, type AccessRefresh } from '../leases/access.ts'
+import type { PipelineSpec } from '../pipeline.ts'
+import { provisionPipeline, type Furnish } from '../provision/index.ts'
+import { removePipeline } from '../remove/index.ts'
+import { buryDead, register, type Self } from '../background/replica.ts'
+import { sealAll } from '../background/seal.ts'
+import { createWhereabouts } from '../installation/location-check.ts'
+
+export interface DoorOptions {
+  claims: ClaimStore
+  /** Whoever may open the data folder may do everything; this is the name for the records. */
+  user: string
+  /** The repository that the command runs in. */
+  repoRoot: string
+  /** The guard's script. */
+  guard: string
+}
+
+export interface Door extends Pick<DoorOptions, 'claims' | 'repoRoot'> {
+  context: EngineContext
+  self: Self
+  actor: Actor
+  provision: PipelineSpec
+  remove: PipelineSpec
+  refreshAccess: AccessRefresh
+  /** Seals the audit records. The store stays open. */
+  close(): Promise<void>
+}
+
+const asDirect =
+  (guard: string): Furnish =>
+  (request, { lease }, nowMs) => {
+    if (lease === null) throw new Error(`${request.name} has no lease, and every direct box needs one`)
+    const { id: leaseId, slug, provider } = lease
+    const user = JSON.parse(lease.labels) as Record<string, string>
+    const labels = directLabels({ ...leaseFacts(lease), state: 'provisioning', leaseId, slug, provider }, user)
+    // There is no server that would take a lease's token.
+    return { ...request, labels, secretEnvironment: {}, direct: { guard, nowMs } }
+  }
+
+/** @param engine not started, and never to be: its pipelines would work on leases without their claims */
+export const openDoor = async ({ context, self }: Engine, { claims, user, repoRoot, guard }: DoorOptions): Promise<Door> => {
+  const { store, installation, log } = context
+  await store.write(async (tx) => {
+    await ensureDefaults(tx)
+    await register(tx, self, Date.now() - tx.now)
+  })
+  const whereabouts = createWhereabouts(store, installation.installation_id, log, false)
+  await whereabouts.start()
+  return {
+    context,
+    self,
+    claims,
+    repoRoot,
+    actor: { name: user, role: 'admin', project: null, onlyLease: null },
+    provision: provisionPipeline(context, asDirect(guard)),
+    remove: removePipeline(context),
+    refreshAccess: createAccessRefresh(context),
+    async close() {
+      // All commands seal under one name, so none waits for another that has exited. The chain's fence keeps them apart.
+      await sealAll(store, directAddress)
+      await store.write((tx) => markStopped(tx, [self.id]))
+      await whereabouts.stop()
+    },
+  }
+}
+
+/** Long enough for another command's create or removal. */
+const lockWaitMs = 90_000
+
+/**
+ * Everything that changes a direct lease runs in here (leases R114).
+ * @throws LeaseholdError claim_refused when another command keeps the lock
+ */
+export const underClaim = async <T>(door: Door, leaseID: string, work: (file: LockedClaim) => Promise<T>): Promise<T> => {
+  const locked = async (file: LockedClaim): Promise<T> => {
+    await door.context.store.write((tx) => catchUp(tx, Date.now()))
+    return work(file)
+  }
+  try {
+    return await door.claims.locked(leaseID, locked, lockWaitMs)
+  } catch (error) {
+    throw error instanceof ClaimLockTimeout ? new LeaseholdError('claim_refused', error.message) : error
+  }
+}
+
+/** A create whose caller is known to be dead can't be under way any more, so nobody need wait for its deadline. */
+export const buryDeadCommands = (door: Door): Promise<string[]> => door.context.store.write((tx) => buryDead(tx, door.self))
+
+export const timeOf = async ({ context: { store } }: Door): Promise<DirectTime> => ({
+  recorded: await store.now(),
+  wall: await store.read((session) => wallTime(session, Date.now())),
+})

@@ -1,0 +1,89 @@
+/** Explains the resources that remain after their machine is gone. */
+import { enableDeleteMode, step, whileBlocked, type HeldBack, type Outlook } from '../../model/explain-outlook.ts'
+import type { SweepMode } from '../../model/settings/sweep.ts'
+import type { FindingRow } from '../../store/findings.ts'
+import { goneOf, identitiesOf } from '../remove/row.ts'
+import { membersOf, type ShownMember } from '../member-snapshot.ts'
+import { keyOfAttempt, type Owner } from './owner.ts'
+import { node, type Conclusion, type Told } from './types.ts'
+
+const nameOf = ({ kind, nativeId }: Partial<Pick<ShownMember, 'kind' | 'nativeId'>>): string => `${kind} ${nativeId}`
+
+const remain = (names: readonly string[]): string => `The machine is gone, but resources remain: ${names.join(', ')}.`
+
+const providerOf = (owner: Owner): string => owner.instance?.provider ?? owner.lease?.provider ?? ''
+
+/** Does the finding show what an attempt itself recorded, or only something that was made with it? */
+export const showsRecorded = (finding: FindingRow, owner: Owner): boolean => {
+  const members = (JSON.parse(finding.evidence) as { members?: ShownMember[] }).members ?? []
+  return owner.attempts.some(
+    (attempt) =>
+      keyOfAttempt(providerOf(owner), attempt) === finding.target_id ||
+      members.some((one) => one.nativeId === attempt.native_id && one.location === attempt.location),
+  )
+}
+
+interface ProofBody {
+  absent?: { kind?: string; nativeId?: string }
+  proof?: string
+}
+
+/** In the words of the newest proof that is recorded. */
+const proofText = (owner: Owner): string => {
+  const record = owner.audit.findLast((one) => one.kind === 'proof')
+  const { absent, proof } = record ? (JSON.parse(record.body) as ProofBody) : {}
+  return proof === undefined ? '' : ` ${absent?.kind ?? 'resource'} ${absent?.nativeId ?? ''}: ${proof}.`
+}
+
+/** @param left the explanation of `finding`, one of the leftovers that a sweep found */
+export const withLeft = (gone: Conclusion, owner: Owner, finding: FindingRow, left: Told): Conclusion => {
+  const names = owner.findings
+    .filter((row) => row.code === 'orphan' || row.code === 'protected')
+    .flatMap(membersOf)
+    .map(nameOf)
+  return {
+    ...gone,
+    text: `The instance has ended.${proofText(owner)} A resource created with it remains: ${finding.target_id} (${left.verdict}).`,
+    heldBack: left.heldBack.map(({ what, until }) => ({ what: `leftover resource: ${what}`, until })),
+    change: `for the leftover (leasehold explain ${finding.target_id}): ${left.change}`,
+    outlook: {
+      result: `${remain(names.length > 0 ? names : [finding.target_id])} ${finding.target_id}: ${left.outlook?.result ?? left.verdict}`,
+      next: [...(left.outlook?.next ?? []), step(`explain ${finding.target_id}`, 'check the leftover resource')],
+    },
+  }
+}
+
+/** Adds the leftovers that an open `missing` finding names, except those whose deletion has been verified since. */
+export const withUnswept = (gone: Conclusion, owner: Owner, mode: SweepMode, stops: readonly HeldBack[]): Conclusion => {
+  const finding = owner.findings.find((row) => row.code === 'missing')
+  if (!finding) return gone
+  const evidence = JSON.parse(finding.evidence) as { left?: string[]; untagged?: string[] }
+  const deleted = new Set(owner.removals.flatMap((row) => (row.state === 'gone' ? identitiesOf(row) : goneOf(row))).map(nameOf))
+  const remaining = (names: string[] = []): string[] => names.filter((name) => !deleted.has(name))
+  const [tagged, untagged] = [remaining(evidence.left), remaining(evidence.untagged)]
+  const resolve = step(`findings resolve ${finding.id} --reason TEXT`, 'after deleting the resources manually at the provider')
+  const base = { ...gone, text: `${finding.message}.`, change: 'deletion of the remaining resources' }
+  if (evidence.left === undefined && owner.removals.length === 0)
+    return {
+      ...base,
+      outlook: { result: 'The machine is gone, but its other resources may remain.', next: [step('sweep', 'look for them')] },
+    }
+  if (tagged.length + untagged.length === 0) return gone
+  const bySweep: Outlook =
+    mode === 'delete'
+      ? { result: 'Sweeps will delete them after a quarantine.', next: [step('sweep', 'start the quarantine now')] }
+      : { result: `Sweeps will not delete them while the sweep mode is "${mode}".`, next: [enableDeleteMode] }
+  const swept = tagged.length === 0 ? null : stops.length > 0 ? whileBlocked(stops, bySweep) : bySweep
+  const manual = untagged.length > 0 && `Sweeps never delete the untagged ones: ${untagged.join(', ')}.`
+  return {
+    ...base,
+    heldBack: stops,
+    outlook: {
+      result: [remain([...tagged, ...untagged]), swept?.result, manual].filter(Boolean).join(' '),
+      next: [...(swept?.next ?? []), resolve],
+    },
+  }
+}
+
+export const leftNode = (finding: FindingRow, left: Told) =>
+  node('finding', finding.last_seen_at, `Leftover resource: ${finding.target_id} (${finding.target_name})`, [left.tree])

@@ -1,0 +1,23 @@
+/** Postpones the backstop of a machine that became active under a hold. The hold's own request covers the machines that existed then. */
+import type { Provider } from '../../providers/contract.ts'
+import { identityOf } from '../../store/attempts.ts'
+import { heldSeconds, isHeld } from '../backstop.ts'
+import type { EngineContext } from '../context.ts'
+import { settle } from './reschedule.ts'
+import type { Held } from '../pipeline.ts'
+import { rearm } from '../rearm.ts'
+import { clockOf, type ProvisionWork } from './load.ts'
+
+const retryMs = 30_000
+
+export const needsPostponing = async (context: EngineContext, { lease, attempt }: ProvisionWork, provider: Provider): Promise<boolean> => {
+  if (context.direct || provider.backstop !== 'destroys' || lease?.state !== 'active' || !attempt) return false
+  const now = await context.store.now()
+  return context.store.read((session) => isHeld(session, { lease, attempt }, now))
+}
+
+export const postponeHeld = async (context: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
+  const identity = work.attempt && (await needsPostponing(context, work, provider)) ? identityOf(work.attempt) : null
+  const moved = identity ? await rearm(context, clockOf(held, work, provider, identity), heldSeconds(provider)) : 'none'
+  return settle(context, held, work, { dueIn: moved === 'moved' || moved === 'none' ? null : retryMs })
+}

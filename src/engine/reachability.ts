@@ -1,0 +1,87 @@
+/**
+ * Which account this process reaches. A row of another one (a box of another machine, an account whose credentials were swapped) is left to those
+ * who reach it: not found *there* proves nothing about *here* (orphans U16, case leases 19).
+ */
+import { withDeadline } from '../lib/deadline.ts'
+import { errorText } from '../lib/redact.ts'
+import { otherAccount } from '../model/account.ts'
+import { tellAccount, type OfBackend } from './account.ts'
+import { passWaits } from './budget/deferral.ts'
+import type { EngineContext } from './context.ts'
+import type { CallContext, Provider, ScopeOutcome } from '../providers/contract.ts'
+
+const rememberMs = 60_000
+/** How soon a row that is out of reach is offered again, and how long another account is remembered. */
+export const outOfReachMs = 5_000
+
+export interface Unreached {
+  why: string
+  /** The account that is reached instead, and whose rows are left to those who reach them; null: nobody could say which account this is. */
+  reached: string | null
+  /** The provider's failure code, if the account does not exist. */
+  missing?: string | undefined
+  /** `why` ends with a next step from the provider. */
+  hasAdvice?: boolean
+}
+export interface Behind extends OfBackend {
+  provider: Provider
+  config: Record<string, unknown>
+  /** Its row is gone: there is no backend to tell of. */
+  backendMissing?: boolean
+}
+/**
+ * @param as `now`: asked of the provider at this very moment, because what is concluded would be wrong in another account
+ * @returns null when the scope is reached
+ */
+export type Reach = (behind: Behind, scope: string, signal: AbortSignal, as?: 'remembered' | 'now') => Promise<Unreached | null>
+
+type Reached = ScopeOutcome & { kind: 'known' }
+
+const elsewhere = ({ scope: reached, advice }: Reached, scope: string): Unreached | null =>
+  reached === scope ? null : { why: otherAccount(reached, scope) + (advice ? `: ${advice}` : ''), reached, hasAdvice: advice !== undefined }
+
+export const createReach = (
+  context: Pick<EngineContext, 'store' | 'log'>,
+  contextOf = (signal: AbortSignal): CallContext => ({ signal }),
+): Reach => {
+  const known = new Map<string, Reached & { until: number }>()
+  const told = new Map<string, { scope: string; until: number }>()
+  /** Once a minute, and whenever it is another one. */
+  const tell = async ({ project, backend }: OfBackend, reached: string, scope: string): Promise<void> => {
+    const key = `${project}/${backend} ${scope}`
+    const before = told.get(key)
+    const now = performance.now()
+    if (before?.scope === reached && before.until > now) return
+    told.set(key, { scope: reached, until: now + rememberMs })
+    try {
+      await tellAccount(context, { project, backend }, reached, scope)
+    } catch (error) {
+      told.delete(key)
+      context.log.warn({ backend: `${project}/${backend}`, error: errorText(error) }, 'could not report the account of a backend')
+    }
+  }
+  return async (behind, scope, signal, as = 'remembered') => {
+    const { provider, config } = behind
+    const key = `${provider.name} ${JSON.stringify(config)}`
+    const remembered = known.get(key)
+    if (as === 'remembered' && remembered && remembered.until > performance.now()) {
+      if (behind.backendMissing !== true) await tell(behind, remembered.scope, scope)
+      return elsewhere(remembered, scope)
+    }
+    const answer: ScopeOutcome = await withDeadline(
+      `reading the account of ${provider.name}`,
+      provider.callDeadlineSeconds * 1000,
+      signal,
+      (inner) => provider.scope(config, contextOf(inner)),
+    ).catch((error: unknown) => {
+      passWaits(error)
+      return { kind: 'unknown', error: errorText(error) } as const
+    })
+    if (answer.kind === 'unknown')
+      return { why: `could not read the account: ${answer.error}`, reached: null, ...(answer.missing ? { missing: answer.missing } : {}) }
+    // Credentials that come back are noticed soon.
+    known.set(key, { ...answer, until: performance.now() + (answer.scope === scope ? rememberMs : outOfReachMs) })
+    if (behind.backendMissing !== true) await tell(behind, answer.scope, scope)
+    return elsewhere(answer, scope)
+  }
+}

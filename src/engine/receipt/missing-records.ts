@@ -1,0 +1,92 @@
+/**
+ * Which audit records must have been there and are not. The removal's own row remembers that it began, was taken on and was proved gone: each of that was written
+ * together with a record, so where the record is not found somebody has taken it away.
+ */
+import type { AuditRecord } from '../../store/audit.ts'
+import type { RemovalRow } from '../../store/removals.ts'
+import { bodyOf } from '../admin/audit/records.ts'
+import { wholeKey, type Itself } from '../../model/removal/member-key.ts'
+import { baselineOf, identitiesOf, namesIn, progressOf } from '../remove/row.ts'
+import { iso } from '../leases/views.ts'
+import { inner, textIn } from './record-fields.ts'
+import type { Chained } from './verify-chain.ts'
+
+const callGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[] => {
+  const intents = new Set(records.filter((record) => record.kind === 'intent').map((record) => record.id))
+  const outcomes = records.filter((record) => record.kind === 'outcome')
+  const gaps = outcomes
+    .filter((record) => record.intent_id === null || !intents.has(record.intent_id))
+    .map((record) => `the intent record for the response at ${iso(record.at)} is missing`)
+  if (removal.started_at !== null && intents.size === 0 && gaps.length === 0)
+    gaps.push(`the intent record for the provider call at or after ${iso(removal.started_at)} is missing`)
+  const takenOn = outcomes.some((record) => ['accepted', 'gone'].includes(textIn(bodyOf(record), 'kind') ?? ''))
+  if (removal.accepted_at !== null && !takenOn)
+    gaps.push(`the record of the provider accepting the deletion at ${iso(removal.accepted_at)} is missing`)
+  return gaps
+}
+
+/** What a proof is of. */
+const absentIn = (record: AuditRecord): string => {
+  const body = inner(bodyOf(record), 'absent')
+  return wholeKey(body as unknown as Itself)
+}
+
+/** A version that recorded no ground for a removal recorded no proof either. */
+const proofGaps = (removal: RemovalRow, records: readonly AuditRecord[], elsewhere: readonly AuditRecord[]): string[] => {
+  if (removal.evidence === null) return []
+  const proofs = records.filter((record) => record.kind === 'proof')
+  const proved = new Set(proofs.map(absentIn))
+  // What had gone by an earlier removal of the same attempt is proved by that one's records.
+  const before = new Set(baselineOf(removal)?.before)
+  const earlier = new Set(elsewhere.map(absentIn))
+  const nameOf = namesIn(removal)
+  const members = new Map(identitiesOf(removal).map((one) => [nameOf(one), one]))
+  const gaps = progressOf(removal).flatMap((name) => {
+    const member = members.get(name)
+    const key = member === undefined ? name : wholeKey(member)
+    if (proved.has(key) || (before.has(name) && earlier.has(key))) return []
+    return [`the verification record for ${member?.immutableId ?? name} is missing`]
+  })
+  if (removal.state === 'gone' && gaps.length + proofs.length + elsewhere.length === 0)
+    gaps.push(`the record of the verification at ${removal.gone_at === null ? 'an unknown time' : iso(removal.gone_at)} is missing`)
+  return gaps
+}
+
+/** What it proved absent once it was bound and had begun to call: what had gone before that is no member of it. */
+const isOfMember = (removal: RemovalRow, record: AuditRecord): boolean => {
+  // One that was gone on with before anything went is bound anew, and its row says nothing of the calls until then.
+  if (removal.continued_at !== null && record.at < (removal.started_at ?? removal.continued_at)) return false
+  const since = baselineOf(removal)?.boundAt ?? removal.started_at
+  return record.kind === 'intent' || (record.kind === 'proof' && since !== null && record.at > since)
+}
+
+/** What it binds is bound before its first call, and never leaves its row: what a record is of, and the row does not name, was cut out of that. */
+const rowGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[] => {
+  // What a look proved gone beside the bound stands in the progress alone, by its whole key.
+  const named = new Set([...identitiesOf(removal).map(wholeKey), ...progressOf(removal)])
+  if (removal.version !== 2 || removal.evidence === null) return []
+  const about = records.filter((record) => isOfMember(removal, record))
+  const cut = new Map(
+    about.flatMap((record) => {
+      const one = inner(bodyOf(record), record.kind === 'intent' ? 'identity' : 'absent')
+      const key = wholeKey(one as unknown as Itself)
+      return one['immutableId'] === undefined || named.has(key) ? [] : [[key, `${textIn(one, 'kind')} ${textIn(one, 'nativeId')}`]]
+    }),
+  )
+  return [...cut.values()].map((what) => `the removal record omits ${what}, which appears in its audit records`)
+}
+
+/** @param elsewhere proofs of other removals of the same attempt */
+export const missingRecords = (
+  removal: RemovalRow,
+  records: readonly AuditRecord[],
+  elsewhere: readonly AuditRecord[],
+  chained: Chained,
+): string[] => [
+  ...callGaps(removal, records),
+  ...rowGaps(removal, records),
+  ...proofGaps(removal, records, elsewhere),
+  ...records
+    .filter((record) => chained.get(record.id)?.chain === 'cut')
+    .map((record) => `audit record ${(record.seq ?? 1) - 1}, the one before ${record.id}, is missing`),
+]

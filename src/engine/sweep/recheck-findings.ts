@@ -1,0 +1,159 @@
+/**
+ * What was told of and is not among what this listing shows as ours: it lost its ref, bears another's, or a list hides it. Of what our own records or a fact fixed at
+ * its creation name, only an exact not-found says that it is over; what runs on stays told, without anything being taken back on an old listing's word (I5).
+ */
+import { sql } from 'kysely'
+import { withDeadline } from '../../lib/deadline.ts'
+import { errorText } from '../../lib/redact.ts'
+import type { ScopeId } from '../../model/ids.ts'
+import type { Inventory } from '../../model/sweep/inventory.ts'
+import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
+import { among } from '../../store/bulk.ts'
+import type { FindingRow } from '../../store/findings.ts'
+import type { Session } from '../../store/store.ts'
+import { passWaits } from '../budget/deferral.ts'
+import type { EngineContext } from '../context.ts'
+import { couldShow, openOf } from './findings.ts'
+import type { Judged } from './classify.ts'
+import type { SweepWork } from './load.ts'
+import { membersOf, type ShownMember, type StillThere, type StillTold } from '../member-snapshot.ts'
+
+const atOnce = 8
+/** More are left as they are, and asked for by later sweeps. */
+const mostReads = 500
+
+type Member = Partial<ShownMember> & { immutableId: string }
+
+/** By a tag that may have been written since it is nobody's of this project, and nothing tells of it. */
+const isStrangers = ({ verdict }: Judged): boolean =>
+  (verdict.kind === 'foreign' || verdict.reason === 'held.other-project') && !reasonOf(verdict.reason).finding
+
+const keyOf = (one: { location?: string; kind?: string; immutableId?: string }): string =>
+  `${one.location ?? ''}\n${one.kind ?? ''}\n${one.immutableId ?? ''}`
+
+/** A sweep proved these ours before it said so. */
+const provedCodes: ReadonlySet<string> = new Set(['orphan', 'left-behind'])
+
+/** What this project's attempts recorded among these, by `keyOf`, their tokens, and what of it an active instance has. An id alone is no identity. */
+const recordsOf = async (session: Session, project: string, scope: string, members: readonly Member[]) => {
+  const ids = [...new Set(members.map((one) => one.immutableId))]
+  if (ids.length === 0) return { keys: new Set<string>(), tokens: new Set<string>(), bound: new Set<string>() }
+  const tokens = [...new Set(members.flatMap((one) => (one.fixedAttemptToken == null ? [] : [one.fixedAttemptToken])))]
+  const rows = await session.db
+    .selectFrom('attempts')
+    .leftJoin('instances', 'instances.attempt_id', 'attempts.id')
+    .select(['attempts.location', 'attempts.kind', 'attempts.immutable_id', 'attempts.token', 'instances.state'])
+    .where('attempts.project', '=', project)
+    .where('attempts.scope', '=', scope as ScopeId)
+    .where(sql<boolean>`(attempts.immutable_id in ${among(session, ids)} or attempts.token in ${among(session, tokens)})`)
+    .execute()
+  const active = rows.filter((row) => row.state === 'provisioning' || row.state === 'idle' || row.state === 'busy')
+  const keysOf = (some: typeof rows): Set<string> =>
+    new Set(some.map(({ location, kind, immutable_id: id }) => keyOf({ location, kind: kind ?? '', immutableId: id ?? '' })))
+  return { keys: keysOf(rows), tokens: new Set(rows.map((row) => row.token)), bound: keysOf(active) }
+}
+type Records = Awaited<ReturnType<typeof recordsOf>>
+
+const isOurs = (row: FindingRow, member: Member, records: Records): boolean =>
+  provedCodes.has(row.code) ||
+  records.keys.has(keyOf(member)) ||
+  (member.fixedAttemptToken != null && records.tokens.has(member.fixedAttemptToken))
+
+const nameOf = ({ kind = 'resource', nativeId = '?' }: Member): string => `${kind} ${nativeId}`
+
+/** Null: it is not there, or another is under its name. */
+const readOne = async (
+  work: SweepWork,
+  scope: string,
+  ref: string | null,
+  member: Member,
+  signal: AbortSignal,
+): Promise<StillThere | null> => {
+  const { location = '', kind = '', nativeId = '', immutableId, facts = {} } = member
+  const identity = { scope: scope as ScopeId, location, kind, nativeId, immutableId, facts }
+  const unknown = (error: string): StillThere => ({
+    why: `${nameOf(member)} is no longer listed as managed, and a lookup by id failed: ${error}`,
+    hidden: true,
+    members: [member],
+  })
+  try {
+    const read = await withDeadline('a lookup by id', work.provider.callDeadlineSeconds * 1000, signal, (inner) =>
+      work.provider.read(identity, work.config, { signal: inner }),
+    )
+    if (read.kind === 'unknown') return unknown(read.error)
+    if (read.kind !== 'present' || read.found.existence === 'gone') return null
+    const shown = read.found.tags.ref
+    const tag = shown === ref ? 'with its own ref' : shown === null ? 'without its ref tag' : `with the ref ${shown}, which is not its own`
+    const why = `${nameOf(member)} is no longer listed as managed, but a lookup by id finds it ${tag}`
+    return { why, hidden: shown === ref, members: [member] }
+  } catch (error) {
+    passWaits(error)
+    return unknown(errorText(error))
+  }
+}
+
+/** One that hides is enough to make this listing no ground for what becomes of the others. */
+const together = (all: readonly StillThere[]): StillThere | null => {
+  const first = all.find((one) => one.hidden) ?? all[0]
+  return first === undefined ? null : { ...first, members: all.flatMap((one) => one.members) }
+}
+
+/** Asks the provider for what was told of and is not there by this listing; writes nothing. */
+export const judgeStillThere = async (
+  context: EngineContext,
+  work: SweepWork,
+  scope: string,
+  inventory: Inventory,
+  judged: readonly Judged[],
+  signal: AbortSignal,
+): Promise<StillTold> => {
+  const told: Map<string, StillThere | null> = new Map()
+  const ours = judged.filter((one) => !isStrangers(one))
+  const targets = new Set(ours.map((one) => one.target))
+  const open = (await context.store.read((session) => openOf(session, work, scope))).filter((row) => couldShow({ work, inventory }, row))
+  // What is listed with another leader is told, or tracked, there.
+  const seen = new Set(ours.flatMap((one) => one.group.members.map(({ resource }) => keyOf(resource))))
+  const membersIn = (row: FindingRow): Member[] =>
+    membersOf(row).filter((one): one is Member => typeof one.immutableId === 'string' && !seen.has(keyOf(one)))
+  // Also of what is listed by its leader: a member that one listing does not show is neither gone nor untold by that.
+  const unseen = open.map((row) => ({ row, members: membersIn(row) }))
+  for (const { row, members } of unseen) if (members.length === 0) told.set(row.id, null)
+  const missing = unseen.filter(({ members }) => members.length > 0)
+  if (missing.length === 0) return told
+  const records = await context.store.read((session) =>
+    recordsOf(
+      session,
+      work.backend.project,
+      scope,
+      missing.flatMap((one) => one.members),
+    ),
+  )
+  const asked = missing.map(({ row, members }) => ({
+    row,
+    members: members.filter((one) => !records.bound.has(keyOf(one)) && isOurs(row, one, records)),
+  }))
+  let reads = 0
+  let next = 0
+  const worker = async (): Promise<void> => {
+    while (next < asked.length && !signal.aborted) {
+      const { row, members } = asked[next++] as (typeof asked)[number]
+      const listed = targets.has(row.target_id)
+      if (reads + members.length > mostReads) {
+        // Nobody knows of these: as if they were hidden.
+        if (listed) told.set(row.id, { why: `${members.map(nameOf).join(', ')} has not been looked up yet`, hidden: true, members })
+        continue
+      }
+      reads += members.length
+      const still: StillThere[] = []
+      for (const member of members) {
+        // Of what is not listed at all one is enough.
+        if (!listed && still.length > 0) break
+        const one = await readOne(work, scope, row.ref, member, signal)
+        if (one !== null) still.push(one)
+      }
+      told.set(row.id, together(still))
+    }
+  }
+  await Promise.all(Array.from({ length: Math.min(atOnce, asked.length) }, worker))
+  return told
+}
