@@ -56,8 +56,8 @@ const postpone = async (context: EngineContext, provider: Provider, { lease, att
   const identity = identityOf(attempt)
   if (!backend || !identity) return false
   const box = { provider, identity, config: JSON.parse(backend.config) as Config, instanceId: lease.instance_id, madeAt: attempt.opened_at }
-  const held = { id: lease.id, fence: lease.lock_fence, signal }
-  return (await rearm(context, { ...box, held, table: 'leases' }, heldSeconds(provider))) === 'moved'
+  const lock = { id: lease.id, fence: lease.lock_fence, signal }
+  return (await rearm(context, { ...box, lock, table: 'leases' }, heldSeconds(provider))) === 'moved'
 }
 
 /** Without `rearm`, a fleet's box keeps the backstop that it was created with, whichever lease has it. */

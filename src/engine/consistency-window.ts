@@ -7,5 +7,5 @@ import type { Store } from '../store/store.ts'
  * @param past ms: a time that is known to have come, which may spare the look at the clock
  * @returns `countsFrom` while that has not come; null: a not-found counts
  */
-export const youngUntil = async (store: Store, countsFrom: number, past = 0): Promise<number | null> =>
+export const consistencyWindowEnd = async (store: Store, countsFrom: number, past = 0): Promise<number | null> =>
   countsFrom > past && (await store.now()) < countsFrom ? countsFrom : null

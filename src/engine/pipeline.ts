@@ -4,7 +4,7 @@
  */
 import { fairShares, shareAlone } from '../model/fair.ts'
 import { longestTickMs, pollInMs } from '../model/poll.ts'
-import { dueProjects, extendLocks, lockDue, nextDueAt, putOffForRate, takeDue, type Locked, type QueueTable } from '../store/due.ts'
+import { dueProjects, extendLocks, lockDue, nextDueAt, deferForRateLimit, takeDue, type Locked, type QueueTable } from '../store/due.ts'
 import type { Tx } from '../store/store.ts'
 import { errorText } from '../lib/redact.ts'
 import { WaitsForBudget } from './budget/deferral.ts'
@@ -18,27 +18,27 @@ export const renewMs = 10_000
 export const batch = 200
 
 /** A row being worked on. `signal` ends when the lock is lost: the next call to a provider then does not happen (I3). */
-export interface Held extends Locked {
+export interface RowLock extends Locked {
   signal: AbortSignal
   /** The user has interrupted a direct command. It aborts only work that leaves nothing behind. */
   interrupt?: AbortSignal | undefined
   /** Up to when the lock stands for certain, by the monotonic clock; moved by each renewal. */
-  standsUntil?: number
+  validUntil?: number
 }
 
 /**
  * Asked right before a call that makes or removes something: a process that stood still may have lost its lock without having been told yet (I3). In doubt
  * it has.
  */
-export const stillStands = (held: Held): boolean =>
-  !held.signal.aborted && performance.now() < (held.standsUntil ?? Number.POSITIVE_INFINITY)
+export const isLockValid = (lock: RowLock): boolean =>
+  !lock.signal.aborted && performance.now() < (lock.validUntil ?? Number.POSITIVE_INFINITY)
 
 /** What was done to rows in the transaction that took them. */
 export interface Taken {
   /** Called once that has committed. */
   committed: () => void
   /** What more there is to do of some. Their locks do not stand: what it writes, it guards by itself. */
-  left: readonly { row: Locked; process: (held: Held) => Promise<void> }[]
+  left: readonly { row: Locked; process: (lock: RowLock) => Promise<void> }[]
 }
 
 export interface PipelineSpec {
@@ -59,7 +59,7 @@ export interface PipelineSpec {
   /** Its rows are in no hurry: all that come due within a tick are taken together. */
   patient?: boolean
   /** May throw: what waits for a rate is put off, any other row comes back when its lock ends, and the log has the reason. */
-  process(held: Held): Promise<void>
+  process(lock: RowLock): Promise<void>
 }
 
 export interface Pipeline {
@@ -79,7 +79,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   const { store, log } = context
   // Expiry needs no provider, so every replica does it.
   const skipped = spec.table === 'leases' ? undefined : context.skipped
-  const inWork = new Map<string, { held: Held; abort: AbortController; done: Promise<void> }>()
+  const inWork = new Map<string, { lock: RowLock; abort: AbortController; done: Promise<void> }>()
   let stopping = false
   let renewal: NodeJS.Timeout | undefined
   let loop: Promise<void> = Promise.resolve()
@@ -92,26 +92,26 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   /** Collects processing errors for `runDue`. The background loop only logs them. */
   let thrown: Error[] | undefined
 
-  const work = (lock: Locked, standsUntil: number, process = (one: Held): Promise<void> => spec.process(one)): void => {
+  const work = (row: Locked, validUntil: number, process = (one: RowLock): Promise<void> => spec.process(one)): void => {
     // If this row is already in progress here, its earlier lock expired before renewal, so abort that worker.
-    inWork.get(lock.id)?.abort.abort(new Error('the lock on this row was lost'))
+    inWork.get(row.id)?.abort.abort(new Error('the lock on this row was lost'))
     const abort = new AbortController()
-    const held: Held = { ...lock, signal: abort.signal, standsUntil }
-    const done = process(held)
+    const lock: RowLock = { ...row, signal: abort.signal, validUntil }
+    const done = process(lock)
       .catch((error: unknown) => {
         if (!(error instanceof WaitsForBudget) || spec.table === 'leases') throw error
         const { table } = spec
-        return store.write((tx) => putOffForRate(tx, table, held, error.until))
+        return store.write((tx) => deferForRateLimit(tx, table, lock, error.until))
       })
       .catch((error: unknown) => {
-        log.error({ pipeline: spec.name, id: lock.id, error: errorText(error) }, 'could not process a row')
-        thrown?.push(new Error(`the ${spec.name} pipeline failed on ${lock.id}: ${errorText(error)}`, { cause: error }))
+        log.error({ pipeline: spec.name, id: row.id, error: errorText(error) }, 'could not process a row')
+        thrown?.push(new Error(`the ${spec.name} pipeline failed on ${row.id}: ${errorText(error)}`, { cause: error }))
       })
       .finally(() => {
-        if (inWork.get(lock.id)?.held === held) inWork.delete(lock.id)
+        if (inWork.get(row.id)?.lock === lock) inWork.delete(row.id)
         rouse()
       })
-    inWork.set(lock.id, { held, abort, done })
+    inWork.set(row.id, { lock, abort, done })
   }
 
   type Choose = (rowsOf: (limit: number, project?: string) => Promise<Locked[]>) => Promise<Locked[]>
@@ -138,11 +138,11 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     const taken = await take(choose)
     if (taken) return taken.length
     // Before the database is asked: what the lock's own clock counts from is later.
-    const standsUntil = performance.now() + lockMs
+    const validUntil = performance.now() + lockMs
     const locked = await store.write((tx) =>
       choose((limit, project) => lockDue(tx, spec.table, context.replicaId, limit, lockMs, project, skipped?.())),
     )
-    for (const lock of locked) work(lock, standsUntil)
+    for (const row of locked) work(row, validUntil)
     return locked.length
   }
 
@@ -158,7 +158,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   const fetchFairly = async (free: number, now: number): Promise<number> => {
     const due = await store.read((session) => dueProjects(session, spec.table, now, skipped?.()))
     const counts = new Map<string, number>()
-    for (const { held } of inWork.values()) counts.set(held.project ?? '', (counts.get(held.project ?? '') ?? 0) + 1)
+    for (const { lock } of inWork.values()) counts.set(lock.project ?? '', (counts.get(lock.project ?? '') ?? 0) + 1)
     const shares = fairShares(due, counts, free, spec.capacity, lastServed)
     lastServed = shares.at(-1)?.project ?? ''
     const taken = await fetchThose(async (rowsOf) => {
@@ -235,13 +235,13 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
 
   const renew = async (): Promise<void> => {
     // What a `take` left to do has no lock to renew, and so none to lose.
-    const held = [...inWork.values()].map((entry) => entry.held).filter((one) => one.standsUntil !== Number.POSITIVE_INFINITY)
-    if (held.length === 0) return
-    const standsUntil = performance.now() + lockMs
-    const kept = await store.write((tx) => extendLocks(tx, spec.table, held, context.replicaId, lockMs))
+    const locks = [...inWork.values()].map((entry) => entry.lock).filter((one) => one.validUntil !== Number.POSITIVE_INFINITY)
+    if (locks.length === 0) return
+    const validUntil = performance.now() + lockMs
+    const kept = await store.write((tx) => extendLocks(tx, spec.table, locks, context.replicaId, lockMs))
     for (const entry of inWork.values()) {
-      if (!held.includes(entry.held)) continue
-      if (kept.has(entry.held.id)) entry.held.standsUntil = standsUntil
+      if (!locks.includes(entry.lock)) continue
+      if (kept.has(entry.lock.id)) entry.lock.validUntil = validUntil
       else entry.abort.abort(new Error('the lock on this row was lost'))
     }
   }

@@ -4,14 +4,14 @@ import { errorText } from '../lib/redact.ts'
 import { retainSeconds } from '../model/clocks.ts'
 import { anotherMayHave, type Stop } from '../model/stop.ts'
 import type { Provider, ResourceIdentity, UpdateOutcome } from '../providers/contract.ts'
-import { heldNow, type QueueTable } from '../store/due.ts'
+import { lockedNow, type QueueTable } from '../store/due.ts'
 import { lookAgain } from '../store/fleets.ts'
 import { readInstallation } from '../store/installation.ts'
 import { instancesByIds } from '../store/instances.ts'
 import { readObstacles, stopsAmong } from '../store/obstacles.ts'
 import type { Session } from '../store/store.ts'
 import type { EngineContext } from './context.ts'
-import { stillStands, type Held } from './pipeline.ts'
+import { isLockValid, type RowLock } from './pipeline.ts'
 
 /** How long after its lease's TTL a box ends itself, so that the coordinator's removal comes first. */
 export const backstopSeconds = (provider: Pick<Provider, 'backstopSeconds'>): number => provider.backstopSeconds ?? 300
@@ -24,7 +24,7 @@ export interface BoxClock {
   /** ms, when the box's record was made. */
   madeAt: number
   /** Whose row says that it is to be moved, and under which lock. */
-  held: Held
+  lock: RowLock
   table: QueueTable
 }
 
@@ -38,11 +38,11 @@ export type Moved = 'moved' | 'failed' | 'stopped' | 'none'
  * `order` goes by the fence of the instance, which grows with each holder; null: the lock is not ours any more. It counts from the last adoption, because a
  * restore rewinds the fences, and the boxes remember the greater ones.
  */
-const look = async (session: Session, { held, table, instanceId }: BoxClock): Promise<{ stops: Stop[]; order: number | null }> => {
+const look = async (session: Session, { lock, table, instanceId }: BoxClock): Promise<{ stops: Stop[]; order: number | null }> => {
   // Holds are asked for by whoever wants to remove: none of them bars a clock.
   const stops = stopsAmong(await readObstacles(session, 0))
   const base = (await readInstallation(session))?.adopted_at ?? 0
-  if (table === 'instances') return { stops, order: (await heldNow(session, table, [held])).size === 0 ? null : base + held.fence }
+  if (table === 'instances') return { stops, order: (await lockedNow(session, table, [lock])).size === 0 ? null : base + lock.fence }
   const [instance] = await instancesByIds(session, [instanceId])
   // What stays outranks whoever has the instance just now: that one may still be setting the clock of the lease.
   return { stops, order: instance ? base + instance.lock_fence + 1 : null }
@@ -62,17 +62,17 @@ const afterLate = async ({ store, signals, log }: EngineContext, { instanceId, i
  * To 24 h from now: the coordinator's last word (leases R37). A failure is logged; the next look tries again.
  */
 export const rearm = async (context: EngineContext, clock: BoxClock, lifetimeSeconds = retainSeconds): Promise<Moved> => {
-  const { provider, identity, config, held } = clock
+  const { provider, identity, config, lock } = clock
   const move = provider.rearm?.bind(provider)
   if (!move) return 'none'
   const { stops, order } = await context.store.read((session) => look(session, clock))
   if (anotherMayHave({ scope: identity.scope, at: clock.madeAt }, stops) !== null) return 'stopped'
-  const stands = (): boolean => stillStands(held)
+  const stands = (): boolean => isLockValid(lock)
   if (order === null || !stands()) return 'failed'
   let moving: Promise<UpdateOutcome> | undefined
   let answered = false
   try {
-    const outcome = await withDeadline(`re-arming ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, held.signal, (signal) => {
+    const outcome = await withDeadline(`re-arming ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, lock.signal, (signal) => {
       const context = { signal, stands: () => !signal.aborted && stands(), order }
       return (moving = move(identity, lifetimeSeconds, config, context).finally(() => (answered = true)))
     })

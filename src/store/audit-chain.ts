@@ -33,7 +33,7 @@ export const countUnsealed = async (session: Session, most: number): Promise<{ c
   return { count: Number(rows[0]?.n ?? 0), oldestAt: rows[0]?.oldest ?? null }
 }
 
-export interface Held {
+export interface ChainLock {
   fence: number
   head: ChainPoint
 }
@@ -43,16 +43,16 @@ export interface Held {
  * @param until ms: till then others leave the sealing to `owner`
  * @returns false: the fence or the head had moved, and nothing was written
  */
-export const writeSeals = async (tx: Tx, held: Held, seals: readonly Seal[], owner: string, until: number): Promise<boolean> => {
+export const writeSeals = async (tx: Tx, lock: ChainLock, seals: readonly Seal[], owner: string, until: number): Promise<boolean> => {
   const last = seals.at(-1)
   if (last === undefined) return true
   const moved = await tx.db
     .updateTable('chain')
-    .set({ seq: last.seq, hash: last.hash, sealed_at: tx.now, lock_fence: held.fence + 1, lock_owner: owner, lock_until: until })
+    .set({ seq: last.seq, hash: last.hash, sealed_at: tx.now, lock_fence: lock.fence + 1, lock_owner: owner, lock_until: until })
     .where('id', '=', 'audit')
-    .where('lock_fence', '=', held.fence)
-    .where('seq', '=', held.head.seq)
-    .where('hash', '=', held.head.hash)
+    .where('lock_fence', '=', lock.fence)
+    .where('seq', '=', lock.head.seq)
+    .where('hash', '=', lock.head.hash)
     .executeTakeFirst()
   if (moved.numUpdatedRows !== 1n) return false
   const json = JSON.stringify(seals.map((seal) => [seal.id, seal.seq, seal.hash]))

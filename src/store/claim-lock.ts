@@ -11,7 +11,7 @@ export class ClaimLockTimeout extends Error {
   readonly code = 'claim_locked'
 }
 
-export interface HeldLock {
+export interface FileLock {
   /** Removes the lock file while it is held: for a claim that is gone for ever. */
   discard: () => void
 }
@@ -53,7 +53,7 @@ export const tryFileLock = async (file: string): Promise<(() => void) | null> =>
  * Runs `work` while no other process, and nothing else in this one, holds the lock. Throws `ClaimLockTimeout` after
  * `timeoutMs` of waiting; the work itself has no limit, it may span a provider's mutation (leases R114).
  */
-export const withClaimLock = async <T>(file: string, work: (lock: HeldLock) => Promise<T> | T, timeoutMs = 10_000): Promise<T> => {
+export const withClaimLock = async <T>(file: string, work: (lock: FileLock) => Promise<T> | T, timeoutMs = 10_000): Promise<T> => {
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
   const deadline = performance.now() + timeoutMs
   let release = await tryFileLock(file)

@@ -19,8 +19,8 @@ export interface Locked {
 }
 
 /** Ids with their fences as one JSON parameter, so that the statement's text is always the same. */
-const pairs = (session: Session, held: readonly Locked[]) => {
-  const json = JSON.stringify(held.map((lock) => [lock.id, lock.fence]))
+const pairs = (session: Session, locks: readonly Locked[]) => {
+  const json = JSON.stringify(locks.map((lock) => [lock.id, lock.fence]))
   return session.dialect === 'sqlite'
     ? sql`(select json_extract(value, '$[0]'), json_extract(value, '$[1]') from json_each(${json}))`
     : sql`(select value->>0, (value->>1)::bigint from json_array_elements(${json}::json))`
@@ -109,14 +109,14 @@ export const takeDue = async (
 export const extendLocks = async (
   tx: Tx,
   table: QueueTable,
-  held: readonly Locked[],
+  locks: readonly Locked[],
   owner: string,
   lockMs: number,
 ): Promise<Set<string>> => {
-  if (held.length === 0) return new Set()
+  if (locks.length === 0) return new Set()
   const until = tx.now + lockMs
   const query = sql<{ id: string }>`update ${sql.table(table)} set lock_until = ${until}, due_at = ${until}
-    where id in (select id from ${sql.table(table)} where (id, lock_fence) in ${pairs(tx, held)} and lock_owner = ${owner} ${inOrder(tx)})
+    where id in (select id from ${sql.table(table)} where (id, lock_fence) in ${pairs(tx, locks)} and lock_owner = ${owner} ${inOrder(tx)})
     returning id`
   return new Set((await query.execute(tx.db)).rows.map((row) => row.id))
 }
@@ -125,20 +125,20 @@ export const extendLocks = async (
  * The rows whose lock is still the holder's, locked for this transaction. A row that is not among them is stale: nothing
  * may be applied to it.
  */
-export const stillHeld = async (tx: Tx, table: QueueTable, held: readonly Locked[]): Promise<Set<string>> => {
-  if (held.length === 0) return new Set()
+export const stillLocked = async (tx: Tx, table: QueueTable, locks: readonly Locked[]): Promise<Set<string>> => {
+  if (locks.length === 0) return new Set()
   const query = sql<{
     id: string
-  }>`select id from ${sql.table(table)} where (id, lock_fence) in ${pairs(tx, held)} and lock_owner is not null ${inOrder(tx)}`
+  }>`select id from ${sql.table(table)} where (id, lock_fence) in ${pairs(tx, locks)} and lock_owner is not null ${inOrder(tx)}`
   return new Set((await query.execute(tx.db)).rows.map((row) => row.id))
 }
 
 /** The same, only read, and not locked for anything. */
-export const heldNow = async (session: Session, table: QueueTable, held: readonly Locked[]): Promise<Set<string>> => {
-  if (held.length === 0) return new Set()
+export const lockedNow = async (session: Session, table: QueueTable, locks: readonly Locked[]): Promise<Set<string>> => {
+  if (locks.length === 0) return new Set()
   const query = sql<{
     id: string
-  }>`select id from ${sql.table(table)} where (id, lock_fence) in ${pairs(session, held)} and lock_owner is not null`
+  }>`select id from ${sql.table(table)} where (id, lock_fence) in ${pairs(session, locks)} and lock_owner is not null`
   return new Set((await query.execute(session.db)).rows.map((row) => row.id))
 }
 
@@ -157,10 +157,10 @@ export const unlocked = (dueAt: number | null): { due_at: number | null; lock_ow
 })
 
 /** Its account's rate has no room for it: given back under its fence until then, no try and no failure. */
-export const putOffForRate = async (tx: Tx, table: Exclude<QueueTable, 'leases'>, held: Locked, until: number): Promise<void> => {
-  if ((await stillHeld(tx, table, [held])).size === 0) return
+export const deferForRateLimit = async (tx: Tx, table: Exclude<QueueTable, 'leases'>, lock: Locked, until: number): Promise<void> => {
+  if ((await stillLocked(tx, table, [lock])).size === 0) return
   await sql`update ${sql.table(table)} set due_at = ${until}, waits_until = ${until}, lock_owner = null, lock_until = null
-    where id = ${held.id}`.execute(tx.db)
+    where id = ${lock.id}`.execute(tx.db)
 }
 
 /** ms: until when a row waits for its account's rate; null: it does not, or not any more. */

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { EngineContext, Log } from '../../src/engine/context.ts'
 import { silentLog } from '../../src/engine/context.ts'
-import { createPipeline, stillStands, type Held, type Pipeline, type PipelineSpec } from '../../src/engine/pipeline.ts'
+import { createPipeline, isLockValid, type RowLock, type Pipeline, type PipelineSpec } from '../../src/engine/pipeline.ts'
 import { createSignals } from '../../src/engine/signals.ts'
-import { stillHeld, unlocked } from '../../src/store/due.ts'
+import { stillLocked, unlocked } from '../../src/store/due.ts'
 import type { Store } from '../../src/store/store.ts'
 import { makeEngine } from '../support/engine.ts'
 import { gate, scriptedProvider } from '../support/scripted-provider.ts'
@@ -33,7 +33,7 @@ eachStore('a pipeline', (open, database) => {
   }
   const run = (
     context: EngineContext,
-    process: (held: Held) => Promise<void>,
+    process: (lock: RowLock) => Promise<void>,
     over: Partial<PipelineSpec> = {},
     paused?: () => boolean,
   ) => {
@@ -47,13 +47,13 @@ eachStore('a pipeline', (open, database) => {
     await store.write((tx) => insertRows(tx, 'removals', count, over))
   }
   /** What a worker writes at the end, under its fence: how many errors it has seen. */
-  const apply = (store: Store, held: Held, text: string): Promise<boolean> =>
+  const apply = (store: Store, lock: RowLock, text: string): Promise<boolean> =>
     store.write(async (tx) => {
-      if ((await stillHeld(tx, 'removals', [held])).size === 0) return false
+      if ((await stillLocked(tx, 'removals', [lock])).size === 0) return false
       await tx.db
         .updateTable('removals')
         .set({ ...unlocked(null), error: text })
-        .where('id', '=', held.id as never)
+        .where('id', '=', lock.id as never)
         .execute()
       return true
     })
@@ -64,9 +64,9 @@ eachStore('a pipeline', (open, database) => {
     const store = await open()
     await withRows(store, 250, (n) => ({ due_at: n % 5 === 0 ? t0 + 1 : n % 7 === 0 ? null : t0 }))
     const seen: string[] = []
-    run(await contextOn(store), async (held) => {
-      seen.push(held.id)
-      await apply(store, held, 'done')
+    run(await contextOn(store), async (lock) => {
+      seen.push(lock.id)
+      await apply(store, lock, 'done')
     })
     const due = Array.from({ length: 250 }, (_, i) => i + 1).filter((n) => n % 5 !== 0 && n % 7 !== 0)
     await until(async () => (await errors(store)).filter((text) => text === 'done').length === due.length, 'all that is due is done')
@@ -78,24 +78,24 @@ eachStore('a pipeline', (open, database) => {
     const store = await db.open()
     await withRows(store, 1)
     const slow = gate()
-    const first: Held[] = []
+    const first: RowLock[] = []
     const takesNoMore = (): boolean => first.length > 0
-    const work = async (held: Held): Promise<void> => {
-      first.push(held)
+    const work = async (lock: RowLock): Promise<void> => {
+      first.push(lock)
       await slow.promise
-      await apply(store, held, 'from the first')
+      await apply(store, lock, 'from the first')
     }
     run(await contextOn(store), work, {}, takesNoMore)
     await until(() => first.length === 1, 'the first works')
     // It stalls: no renewal for 30 s, and another replica takes the row.
     await setClock(store, t0 + 30_000)
     const other = await db.open()
-    const second: Held[] = []
+    const second: RowLock[] = []
     const finish = gate()
-    run(await contextOn(other, 're_b'), async (held) => {
-      second.push(held)
+    run(await contextOn(other, 're_b'), async (lock) => {
+      second.push(lock)
       await finish.promise
-      await apply(other, held, 'from the second')
+      await apply(other, lock, 'from the second')
     })
     await until(() => second.length === 1, 'the second took it over')
     expect([first[0]?.fence, second[0]?.fence]).toEqual([1, 2])
@@ -112,12 +112,12 @@ eachStore('a pipeline', (open, database) => {
     const store = await open()
     await withRows(store, 1)
     const slow = gate()
-    const works: Held[] = []
+    const works: RowLock[] = []
     const applied: boolean[] = []
-    run(await contextOn(store), async (held) => {
-      works.push(held)
+    run(await contextOn(store), async (lock) => {
+      works.push(lock)
       await slow.promise
-      applied.push(await apply(store, held, `fence ${held.fence}`))
+      applied.push(await apply(store, lock, `fence ${lock.fence}`))
     })
     await until(() => works.length === 1, 'the work begins')
     await setClock(store, t0 + 30_000)
@@ -137,11 +137,11 @@ eachStore('a pipeline', (open, database) => {
     const store = await db.open()
     await withRows(store, 1)
     const slow = gate()
-    const works: Held[] = []
-    run(await contextOn(store), async (held) => {
-      works.push(held)
+    const works: RowLock[] = []
+    run(await contextOn(store), async (lock) => {
+      works.push(lock)
       await slow.promise
-      await apply(store, held, 'done')
+      await apply(store, lock, 'done')
     })
     await until(() => works.length === 1, 'the work begins')
     const lockEnd = async (): Promise<number | null> =>
@@ -163,19 +163,19 @@ eachStore('a pipeline', (open, database) => {
     const store = await open()
     await withRows(store, 1)
     const slow = gate()
-    const works: Held[] = []
-    run(await contextOn(store), async (held) => {
-      works.push(held)
+    const works: RowLock[] = []
+    run(await contextOn(store), async (lock) => {
+      works.push(lock)
       await slow.promise
     })
-    const held = await until(() => works[0], 'the work begins')
-    expect(stillStands(held)).toBe(true)
+    const lock = await until(() => works[0], 'the work begins')
+    expect(isLockValid(lock)).toBe(true)
     const begun = performance.now()
     vi.spyOn(performance, 'now').mockImplementation(() => begun + 30_000)
-    expect(stillStands(held)).toBe(false)
-    expect(held.signal.aborted).toBe(false)
+    expect(isLockValid(lock)).toBe(false)
+    expect(lock.signal.aborted).toBe(false)
     await renewal()
-    await until(() => stillStands(held), 'the lock is renewed')
+    await until(() => isLockValid(lock), 'the lock is renewed')
     slow.open()
   })
 
@@ -185,10 +185,10 @@ eachStore('a pipeline', (open, database) => {
     const logged: object[] = []
     const log: Log = { ...silentLog, error: (fields) => void logged.push(fields) }
     const seen: string[] = []
-    run(await contextOn(store, 're_a', log), async (held) => {
-      seen.push(`${held.id}/${held.fence}`)
-      if (held.id === 'rm_2' && held.fence === 1) throw new Error('failed with token=canary')
-      await apply(store, held, 'done')
+    run(await contextOn(store, 're_a', log), async (lock) => {
+      seen.push(`${lock.id}/${lock.fence}`)
+      if (lock.id === 'rm_2' && lock.fence === 1) throw new Error('failed with token=canary')
+      await apply(store, lock, 'done')
     })
     await until(async () => (await errors(store)).filter((text) => text === 'done').length === 2, 'the others are done')
     expect(logged).toEqual([{ pipeline: 'remove', id: 'rm_2', error: 'failed with token=***' }])
@@ -207,9 +207,9 @@ eachStore('a pipeline', (open, database) => {
     let broken = true
     run(
       await contextOn(store),
-      async (held) => {
-        processed.push(held.id)
-        await apply(store, held, 'by itself')
+      async (lock) => {
+        processed.push(lock.id)
+        await apply(store, lock, 'by itself')
         broken = false
       },
       {
@@ -242,11 +242,11 @@ eachStore('a pipeline', (open, database) => {
     let most = 0
     run(
       await contextOn(store),
-      async (held) => {
+      async (lock) => {
         running++
         most = Math.max(most, running)
-        if (held.id === 'rm_1') await slow.promise
-        await apply(store, held, 'done')
+        if (lock.id === 'rm_1') await slow.promise
+        await apply(store, lock, 'done')
         running--
       },
       { capacity: 5 },
@@ -273,10 +273,10 @@ eachStore('a pipeline', (open, database) => {
     const done: string[] = []
     run(
       await contextOn(store),
-      async (held) => {
-        if (held.project === 'many') await hung.promise
-        await apply(store, held, 'done')
-        done.push(held.id)
+      async (lock) => {
+        if (lock.project === 'many') await hung.promise
+        await apply(store, lock, 'done')
+        done.push(lock.id)
       },
       { capacity: 50 },
     )
@@ -293,10 +293,10 @@ eachStore('a pipeline', (open, database) => {
     const slow = gate()
     const seen: string[] = []
     const context = await contextOn(store)
-    const pipeline = run(context, async (held) => {
-      seen.push(held.id)
+    const pipeline = run(context, async (lock) => {
+      seen.push(lock.id)
       await slow.promise
-      await apply(store, held, 'done')
+      await apply(store, lock, 'done')
     })
     await until(() => seen.length === 1, 'it works')
     let stopped = false
@@ -334,7 +334,7 @@ eachStore('a pipeline', (open, database) => {
     let asked = 0
     run(
       context,
-      async (held) => void (await apply(store, held, 'done')),
+      async (lock) => void (await apply(store, lock, 'done')),
       {},
       () => {
         asked++
@@ -368,7 +368,7 @@ eachStore('a pipeline', (open, database) => {
       },
     }
     const context = await contextOn(store)
-    run({ ...context, store: flaky }, async (held) => void (await apply(store, held, 'done')))
+    run({ ...context, store: flaky }, async (lock) => void (await apply(store, lock, 'done')))
     await until(() => refused >= 2, 'it has tried')
     expect(await errors(store)).toEqual([null])
     down = false

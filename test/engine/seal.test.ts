@@ -118,7 +118,7 @@ eachStore('the sealer', (open) => {
     expect(fence).toBe(1)
     await setClock(store, (await store.now()) + 5_001)
     const again = (await prepareSeals(store, 're_1')) as Batch
-    expect(again.held).toEqual({ fence, head: { seq, hash } })
+    expect(again.lock).toEqual({ fence, head: { seq, hash } })
     expect(await applySeals(store, again, 're_1')).toBe(true)
   })
 

@@ -11,7 +11,7 @@ import {
   saveApplication,
   takeAppSet,
   voidControllerLocks,
-  whileHeld,
+  whileLocked,
   type ApplicationStatus,
   type Holding,
 } from '../../src/store/prune/applications.ts'
@@ -42,7 +42,7 @@ const status = (changed: Partial<ApplicationStatus> = {}): ApplicationStatus => 
 const take = (store: Store, owner: string): Promise<Holding | null> =>
   store.write((tx) => takeAppSet(tx, 'default', owner, tx.now + 30_000))
 const save = (store: Store, holding: Holding, changed: Partial<ApplicationStatus> = {}): Promise<true | undefined> =>
-  store.write((tx) => whileHeld(tx, holding, async (): Promise<true> => (await saveApplication(tx, holding, status(changed)), true)))
+  store.write((tx) => whileLocked(tx, holding, async (): Promise<true> => (await saveApplication(tx, holding, status(changed)), true)))
 
 eachStore('the rows of applications', (open) => {
   it('are written by the one process that holds the controller id, and by nobody whose hold was lost (I3)', async () => {
@@ -90,7 +90,7 @@ eachStore('the rows of applications', (open) => {
     expect(row).toMatchObject({ request: '{"id":"rq_1"}', failures: 3 })
     await ask('{"id":"rq_2"}')
     const end = (request: string): Promise<unknown> =>
-      store.write((tx) => whileHeld(tx, holding, () => endRequest(tx, holding, 'edge', request, `ended ${request}`)))
+      store.write((tx) => whileLocked(tx, holding, () => endRequest(tx, holding, 'edge', request, `ended ${request}`)))
     await end('{"id":"rq_1"}')
     expect(await store.read((session) => applicationRow(session, 'default', 'edge'))).toMatchObject({
       request: '{"id":"rq_2"}',

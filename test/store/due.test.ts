@@ -6,7 +6,7 @@ import {
   lockDue,
   nextDueAt,
   locksOf,
-  stillHeld,
+  stillLocked,
   takeDue,
   unlocked,
   voidLocks,
@@ -59,8 +59,10 @@ eachStore('the queue in a table', (open, database) => {
     // The first one has lost it: it extends nothing and holds nothing (I3).
     const held = [first as Locked]
     expect(await store.write((tx) => extendLocks(tx, 'leases', held, 'a', lockMs))).toEqual(new Set())
-    expect(await store.write((tx) => stillHeld(tx, 'leases', held))).toEqual(new Set())
-    expect(await store.write((tx) => stillHeld(tx, 'leases', [{ id: 'lh_000000000001', fence: 2 }]))).toEqual(new Set(['lh_000000000001']))
+    expect(await store.write((tx) => stillLocked(tx, 'leases', held))).toEqual(new Set())
+    expect(await store.write((tx) => stillLocked(tx, 'leases', [{ id: 'lh_000000000001', fence: 2 }]))).toEqual(
+      new Set(['lh_000000000001']),
+    )
   })
 
   it('a row that is taken for one transaction is nobody else’s meanwhile, and the fence given with it shuts out whose lock has run out (I3)', async () => {
@@ -93,7 +95,7 @@ eachStore('the queue in a table', (open, database) => {
       return rows
     })
     expect(rest).toMatchObject([{ id: stale?.id, fence: 2 }])
-    expect(await store.write((tx) => stillHeld(tx, 'leases', [stale as Locked]))).toEqual(new Set())
+    expect(await store.write((tx) => stillLocked(tx, 'leases', [stale as Locked]))).toEqual(new Set())
   })
 
   it('an extension moves the end; one of another owner, of an older fence, or of a row given back does not', async () => {
@@ -113,10 +115,10 @@ eachStore('the queue in a table', (open, database) => {
     expect(await store.write((tx) => extendLocks(tx, 'leases', held, 'a', lockMs))).toEqual(new Set(['lh_000000000001', 'lh_000000000002']))
     expect(await row(store, 'lh_000000000001')).toMatchObject({ due_at: t0 + 50_000, lock_until: t0 + 50_000 })
     expect(await row(store, 'lh_000000000003')).toMatchObject({ due_at: t0 + 99_000, lock_owner: null, lock_until: null })
-    expect(await store.write((tx) => stillHeld(tx, 'leases', held))).toEqual(new Set(['lh_000000000001', 'lh_000000000002']))
+    expect(await store.write((tx) => stillLocked(tx, 'leases', held))).toEqual(new Set(['lh_000000000001', 'lh_000000000002']))
     expect(await store.read((session) => locksOf(session, 'a'))).toBe(2)
     expect(await store.write((tx) => extendLocks(tx, 'leases', [], 'a', lockMs))).toEqual(new Set())
-    expect(await store.write((tx) => stillHeld(tx, 'leases', []))).toEqual(new Set())
+    expect(await store.write((tx) => stillLocked(tx, 'leases', []))).toEqual(new Set())
   })
 
   it('what a dead replica had is due at once, and it can apply nothing any more; the living keep theirs', async () => {
@@ -126,8 +128,8 @@ eachStore('the queue in a table', (open, database) => {
     await store.write((tx) => voidLocks(tx, 'leases', []))
     expect(await lock(store, 'other')).toEqual([])
     await store.write((tx) => voidLocks(tx, 'leases', ['dead', 'gone long ago']))
-    expect(await store.write((tx) => stillHeld(tx, 'leases', dead))).toEqual(new Set())
-    expect(await store.write((tx) => stillHeld(tx, 'leases', living))).toEqual(new Set(living.map((one) => one.id)))
+    expect(await store.write((tx) => stillLocked(tx, 'leases', dead))).toEqual(new Set())
+    expect(await store.write((tx) => stillLocked(tx, 'leases', living))).toEqual(new Set(living.map((one) => one.id)))
     const taken = await lock(store, 'other')
     expect(taken.map((one) => one.id).toSorted()).toEqual(dead.map((one) => one.id).toSorted())
     expect(taken.map((one) => one.fence)).toEqual([3, 3])
@@ -180,7 +182,7 @@ eachStore('the queue in a table', (open, database) => {
     let tries = 0
     await store.write(async (tx) => {
       tries++
-      await stillHeld(tx, 'leases', held.slice(0, 1))
+      await stillLocked(tx, 'leases', held.slice(0, 1))
       const renew = (other: Tx) => {
         tries++
         return extendLocks(other, 'leases', held.toReversed(), 'a', lockMs)
@@ -188,7 +190,7 @@ eachStore('the queue in a table', (open, database) => {
       renewals.push(store.write(renew))
       if (store.dialect === 'postgresql')
         await until(async () => (await store.read(({ db }) => waiting.execute(db))).rows.length > 0, 'the renewal waits')
-      await stillHeld(tx, 'leases', held)
+      await stillLocked(tx, 'leases', held)
     })
     expect((await Promise.all(renewals)).map((kept) => kept.size)).toEqual([50])
     // Whoever is ended for a deadlock runs once more.
@@ -217,7 +219,7 @@ eachStore('the queue in a table', (open, database) => {
       const held = await lockDue(tx, 'leases', 'a', 100, lockMs)
       expect(held).toHaveLength(3)
       await extendLocks(tx, 'leases', held, 'a', lockMs)
-      await stillHeld(tx, 'leases', held)
+      await stillLocked(tx, 'leases', held)
     })
     expect(plans).toHaveLength(4)
     for (const plan of plans) expect(plan).not.toMatch(/Seq Scan on leases|SCAN leases(?! USING (?:COVERING )?INDEX leases_due)/)

@@ -7,7 +7,7 @@ import { errorText } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { giveWay } from '../../lib/turns.ts'
 import { sealsFor, type Seal } from '../../model/audit-chain.ts'
-import { chainRow, unsealedRecords, writeSeals, type Held } from '../../store/audit-chain.ts'
+import { chainRow, unsealedRecords, writeSeals, type ChainLock } from '../../store/audit-chain.ts'
 import type { Store } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 
@@ -19,7 +19,7 @@ const batch = 250
 const lockMs = 5_000
 
 export interface Batch {
-  held: Held
+  lock: ChainLock
   seals: Seal[]
 }
 
@@ -32,12 +32,12 @@ export const prepareSeals = (store: Store, owner: string, limit = batch): Promis
     if (records.length === 0) return null
     if (row.lock_owner !== null && row.lock_owner !== owner && (row.lock_until ?? 0) > (await store.now())) return null
     const head = { seq: row.seq, hash: row.hash }
-    return { held: { fence: row.lock_fence, head }, seals: sealsFor(head, records, sha256) }
+    return { lock: { fence: row.lock_fence, head }, seals: sealsFor(head, records, sha256) }
   })
 
 /** @returns false: another sealer was faster, and nothing was written */
-export const applySeals = (store: Store, { held, seals }: Batch, owner: string): Promise<boolean> =>
-  store.write((tx) => writeSeals(tx, held, seals, owner, tx.now + lockMs))
+export const applySeals = (store: Store, { lock, seals }: Batch, owner: string): Promise<boolean> =>
+  store.write((tx) => writeSeals(tx, lock, seals, owner, tx.now + lockMs))
 
 /**
  * Seals what is committed, batch by batch.

@@ -15,7 +15,7 @@ import { scopeOf } from '../admin/backends/backends.ts'
 import { providerOf } from '../context.ts'
 import type { Door } from './session.ts'
 import type { LeaseRecord } from './record.ts'
-import { youngUntil } from '../consistency-window.ts'
+import { consistencyWindowEnd } from '../consistency-window.ts'
 
 /** One call, within the provider's deadline. */
 export const ask = <T>(provider: Provider, what: string, call: (context: CallContext) => Promise<T>): Promise<T> =>
@@ -55,7 +55,7 @@ const look = async (door: Door, record: LeaseRecord): Promise<Sight> => {
   const identity = attempt.outcome === 'open' ? null : identityOf(attempt)
   if (identity === null) return lookUp(door, record, provider)
   const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: instance.changed_at }, provider.visibilitySeconds)
-  const until = await youngUntil(door.context.store, from)
+  const until = await consistencyWindowEnd(door.context.store, from)
   const read = await ask(provider, `reading ${identity.nativeId}`, (call) => provider.read(identity, config, call))
   if (read.kind === 'present') return present(door, record, identity, read.found)
   if (read.kind === 'replaced') return { kind: 'not_ours', why: read.why }

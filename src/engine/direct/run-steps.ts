@@ -1,8 +1,8 @@
 /** Runs the pipelines' own steps on the rows of one lease. The caller holds the claim's lock, so no other command works on them. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { extendLocks, lockRow, putOffForRate, wakeRow } from '../../store/due.ts'
+import { extendLocks, lockRow, deferForRateLimit, wakeRow } from '../../store/due.ts'
 import { WaitsForBudget } from '../budget/deferral.ts'
-import { lockMs, renewMs, type Held } from '../pipeline.ts'
+import { lockMs, renewMs, type RowLock } from '../pipeline.ts'
 import { buryDeadCommands, type Door } from './session.ts'
 import { loadRecord, type LeaseRecord } from './record.ts'
 
@@ -22,16 +22,16 @@ const dueRows = ({ instance, removals }: LeaseRecord): Due[] =>
 
 const step = async (door: Door, { table, id }: Due, interrupt?: AbortSignal): Promise<void> => {
   const { store, replicaId } = door.context
-  const lock = await store.write((tx) => lockRow(tx, table, id, replicaId, lockMs))
-  if (!lock) return
+  const locked = await store.write((tx) => lockRow(tx, table, id, replicaId, lockMs))
+  if (!locked) return
   // The claim's lock is the kernel's and does not run out, so this one can't be lost. It is renewed for those who read the row.
-  const held: Held = { ...lock, signal: new AbortController().signal, interrupt }
-  const renewal = setInterval(() => void store.write((tx) => extendLocks(tx, table, [held], replicaId, lockMs)).catch(() => {}), renewMs)
+  const lock: RowLock = { ...locked, signal: new AbortController().signal, interrupt }
+  const renewal = setInterval(() => void store.write((tx) => extendLocks(tx, table, [lock], replicaId, lockMs)).catch(() => {}), renewMs)
   try {
-    await (table === 'instances' ? door.provision : door.remove).process(held)
+    await (table === 'instances' ? door.provision : door.remove).process(lock)
   } catch (error) {
     if (!(error instanceof WaitsForBudget)) throw error
-    await store.write((tx) => putOffForRate(tx, table, held, error.until))
+    await store.write((tx) => deferForRateLimit(tx, table, lock, error.until))
   } finally {
     clearInterval(renewal)
   }

@@ -8,7 +8,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { decideFleet, type FleetDecision, type FleetFacts, type MemberFacts } from '../../model/fleet.ts'
 import { attemptsOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
-import { stillHeld, unlocked, wakeRow } from '../../store/due.ts'
+import { stillLocked, unlocked, wakeRow } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { endedMembers, fleetById, livingMembers, type FleetRow } from '../../store/fleets.ts'
 import { lockInstances, machineOf, type InstanceRow } from '../../store/instances.ts'
@@ -17,7 +17,7 @@ import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { choosePlace } from '../provision/choose-backend.ts'
 import { openRemovals } from '../remove/open.ts'
-import type { Held, PipelineSpec } from '../pipeline.ts'
+import type { RowLock, PipelineSpec } from '../pipeline.ts'
 import { insertPlaceholder, type Place } from '../provision/placeholder.ts'
 import { event, fleetTarget, reportFinding } from '../record.ts'
 import { readObstaclesOfBoxes, setAside } from './blocked.ts'
@@ -100,9 +100,9 @@ const membersOf = async (tx: Tx, fleet: FleetRow): Promise<MemberFacts[]> => {
 }
 
 /** @param place null: nobody can say where they would be made */
-const apply = async (tx: Tx, held: Held, place: Place | null): Promise<FleetDecision | null> => {
-  if ((await stillHeld(tx, 'fleets', [held])).size === 0) return null
-  const fleet = await fleetById(tx, held.id)
+const apply = async (tx: Tx, lock: RowLock, place: Place | null): Promise<FleetDecision | null> => {
+  if ((await stillLocked(tx, 'fleets', [lock])).size === 0) return null
+  const fleet = await fleetById(tx, lock.id)
   if (!fleet) return null
   const decision = decideFleet(fleetFacts(fleet), await membersOf(tx, fleet), tx.now)
   await removeIdle(tx, decision.remove)
@@ -122,19 +122,19 @@ export const fleetPipeline = (context: EngineContext): PipelineSpec => ({
   name: 'fleet',
   table: 'fleets',
   capacity: 64,
-  async process(held) {
-    const fleet = await context.store.read((session) => fleetById(session, held.id))
+  async process(lock) {
+    const fleet = await context.store.read((session) => fleetById(session, lock.id))
     const place =
       !fleet || fleet.deleted_at !== null
         ? null
         : await choosePlace(context, { project: null }, fleet.project, { backend: fleet.backend, machine: machineOf(fleet) }).catch(
             (error: unknown) => {
               if (!(error instanceof LeaseholdError)) throw error
-              context.log.warn({ fleet: held.id, error: errorText(error) }, 'cannot create fleet boxes')
+              context.log.warn({ fleet: lock.id, error: errorText(error) }, 'cannot create fleet boxes')
               return null
             },
           )
-    const decision = await context.store.write((tx) => apply(tx, held, place))
+    const decision = await context.store.write((tx) => apply(tx, lock, place))
     if (decision === null) return
     if (decision.create > 0 || decision.settle.length > 0) context.signals.wake('provision')
     if (decision.remove.length > 0) context.signals.wake('remove')

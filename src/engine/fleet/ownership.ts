@@ -3,7 +3,7 @@ import { resourceKey } from '../../model/removal/index.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { unlocked } from '../../store/due.ts'
 import type { EngineContext } from '../context.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { reload, type ProvisionWork } from '../provision/load.ts'
 import { reportFinding, resolveAbout } from '../record.ts'
 
@@ -12,9 +12,15 @@ const lookAgainMs = 60_000
 const keyOf = ({ instance }: ProvisionWork, identity: ResourceIdentity): string =>
   resourceKey(instance.provider, identity.location, identity.nativeId)
 
-export const disown = (context: EngineContext, held: Held, work: ProvisionWork, identity: ResourceIdentity, why: string): Promise<void> =>
+export const disown = (
+  context: EngineContext,
+  lock: RowLock,
+  work: ProvisionWork,
+  identity: ResourceIdentity,
+  why: string,
+): Promise<void> =>
   context.store.write(async (tx) => {
-    const fresh = await reload(tx, held, work)
+    const fresh = await reload(tx, lock, work)
     if (!fresh) return
     const { instance, fleet } = fresh
     await tx.db

@@ -14,7 +14,7 @@ import { heldSeconds } from '../backstop.ts'
 import { passWaits } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../remove/open.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { needsPostponing } from '../provision/postpone-backstop.ts'
 import { clockOf, lifetimeMs, reload, type ProvisionWork } from '../provision/load.ts'
 import { backstopSeconds, rearm } from '../rearm.ts'
@@ -31,9 +31,9 @@ const grantRetryMs = 3000
 export const isFleetUpkeep = (instance: Pick<InstanceRow, 'fleet' | 'state'>): boolean =>
   instance.fleet !== null && (instance.state === 'idle' || instance.state === 'busy')
 
-const died = async (context: EngineContext, held: Held, work: ProvisionWork): Promise<void> => {
+const died = async (context: EngineContext, lock: RowLock, work: ProvisionWork): Promise<void> => {
   const ended = await context.store.write(async (tx) => {
-    const fresh = await reload(tx, held, work)
+    const fresh = await reload(tx, lock, work)
     const attempt =
       fresh?.instance.state === 'idle' && fresh.instance.attempt_id ? await attemptById(tx, fresh.instance.attempt_id) : undefined
     if (!fresh || !attempt) return false
@@ -43,33 +43,33 @@ const died = async (context: EngineContext, held: Held, work: ProvisionWork): Pr
     return true
   })
   // Given out or given up while it was looked at: no lock is left on it.
-  if (!ended) return settle(context, held, work, { dueIn: 0 })
+  if (!ended) return settle(context, lock, work, { dueIn: 0 })
   context.signals.wake('remove')
 }
 
 const tendIdle = async (
   context: EngineContext,
-  held: Held,
+  lock: RowLock,
   work: ProvisionWork,
   provider: Provider,
   attempt: AttemptRow,
   identity: ResourceIdentity,
 ): Promise<void> => {
   const now = await context.store.now()
-  const look = await lookAt(context, work, attempt, provider, identity, held.signal)
-  if (look.kind === 'ended') return died(context, held, work)
-  if (look.kind === 'contradiction') return disown(context, held, work, identity, look.why)
+  const look = await lookAt(context, work, attempt, provider, identity, lock.signal)
+  if (look.kind === 'ended') return died(context, lock, work)
+  if (look.kind === 'contradiction') return disown(context, lock, work, identity, look.why)
   // Not given out once the last good look is too old, and not touched.
-  if (look.kind === 'unknown') return settle(context, held, work, { dueIn: retryMs })
+  if (look.kind === 'unknown') return settle(context, lock, work, { dueIn: retryMs })
   await ownAgain(context, work, identity)
-  const moved = await rearm(context, clockOf(held, work, provider, identity), retainSeconds)
-  return settle(context, held, work, { dueIn: upkeepMs, checked_at: now, ...(moved === 'moved' ? { dead_at: now + idleLifeMs } : {}) })
+  const moved = await rearm(context, clockOf(lock, work, provider, identity), retainSeconds)
+  return settle(context, lock, work, { dueIn: upkeepMs, checked_at: now, ...(moved === 'moved' ? { dead_at: now + idleLifeMs } : {}) })
 }
 
 /** Authorizes the holder's SSH key. @returns false if it must be retried */
 const grant = async (
   context: EngineContext,
-  held: Held,
+  lock: RowLock,
   { lease, config }: ProvisionWork,
   provider: Provider,
   identity: ResourceIdentity,
@@ -80,7 +80,7 @@ const grant = async (
     const outcome = await withDeadline(
       `authorizing a key on ${identity.nativeId}`,
       provider.callDeadlineSeconds * 1000,
-      held.signal,
+      lock.signal,
       async (signal) => provider.grant?.(identity, key, config, { signal }),
     )
     return outcome?.rate?.throttled !== true
@@ -94,33 +94,33 @@ const grant = async (
 /** Prepares a box that a lease has just taken: authorizes the holder's key, and moves the backstop to the end of the lease, or later under a hold. */
 const arm = async (
   context: EngineContext,
-  held: Held,
+  lock: RowLock,
   work: ProvisionWork,
   provider: Provider,
   identity: ResourceIdentity,
 ): Promise<void> => {
   const { lease } = work
-  if (lease?.state !== 'active') return settle(context, held, work, { dueIn: null })
-  if (!(await grant(context, held, work, provider, identity))) return settle(context, held, work, { dueIn: grantRetryMs })
-  if (provider.rearm === undefined) return settle(context, held, work, { dueIn: null })
+  if (lease?.state !== 'active') return settle(context, lock, work, { dueIn: null })
+  if (!(await grant(context, lock, work, provider, identity))) return settle(context, lock, work, { dueIn: grantRetryMs })
+  if (provider.rearm === undefined) return settle(context, lock, work, { dueIn: null })
   const now = await context.store.now()
   const leftMs = lifetimeMs(lease, now)
   // The lease has expired, so its removal follows.
-  if (leftMs <= 0) return settle(context, held, work, { dueIn: null })
+  if (leftMs <= 0) return settle(context, lock, work, { dueIn: null })
   const postponed = await needsPostponing(context, work, provider)
   const seconds = postponed ? heldSeconds(provider) : Math.max(1, Math.ceil(leftMs / 1000)) + backstopSeconds(provider)
-  const moved = await rearm(context, clockOf(held, work, provider, identity), seconds)
-  return settle(context, held, work, moved === 'moved' ? { dueIn: null, dead_at: now + seconds * 1000 } : { dueIn: retryMs })
+  const moved = await rearm(context, clockOf(lock, work, provider, identity), seconds)
+  return settle(context, lock, work, moved === 'moved' ? { dueIn: null, dead_at: now + seconds * 1000 } : { dueIn: retryMs })
 }
 
-export const tendFleetBox = async (context: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
+export const tendFleetBox = async (context: EngineContext, lock: RowLock, work: ProvisionWork, provider: Provider): Promise<void> => {
   const { instance } = work
   const attempt =
     instance.attempt_id === null ? undefined : await context.store.read((session) => attemptById(session, instance.attempt_id as string))
   const identity = attempt ? identityOf(attempt) : null
-  if (!attempt || !identity) return settle(context, held, work, { dueIn: null })
-  if (instance.state === 'idle') await tendIdle(context, held, work, provider, attempt, identity)
-  else if (instance.wiping_since !== null) await wipeBox(context, held, work, provider, attempt, identity)
-  else return arm(context, held, work, provider, identity)
+  if (!attempt || !identity) return settle(context, lock, work, { dueIn: null })
+  if (instance.state === 'idle') await tendIdle(context, lock, work, provider, attempt, identity)
+  else if (instance.wiping_since !== null) await wipeBox(context, lock, work, provider, attempt, identity)
+  else return arm(context, lock, work, provider, identity)
   await recountFleet(context, instance.project, instance.fleet as string)
 }

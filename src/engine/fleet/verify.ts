@@ -9,7 +9,7 @@ import type { AttemptRow } from '../../store/attempts.ts'
 import { passWaits } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import type { ProvisionWork } from '../provision/load.ts'
-import { youngUntil } from '../consistency-window.ts'
+import { consistencyWindowEnd } from '../consistency-window.ts'
 
 export type Look =
   | { kind: 'ours'; found: FoundResource }
@@ -28,7 +28,10 @@ export const lookAt = async (
   signal: AbortSignal,
 ): Promise<Look> => {
   await admit({ budgets }, provider, resource, 'read')
-  const until = await youngUntil(store, absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, provider.visibilitySeconds))
+  const until = await consistencyWindowEnd(
+    store,
+    absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, provider.visibilitySeconds),
+  )
   try {
     const seen = await withDeadline('reading a fleet box', provider.callDeadlineSeconds * 1000, signal, (inner) =>
       provider.read(resource, config, { signal: inner }),

@@ -17,7 +17,7 @@ import type { Tx } from '../../store/store.ts'
 import { passWaits } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../remove/open.ts'
-import { stillStands, type Held } from '../pipeline.ts'
+import { isLockValid, type RowLock } from '../pipeline.ts'
 import { clockOf, reload, type ProvisionWork } from '../provision/load.ts'
 import { rearm, type BoxClock } from '../rearm.ts'
 import { event, fleetTarget, instanceTarget, leaseTarget, systemActor } from '../record.ts'
@@ -50,12 +50,12 @@ type Intent = { kind: 'written'; id: string } | { kind: 'lost' } | { kind: 'held
 /** Who says "not this" of the box, or of anything that it belongs to, means its contents too. */
 const writeIntent = async (
   tx: Tx,
-  held: Held,
+  lock: RowLock,
   work: ProvisionWork,
   identity: ResourceIdentity,
   { tags, providerState }: FoundResource,
 ): Promise<Intent> => {
-  const fresh = await reload(tx, held, work)
+  const fresh = await reload(tx, lock, work)
   if (!fresh || fresh.instance.wiping_since === null || fresh.instance.state !== 'busy') return { kind: 'lost' }
   const { holds, frozenScopes } = await readObstacles(tx, tx.now)
   const target = {
@@ -71,7 +71,7 @@ const writeIntent = async (
   if (by !== null) return { kind: 'held', by }
   const { attempt, instance } = fresh
   const seen = { tags, state: providerState }
-  const body = { call: 'wipe', cause: 'released', identity, seen, fence: held.fence, attempt: attempt?.id, lease: instance.lease_id }
+  const body = { call: 'wipe', cause: 'released', identity, seen, fence: lock.fence, attempt: attempt?.id, lease: instance.lease_id }
   const record = recordOf(tx, fresh, 'intent', null, body)
   await appendAudit(tx, [record])
   return { kind: 'written', id: record.id }
@@ -88,17 +88,17 @@ const clear = (
   wipe: Wipe,
   work: ProvisionWork,
   identity: ResourceIdentity,
-  held: Held,
+  lock: RowLock,
 ): Promise<WipeOutcome & { error?: unknown }> =>
-  withDeadline(`wiping ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, held.signal, (signal) =>
-    wipe.clear(identity, work.config, { signal, stands: () => !signal.aborted && stillStands(held) }),
+  withDeadline(`wiping ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, lock.signal, (signal) =>
+    wipe.clear(identity, work.config, { signal, stands: () => !signal.aborted && isLockValid(lock) }),
   ).catch((error: unknown) => ({ kind: 'failed', why: errorText(error), error }) as const)
 
-const prove = async (provider: Provider, wipe: Wipe, work: ProvisionWork, identity: ResourceIdentity, held: Held): Promise<Verdict> => {
+const prove = async (provider: Provider, wipe: Wipe, work: ProvisionWork, identity: ResourceIdentity, lock: RowLock): Promise<Verdict> => {
   const seen = await withDeadline(
     `listing the remaining contents of ${identity.nativeId}`,
     provider.callDeadlineSeconds * 1000,
-    held.signal,
+    lock.signal,
     (signal) => wipe.leftovers(identity, work.config, { signal }),
   ).catch((error: unknown): LeftoverOutcome => {
     passWaits(error)
@@ -150,13 +150,13 @@ const applyFailed = async (tx: Tx, work: ProvisionWork & { bound: AttemptRow }, 
 
 const apply = (
   context: EngineContext,
-  held: Held,
+  lock: RowLock,
   work: ProvisionWork,
   identity: ResourceIdentity,
   verdict: Returned | Failed,
 ): Promise<void> =>
   context.store.write(async (tx) => {
-    const fresh = await reload(tx, held, work)
+    const fresh = await reload(tx, lock, work)
     // Somebody else's by now, or its holder wanted it gone: what we learned decides nothing.
     if (!fresh || fresh.instance.wiping_since === null || fresh.instance.state !== 'busy') return
     if (verdict.kind === 'clean') return applyClean(tx, fresh, identity, verdict)
@@ -166,7 +166,7 @@ const apply = (
 
 export const wipeBox = async (
   context: EngineContext,
-  held: Held,
+  lock: RowLock,
   work: ProvisionWork,
   provider: Provider,
   attempt: AttemptRow,
@@ -174,35 +174,35 @@ export const wipeBox = async (
 ): Promise<void> => {
   const { wipe } = provider
   if (!wipe) {
-    await apply(context, held, work, identity, { kind: 'failed', why: `provider ${provider.name} does not support wiping` })
+    await apply(context, lock, work, identity, { kind: 'failed', why: `provider ${provider.name} does not support wiping` })
     return context.signals.wake('remove')
   }
-  const look = await lookAt(context, work, attempt, provider, identity, held.signal)
-  if (look.kind === 'contradiction') return disown(context, held, work, identity, look.why)
+  const look = await lookAt(context, work, attempt, provider, identity, lock.signal)
+  if (look.kind === 'contradiction') return disown(context, lock, work, identity, look.why)
   // A failed read says nothing of the box: nobody gets it meanwhile, and it is read again.
-  if (look.kind === 'unknown') return settle(context, held, work, { dueIn: rereadMs })
+  if (look.kind === 'unknown') return settle(context, lock, work, { dueIn: rereadMs })
   if (look.kind === 'ended') {
-    await apply(context, held, work, identity, { kind: 'failed', why: look.why })
+    await apply(context, lock, work, identity, { kind: 'failed', why: look.why })
     return context.signals.wake('remove')
   }
   await ownAgain(context, work, identity)
-  const clock = clockOf(held, work, provider, identity)
-  const intent = await context.store.write((tx) => writeIntent(tx, held, work, identity, look.found))
+  const clock = clockOf(lock, work, provider, identity)
+  const intent = await context.store.write((tx) => writeIntent(tx, lock, work, identity, look.found))
   if (intent.kind === 'held') {
     // What is held stays, and its own clock must not end it meanwhile.
     await rearm(context, clock)
-    return settle(context, held, work, { dueIn: heldRecheckMs })
+    return settle(context, lock, work, { dueIn: heldRecheckMs })
   }
-  if (intent.kind === 'lost' || !stillStands(held)) return
-  const answer = await clear(provider, wipe, work, identity, held)
+  if (intent.kind === 'lost' || !isLockValid(lock)) return
+  const answer = await clear(provider, wipe, work, identity, lock)
   await context.store.write((tx) => recordAnswer(tx, work, intent.id, answer))
   // Only now: its intent has an outcome also where the account's rate let no call through.
   passWaits(answer.error)
-  const verdict: Verdict = answer.kind === 'wiped' ? await prove(provider, wipe, work, identity, held) : answer
+  const verdict: Verdict = answer.kind === 'wiped' ? await prove(provider, wipe, work, identity, lock) : answer
   // A lost lock or our own end says nothing of the box: whoever has the row next begins again.
-  if (!stillStands(held)) return
+  if (!isLockValid(lock)) return
   const result = verdict.kind === 'clean' ? { ...verdict, ...(await renewLife(context, clock, work.instance.dead_at)) } : verdict
-  await apply(context, held, work, identity, result)
+  await apply(context, lock, work, identity, result)
   if (work.lease) context.signals.changed(work.lease.id)
   context.signals.wake('remove')
   context.signals.wake('provision')

@@ -10,7 +10,7 @@ import { readObstacles } from '../../store/obstacles.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { lookAt } from '../fleet/verify.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { reload, type ProvisionWork } from '../provision/load.ts'
 import { openRemovals } from '../remove/open.ts'
 import { hostPolicy } from '../host-policy.ts'
@@ -33,13 +33,13 @@ export const releaseAt = async (context: EngineContext, session: Session, host: 
   )
 }
 
-export const tendHost = async (context: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
+export const tendHost = async (context: EngineContext, lock: RowLock, work: ProvisionWork, provider: Provider): Promise<void> => {
   const { attempt } = work
   const identity = attempt ? identityOf(attempt) : null
   if (!attempt || !identity) return
-  const look = await lookAt(context, work, attempt, provider, identity, held.signal)
+  const look = await lookAt(context, work, attempt, provider, identity, lock.signal)
   await context.store.write(async (tx) => {
-    const fresh = await reload(tx, held, work)
+    const fresh = await reload(tx, lock, work)
     if (!fresh) return
     const isIdle = look.kind === 'ours' && (look.found.inUse ?? null) === null
     const idleSince = idleSinceAfter(isIdle ? 'empty' : look.kind === 'unknown' ? 'failed' : 'other', fresh.instance.idle_since, tx.now)

@@ -8,7 +8,7 @@ import { decideDue, type DueDecision } from '../../model/lease.ts'
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { updateEach } from '../../store/bulk.ts'
-import { stillHeld, wakeRow, type Locked } from '../../store/due.ts'
+import { stillLocked, wakeRow, type Locked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { instancesByIds, lockInstances } from '../../store/instances.ts'
 import { leaseById, leasesByIds, type LeaseRow } from '../../store/leases.ts'
@@ -17,7 +17,7 @@ import { providerOf, type EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import type { Ended } from '../remove/ended.ts'
 import { openRemovals } from '../remove/open.ts'
-import { batch, type Held, type PipelineSpec } from '../pipeline.ts'
+import { batch, type RowLock, type PipelineSpec } from '../pipeline.ts'
 import { rearm } from '../rearm.ts'
 import { event, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
 
@@ -144,18 +144,18 @@ const nothingRetained = async (tx: Tx, lease: LeaseRow): Promise<void> => {
 }
 
 /** Its clock is moved, so the next look is in no hurry; unless somebody has had the row since. */
-const rest = async (tx: Tx, lease: LeaseRow, held: Held): Promise<void> => {
+const rest = async (tx: Tx, lease: LeaseRow, lock: RowLock): Promise<void> => {
   await tx.db
     .updateTable('leases')
     .set({ due_at: Math.min(tx.now + rearmEveryMs, lease.retain_until ?? Number.POSITIVE_INFINITY) })
     .where('id', '=', lease.id)
-    .where('lock_fence', '=', held.fence)
+    .where('lock_fence', '=', lock.fence)
     .where('due_at', 'is not', null)
     .execute()
 }
 
 /** Moves the dead-man clock to 24 h from now; past the reminder's time the finding opens, and repeats as findings do. */
-const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean, held: Held): Promise<void> => {
+const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean, lock: RowLock): Promise<void> => {
   const { instance, attempt, backend } = await context.store.read(async (session) => {
     const [row] = await instancesByIds(session, [lease.instance_id])
     const attempts = row ? await attemptsOf(session, [row.id]) : []
@@ -175,10 +175,10 @@ const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean,
       config,
       instanceId: instance.id,
       madeAt: instance.created_at,
-      held,
+      lock,
       table: 'leases',
     })
-    if (!overdue && (moved === 'moved' || moved === 'none')) await context.store.write((tx) => rest(tx, lease, held))
+    if (!overdue && (moved === 'moved' || moved === 'none')) await context.store.write((tx) => rest(tx, lease, lock))
   }
   if (!overdue) return
   await context.store.write(async (tx) => {
@@ -201,7 +201,7 @@ const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean,
 }
 
 export const expirePipeline = (context: EngineContext): PipelineSpec => {
-  const apply = coalesce((rows: Locked[]) => context.store.write(async (tx) => applyDue(tx, rows, await stillHeld(tx, 'leases', rows))), {
+  const apply = coalesce((rows: Locked[]) => context.store.write(async (tx) => applyDue(tx, rows, await stillLocked(tx, 'leases', rows))), {
     largest: batch,
   })
   const wake = (outcomes: readonly Outcome[]): void => {
@@ -209,8 +209,8 @@ export const expirePipeline = (context: EngineContext): PipelineSpec => {
     if (kinds.has('expire')) context.signals.wake('remove')
     if (kinds.has('expire-provisioning')) context.signals.wake('provision')
   }
-  const goOn = async ({ decision, lease }: Outcome, held: Held): Promise<void> => {
-    if (lease && decision.kind === 'retained') await retain(context, lease, decision.overdue, held)
+  const goOn = async ({ decision, lease }: Outcome, lock: RowLock): Promise<void> => {
+    if (lease && decision.kind === 'retained') await retain(context, lease, decision.overdue, lock)
   }
   return {
     name: 'expire',
@@ -226,14 +226,14 @@ export const expirePipeline = (context: EngineContext): PipelineSpec => {
         committed: () => wake(outcomes),
         left: rows.flatMap((row, i) => {
           const outcome = outcomes[i] as Outcome
-          return outcome.decision.kind === 'retained' ? [{ row, process: (held) => goOn(outcome, held) }] : []
+          return outcome.decision.kind === 'retained' ? [{ row, process: (lock) => goOn(outcome, lock) }] : []
         }),
       }
     },
-    async process(held) {
-      const outcome = await apply(held)
+    async process(lock) {
+      const outcome = await apply(lock)
       wake([outcome])
-      await goOn(outcome, held)
+      await goOn(outcome, lock)
     },
   }
 }

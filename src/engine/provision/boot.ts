@@ -8,7 +8,7 @@ import { identityOf, recordMembers, updateAttempt, type AttemptRow } from '../..
 import { appendEvents } from '../../store/events.ts'
 import { undefinedUnlessWaiting } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { isRemote, remoteAccess } from '../remote-access.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
@@ -53,12 +53,12 @@ const cascadesOf = async (
   return members.filter((one) => takesAlong.includes(one.resource.nativeId) && one.tags.attempt === token).map((one) => one.resource)
 }
 
-export const pollBoot = async (context: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
+export const pollBoot = async (context: EngineContext, lock: RowLock, work: ProvisionWork, provider: Provider): Promise<void> => {
   const { attempt, config } = work
   const identity = attempt ? identityOf(attempt) : null
   if (!attempt || !identity) return
   const ask: Ask = (call) =>
-    withDeadline('reading readiness', provider.callDeadlineSeconds * 1000, held.signal, async (signal) => call({ signal })).catch(
+    withDeadline('reading readiness', provider.callDeadlineSeconds * 1000, lock.signal, async (signal) => call({ signal })).catch(
       undefinedUnlessWaiting,
     )
   const ageMs = (await context.store.now()) - (attempt.called_at ?? attempt.opened_at)
@@ -74,7 +74,7 @@ export const pollBoot = async (context: EngineContext, held: Held, work: Provisi
   const ready = verdict.kind === 'ready' && read?.kind === 'present' ? read.found : null
   const cascades = ready ? await cascadesOf(ask, provider, work, attempt, ready) : []
   await context.store.write(async (tx) => {
-    const fresh = await reload(tx, held, work)
+    const fresh = await reload(tx, lock, work)
     if (!fresh?.attempt) return
     const current = { ...fresh, attempt: fresh.attempt }
     if (verdict.kind === 'failed' && fresh.wanted.kind === 'wanted') {

@@ -10,7 +10,7 @@ import { isHeld } from '../backstop.ts'
 import { leaseFacts } from '../facts.ts'
 import type { RemovalCause } from '../remove/ended.ts'
 import { openRemovals } from '../remove/open.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { lifetimeMs, reload, type ProvisionWork } from './load.ts'
 import { event, fleetTarget, instanceTarget, leaseTarget, resolveAbout } from '../record.ts'
 
@@ -39,8 +39,8 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
   const done = ready || keeps
   const waits = lease === null
   // A held box stays due until its backstop is postponed, so that a crash cannot lose that step.
-  const held = ready && !keeps && lease !== null && (await isHeld(tx, { lease, attempt }, tx.now))
-  const nextDue = waits ? tx.now + upkeepMs : held ? tx.now : null
+  const isOnHold = ready && !keeps && lease !== null && (await isHeld(tx, { lease, attempt }, tx.now))
+  const nextDue = waits ? tx.now + upkeepMs : isOnHold ? tx.now : null
   await tx.db
     .updateTable('instances')
     .set({
@@ -81,7 +81,7 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
   await appendEvents(tx, [event(tx, 'lease.active', { cloudId, adopted }, { project: instance.project, targets })])
 }
 
-export const takeBackBound = async (tx: Tx, held: Held, work: ProvisionWork): Promise<void> => {
-  const fresh = await reload(tx, held, work)
+export const takeBackBound = async (tx: Tx, lock: RowLock, work: ProvisionWork): Promise<void> => {
+  const fresh = await reload(tx, lock, work)
   if (fresh?.attempt?.outcome === 'bound') await bind(tx, { ...fresh, attempt: fresh.attempt }, false)
 }

@@ -7,14 +7,14 @@ import type { CreateOutcome, Provider } from '../../providers/contract.ts'
 import { pinInstallation } from '../../store/installation.ts'
 import { currentKey, listKeys } from '../../store/keys.ts'
 import { attemptById, companionsOf, identityColumns, placementOf, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
-import { stillHeld, unlocked } from '../../store/due.ts'
+import { stillLocked, unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { leaseById } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import { makeMac } from '../keyring.ts'
 import { openRemovals } from '../remove/open.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, giveUp, insertNextAttempt } from './end.ts'
 import { placementsOf, rejectedPlacements } from './placement.ts'
@@ -41,14 +41,14 @@ export interface Caller {
  */
 export const beginCall = async (
   tx: Tx,
-  held: Held,
+  lock: RowLock,
   work: ProvisionWork,
   caller: Caller,
   { location, choice }: Placement,
 ): Promise<{ attempt: AttemptRow; mac: string | null } | null> => {
   const own = await pinInstallation(tx)
   if (own?.installation_id !== caller.installation) {
-    if ((await stillHeld(tx, 'instances', [held])).size > 0)
+    if ((await stillLocked(tx, 'instances', [lock])).size > 0)
       await tx.db
         .updateTable('instances')
         .set(unlocked(tx.now + beginsAnewMs))
@@ -56,7 +56,7 @@ export const beginCall = async (
         .execute()
     return null
   }
-  const fresh = await reload(tx, held, work)
+  const fresh = await reload(tx, lock, work)
   if (!fresh?.attempt || fresh.attempt.id !== work.attempt?.id || fresh.attempt.outcome !== 'open') return null
   if (fresh.attempt.called_at !== work.attempt.called_at) return null
   if (fresh.wanted.kind !== 'wanted') {
@@ -93,10 +93,10 @@ const learn = async (tx: Tx, attempt: AttemptRow, { resource, operation }: Creat
   return (await attemptById(tx, attempt.id)) as AttemptRow
 }
 
-export const applyCreated = async (tx: Tx, held: Held, work: ProvisionWork, created: Created): Promise<void> => {
+export const applyCreated = async (tx: Tx, lock: RowLock, work: ProvisionWork, created: Created): Promise<void> => {
   const { resource, ready } = created
   const before = work.attempt as AttemptRow
-  const fresh = await reload(tx, held, work)
+  const fresh = await reload(tx, lock, work)
   const stored = (await attemptById(tx, before.id)) as AttemptRow
   const attempt = await learn(tx, stored, created)
   // A late answer: what could not be looked up needs no look any more.
@@ -121,13 +121,13 @@ export const applyCreated = async (tx: Tx, held: Held, work: ProvisionWork, crea
 /** The first call of an attempt created no box. Its companions are deleted, and the next placement is tried if the rejection allows that. */
 export const applyRejected = async (
   tx: Tx,
-  held: Held,
+  lock: RowLock,
   work: ProvisionWork,
   provider: Provider,
   outcome: Extract<CreateOutcome, { kind: 'rejected' }>,
 ): Promise<void> => {
   const error = redact(outcome.message)
-  const fresh = await reload(tx, held, work)
+  const fresh = await reload(tx, lock, work)
   const attempt = (await attemptById(tx, (work.attempt as AttemptRow).id)) as AttemptRow
   const members = companionsOf(attempt)
   // Another worker has taken over, and may have repeated the call. Its lookup settles the attempt.
@@ -140,7 +140,7 @@ export const applyRejected = async (
   const next = rejection === null ? undefined : nextPlacement(await placementsOf(tx, provider, fresh, attempt), rejected, [])
   if (next === undefined || fresh.wanted.kind !== 'wanted') {
     const tried = rejected.length > 1 ? ` (tried ${rejected.map(placementText).join('; ')})` : ''
-    return giveUp(tx, held, work, outcome.code, error + tried)
+    return giveUp(tx, lock, work, outcome.code, error + tried)
   }
   const payload = { number: attempt.number, error: `${placementText(placementOf(attempt))}: ${error}` }
   await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.failed', payload)])
@@ -148,8 +148,8 @@ export const applyRejected = async (
 }
 
 /** Refused for the account's rate, which proves that nothing was made: the same attempt is called again once there is room. */
-export const applyThrottled = async (tx: Tx, held: Held, work: ProvisionWork): Promise<void> => {
-  const fresh = await reload(tx, held, work)
+export const applyThrottled = async (tx: Tx, lock: RowLock, work: ProvisionWork): Promise<void> => {
+  const fresh = await reload(tx, lock, work)
   if (!fresh?.attempt || fresh.attempt.outcome !== 'open') return
   await updateAttempt(tx, fresh.attempt.id, { called_at: null, called_by: null })
   await tx.db.updateTable('instances').set(unlocked(tx.now)).where('id', '=', fresh.instance.id).execute()
@@ -158,7 +158,7 @@ export const applyThrottled = async (tx: Tx, held: Held, work: ProvisionWork): P
 /** Keeps any identity known so far. The call is then repeated, or the attempt looked up. */
 export const applyUncertain = async (
   tx: Tx,
-  held: Held,
+  lock: RowLock,
   work: ProvisionWork,
   provider: Provider,
   outcome: Extract<CreateOutcome, { kind: 'uncertain' }>,
@@ -167,7 +167,7 @@ export const applyUncertain = async (
   const error = redact(outcome.message)
   await updateAttempt(tx, attempt.id, { error, ...(outcome.resource ? identityColumns(outcome.resource) : {}) })
   if (work.lease) await tx.db.updateTable('leases').set({ may_exist: 1, updated_at: tx.now }).where('id', '=', work.lease.id).execute()
-  const fresh = await reload(tx, held, work)
+  const fresh = await reload(tx, lock, work)
   if (!fresh?.attempt) return
   const { repeats } = fresh.attempt
   const waitMs = provider.createIsRepeatable && repeats < mostRepeats ? repeatDelayMs(repeats) : nextLookMs(provider.visibilitySeconds)

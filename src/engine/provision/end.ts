@@ -9,7 +9,7 @@ import { appendEvents } from '../../store/events.ts'
 import { closeOwners } from '../../store/ledger.ts'
 import { markGaveUp } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { outOfReachMs } from '../reachability.ts'
 import { reload, type ProvisionWork } from './load.ts'
 import { event, leaseTarget, instanceTarget } from '../record.ts'
@@ -68,8 +68,8 @@ export const failLease = async (tx: Tx, work: ProvisionWork, code: string, error
 }
 
 /** Ends an unwanted instance whose open attempt was never called, or only throttled. Companions that a throttled call recorded are deleted. */
-export const closeUnmade = async (tx: Tx, held: Held, work: ProvisionWork): Promise<void> => {
-  const fresh = await reload(tx, held, work)
+export const closeUnmade = async (tx: Tx, lock: RowLock, work: ProvisionWork): Promise<void> => {
+  const fresh = await reload(tx, lock, work)
   if (!fresh) return
   // A worker may have begun the call between our look and this lock; then the attempt has to be looked up first.
   if (fresh.attempt?.outcome === 'open' && fresh.attempt.called_at !== null) {
@@ -90,8 +90,8 @@ export const closeUnmade = async (tx: Tx, held: Held, work: ProvisionWork): Prom
  * Its account is out of reach. Nothing is concluded of what its attempt may have made, which stays open and is looked up once that is reached again; but a lease
  * whose time is over ends now (leases R5, orphans U16).
  */
-export const applyOutOfReach = async (tx: Tx, held: Held, work: ProvisionWork, why: string): Promise<void> => {
-  const fresh = await reload(tx, held, work)
+export const applyOutOfReach = async (tx: Tx, lock: RowLock, work: ProvisionWork, why: string): Promise<void> => {
+  const fresh = await reload(tx, lock, work)
   if (!fresh) return
   await tx.db
     .updateTable('instances')
@@ -106,16 +106,16 @@ export const applyOutOfReach = async (tx: Tx, held: Held, work: ProvisionWork, w
 }
 
 /** Every attempt is proved absent, and no further one is made. */
-export const giveUp = async (tx: Tx, held: Held, work: ProvisionWork, code: string, error: string): Promise<void> => {
-  const fresh = await reload(tx, held, work)
+export const giveUp = async (tx: Tx, lock: RowLock, work: ProvisionWork, code: string, error: string): Promise<void> => {
+  const fresh = await reload(tx, lock, work)
   if (!fresh) return
   await terminate(tx, fresh)
   await failLease(tx, fresh, code, error)
 }
 
 /** One more attempt for the same ref: all before are proved absent, so nothing is made twice. */
-export const openNextAttempt = async (tx: Tx, held: Held, work: ProvisionWork): Promise<void> => {
-  const fresh = await reload(tx, held, work)
+export const openNextAttempt = async (tx: Tx, lock: RowLock, work: ProvisionWork): Promise<void> => {
+  const fresh = await reload(tx, lock, work)
   if (fresh?.attempt?.outcome === 'absent') await insertNextAttempt(tx, { ...fresh, attempt: fresh.attempt })
 }
 

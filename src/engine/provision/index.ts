@@ -17,7 +17,7 @@ import { attemptFacts } from '../facts.ts'
 import { isFleetUpkeep, tendFleetBox } from '../fleet/upkeep.ts'
 import { tendHost } from '../hosts/upkeep.ts'
 import { wakeFleet } from '../fleet/wake.ts'
-import { stillStands, type Held, type PipelineSpec } from '../pipeline.ts'
+import { isLockValid, type RowLock, type PipelineSpec } from '../pipeline.ts'
 import { isRemote } from '../remote-access.ts'
 import { createReach, type Reach, type Unreached } from '../reachability.ts'
 import { applyOutOfReach, closeUnmade, giveUp, openNextAttempt } from './end.ts'
@@ -40,7 +40,7 @@ const callCreate = async (
   work: ProvisionWork,
   request: CreateRequest,
   deadlineMs: number,
-  held: Held,
+  lock: RowLock,
 ): Promise<CreateOutcome> => {
   const { instance } = work
   const attempt = work.attempt as AttemptRow
@@ -52,7 +52,7 @@ const callCreate = async (
   }
   let creating: Promise<CreateOutcome> | undefined
   try {
-    return await withDeadline(`creating ${instance.name}`, deadlineMs, held.signal, (signal) => (creating = create(signal)))
+    return await withDeadline(`creating ${instance.name}`, deadlineMs, lock.signal, (signal) => (creating = create(signal)))
   } catch (error) {
     // Another create was throttled after this one was admitted, so no request was sent.
     if (error instanceof WaitsForBudget) return { kind: 'rejected', code: 'throttled', message: error.message, rate: throttled }
@@ -60,7 +60,7 @@ const callCreate = async (
     creating
       ?.then(
         async (late) => {
-          if (late.kind === 'created') await context.store.write((tx) => applyCreated(tx, held, work, late))
+          if (late.kind === 'created') await context.store.write((tx) => applyCreated(tx, lock, work, late))
         },
         () => {},
       )
@@ -71,10 +71,10 @@ const callCreate = async (
   }
 }
 
-const lookUp = async (provider: Provider, work: ProvisionWork, attempt: AttemptRow, held: Held): Promise<FindOutcome> => {
+const lookUp = async (provider: Provider, work: ProvisionWork, attempt: AttemptRow, lock: RowLock): Promise<FindOutcome> => {
   const group = { location: attempt.location, attemptToken: attempt.token, known: [] }
   try {
-    return await withDeadline('looking up the create attempt', provider.callDeadlineSeconds * 1000, held.signal, (signal) =>
+    return await withDeadline('looking up the create attempt', provider.callDeadlineSeconds * 1000, lock.signal, (signal) =>
       provider.find(work.instance.ref, work.config, { signal }, group),
     )
   } catch (error) {
@@ -110,14 +110,14 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
   const { store, signals } = context
   const reach = createReach(context)
 
-  const reached = async (held: Held, work: ProvisionWork, provider: Provider, as?: Parameters<Reach>[3]): Promise<Unreached | null> => {
+  const reached = async (lock: RowLock, work: ProvisionWork, provider: Provider, as?: Parameters<Reach>[3]): Promise<Unreached | null> => {
     const { instance, attempt, config } = work
     if (!attempt) return null
-    return reach({ project: instance.project, backend: instance.backend, provider, config }, attempt.scope, held.signal, as)
+    return reach({ project: instance.project, backend: instance.backend, provider, config }, attempt.scope, lock.signal, as)
   }
 
-  const create = async (held: Held, work: ProvisionWork, provider: Provider, placement: Placement): Promise<void> => {
-    if (!(await prepareBox(context, held, work, provider))) return
+  const create = async (lock: RowLock, work: ProvisionWork, provider: Provider, placement: Placement): Promise<void> => {
+    if (!(await prepareBox(context, lock, work, provider))) return
     const deadlineMs = provider.createDeadlineSeconds * 1000
     const caller = {
       replicaId: context.replicaId,
@@ -127,125 +127,125 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     }
     const begun = await store.write(async (tx) => {
       await showReason(tx, work)
-      return beginCall(tx, held, work, caller, placement)
+      return beginCall(tx, lock, work, caller, placement)
     })
     const now = await store.now()
     // Await nothing between this check and the call: another worker could close the attempt meanwhile.
-    if (begun === null || !work.attempt || !stillStands(held)) return
+    if (begun === null || !work.attempt || !isLockValid(lock)) return
     const firstCall = work.attempt.called_at
     const calledAt = begun.attempt.called_at ?? now
     const request = furnish(requestOf(context, work, begun.attempt, begun.mac, calledAt), work, calledAt)
-    const outcome = await callCreate(context, provider, work, request, deadlineMs, held)
+    const outcome = await callCreate(context, provider, work, request, deadlineMs, lock)
     await store.write((tx) => {
-      if (outcome.kind === 'created') return applyCreated(tx, held, work, outcome)
-      if (outcome.kind === 'uncertain') return applyUncertain(tx, held, work, provider, outcome)
+      if (outcome.kind === 'created') return applyCreated(tx, lock, work, outcome)
+      if (outcome.kind === 'uncertain') return applyUncertain(tx, lock, work, provider, outcome)
       // A rejected repeat proves nothing about the first call.
       if (firstCall !== null)
-        return applyUncertain(tx, held, work, provider, { kind: 'uncertain', message: outcome.message, resource: null })
-      return outcome.rate?.throttled === true ? applyThrottled(tx, held, work) : applyRejected(tx, held, work, provider, outcome)
+        return applyUncertain(tx, lock, work, provider, { kind: 'uncertain', message: outcome.message, resource: null })
+      return outcome.rate?.throttled === true ? applyThrottled(tx, lock, work) : applyRejected(tx, lock, work, provider, outcome)
     })
   }
 
   /** A not-found counts only in the attempt's own account. */
-  const notFound = async (held: Held, work: ProvisionWork, provider: Provider, asked: Asked): Promise<void> => {
-    const remains = work.attempt && closesAttempt(work.attempt, provider, asked) ? await remainsOf(provider, work, held.signal) : []
-    if ('unknown' in remains) return store.write((tx) => applyUnclear(tx, held, work, remains.unknown))
-    const unreached = await reached(held, work, provider, 'now')
+  const notFound = async (lock: RowLock, work: ProvisionWork, provider: Provider, asked: Asked): Promise<void> => {
+    const remains = work.attempt && closesAttempt(work.attempt, provider, asked) ? await remainsOf(provider, work, lock.signal) : []
+    if ('unknown' in remains) return store.write((tx) => applyUnclear(tx, lock, work, remains.unknown))
+    const unreached = await reached(lock, work, provider, 'now')
     await store.write((tx) =>
-      unreached === null ? applyNotFound(tx, held, work, provider, asked, remains) : applyOutOfReach(tx, held, work, unreached.why),
+      unreached === null ? applyNotFound(tx, lock, work, provider, asked, remains) : applyOutOfReach(tx, lock, work, unreached.why),
     )
     if (remains.length > 0) signals.wake('remove')
   }
 
-  const find = async (held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
+  const find = async (lock: RowLock, work: ProvisionWork, provider: Provider): Promise<void> => {
     if (!work.attempt) return
     const caller = provider.createEndsWithCaller ? work.attempt.called_by : null
     const asked = { callEnded: caller !== null && (await store.read((session) => isKnownDead(session, caller))), at: await store.now() }
-    const found = await lookUp(provider, work, work.attempt, held)
+    const found = await lookUp(provider, work, work.attempt, lock)
     const unclear = found.kind === 'incomplete' ? found : null
     const isHost = work.instance.host_zone !== null
     const owners = (found.found ?? []).filter((one) => one.resource.kind === (isHost ? provider.hosts?.kind : provider.ownerKind))
     const verdict = judgeLookUp(owners, work.attempt.token, work.instance.ref, context.installation.installation_id)
     // What is found by ref and token is what it is, whatever else can't be read; where nothing is, nobody knows (I5).
     if (unclear !== null && verdict.kind !== 'one')
-      return store.write((tx) => applyUnclear(tx, held, work, unclear.why, unclear.unreadable ?? []))
+      return store.write((tx) => applyUnclear(tx, lock, work, unclear.why, unclear.unreadable ?? []))
     switch (verdict.kind) {
       case 'none':
         // Something carries the ref and is not what an attempt made, or can't be told: that is no absence, and nothing is made a second time (leases R9).
         if (found.kind === 'complete' && found.contradictions.length > 0)
           return store.write((tx) =>
-            applyContradiction(tx, held, work, found.contradictions.map((one) => `${one.nativeId}: ${one.why}`).join('; ')),
+            applyContradiction(tx, lock, work, found.contradictions.map((one) => `${one.nativeId}: ${one.why}`).join('; ')),
           )
-        return notFound(held, work, provider, asked)
+        return notFound(lock, work, provider, asked)
       case 'contradiction': {
         const ids = (found.found ?? []).map(({ resource }) => resource.nativeId).join(', ')
-        return store.write((tx) => applyContradiction(tx, held, work, `${verdict.why} (found: ${ids})`))
+        return store.write((tx) => applyContradiction(tx, lock, work, `${verdict.why} (found: ${ids})`))
       }
       case 'one': {
         const why = await context.keyring.whyNotOurs(verdict.candidate, work.attempt.mac_key)
-        if (why !== null) return store.write((tx) => applyContradiction(tx, held, work, why))
+        if (why !== null) return store.write((tx) => applyContradiction(tx, lock, work, why))
         const ready = isHost || (!isRemote(provider) && bootRead(provider, verdict.candidate).kind === 'ready')
-        return store.write((tx) => applyFound(tx, held, work, verdict.candidate, verdict.adoptable, ready))
+        return store.write((tx) => applyFound(tx, lock, work, verdict.candidate, verdict.adoptable, ready))
       }
     }
   }
 
-  const process = async (held: Held): Promise<void> => {
+  const process = async (lock: RowLock): Promise<void> => {
     const now = await store.now()
-    const work = await store.read((session) => loadProvision(session, held.id, now))
+    const work = await store.read((session) => loadProvision(session, lock.id, now))
     if (!work) return
     // Nothing that has ended is made again, whatever made it due (I9).
-    if (work.instance.state === 'terminated') return store.write((tx) => putOff(tx, held, work, null))
+    if (work.instance.state === 'terminated') return store.write((tx) => putOff(tx, lock, work, null))
     const provider = providerOf(context, work.instance.provider)
     const isHost = work.instance.host_zone !== null && work.attempt?.outcome === 'bound'
     const upkeep = isHost || isFleetUpkeep(work.instance)
-    if (!upkeep && work.instance.state === 'busy' && work.lease?.state === 'active') return postponeHeld(context, held, work, provider)
+    if (!upkeep && work.instance.state === 'busy' && work.lease?.state === 'active') return postponeHeld(context, lock, work, provider)
     const { attempt } = work
     const step = stepOf(provider, work, now)
     const operation = callOf[step.kind]
     // What asks the provider nothing waits for no account: it ends in time wherever that is.
     // What is about to be made is made in its own account or not at all.
     const as = operation === 'create' ? 'now' : 'remembered'
-    const unreached = upkeep || operation !== undefined ? await reached(held, work, provider, as) : null
+    const unreached = upkeep || operation !== undefined ? await reached(lock, work, provider, as) : null
     if (unreached !== null) {
       context.log.debug({ instance: work.instance.id, why: unreached.why }, 'the account of an instance is unreachable')
       const { why, missing } = unreached
       const isNew = !upkeep && step.kind === 'call' && attempt?.called_at === null
       await store.write(async (tx) => {
         if (isNew && missing !== undefined)
-          return applyRejected(tx, held, work, provider, { kind: 'rejected', code: missing, message: why })
+          return applyRejected(tx, lock, work, provider, { kind: 'rejected', code: missing, message: why })
         if (isNew && (unreached.reached === null || unreached.hasAdvice)) await showProgress(tx, work, redact(`retrying: ${why}`))
-        return applyOutOfReach(tx, held, work, why)
+        return applyOutOfReach(tx, lock, work, why)
       })
       if (work.lease) signals.changed(work.lease.id)
       return
     }
-    if (upkeep) return (isHost ? tendHost : tendFleetBox)(context, held, work, provider)
+    if (upkeep) return (isHost ? tendHost : tendFleetBox)(context, lock, work, provider)
     const placement =
       step.kind === 'call' && attempt ? await store.read((session) => choosePlacement(session, provider, work, attempt, now)) : undefined
     if (operation !== undefined && attempt) await admit(context, provider, { ...attempt, ...placement }, operation)
     switch (step.kind) {
       case 'call':
-        if (placement) await create(held, work, provider, placement)
-        else await store.write((tx) => applyRejected(tx, held, work, provider, noPlacement(needsHost(provider, work))))
+        if (placement) await create(lock, work, provider, placement)
+        else await store.write((tx) => applyRejected(tx, lock, work, provider, noPlacement(needsHost(provider, work))))
         break
       case 'look-up':
-        await find(held, work, provider)
+        await find(lock, work, provider)
         break
       case 'poll':
-        await pollBoot(context, held, work, provider)
+        await pollBoot(context, lock, work, provider)
         break
       case 'take-back':
-        await store.write((tx) => takeBackBound(tx, held, work))
+        await store.write((tx) => takeBackBound(tx, lock, work))
         break
       case 'close-unmade':
-        await store.write((tx) => closeUnmade(tx, held, work))
+        await store.write((tx) => closeUnmade(tx, lock, work))
         break
       case 'next-attempt':
-        await store.write((tx) => openNextAttempt(tx, held, work))
+        await store.write((tx) => openNextAttempt(tx, lock, work))
         break
       case 'give-up':
-        await store.write((tx) => giveUp(tx, held, work, 'create_interrupted', 'the create was interrupted, and no resource was created'))
+        await store.write((tx) => giveUp(tx, lock, work, 'create_interrupted', 'the create was interrupted, and no resource was created'))
         break
       default:
         step satisfies never

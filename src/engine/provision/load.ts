@@ -7,11 +7,11 @@ import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { fleetOf, type FleetRow } from '../../store/fleets.ts'
-import { stillHeld } from '../../store/due.ts'
+import { stillLocked } from '../../store/due.ts'
 import { instancesByIds, lockInstances, type InstanceRow } from '../../store/instances.ts'
 import { leaseById, lockLeases, type LeaseRow } from '../../store/leases.ts'
 import type { Session, Tx } from '../../store/store.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import type { BoxClock } from '../rearm.ts'
 
 /** The longest that a box made now may live: its lease's life, or 24 h after the coordinator's last word on one that waits. */
@@ -31,13 +31,13 @@ export interface ProvisionWork {
   wanted: Wanted
 }
 
-export const clockOf = (held: Held, { instance, config }: ProvisionWork, provider: Provider, identity: ResourceIdentity): BoxClock => ({
+export const clockOf = (lock: RowLock, { instance, config }: ProvisionWork, provider: Provider, identity: ResourceIdentity): BoxClock => ({
   provider,
   identity,
   config,
   instanceId: instance.id,
   madeAt: instance.created_at,
-  held,
+  lock,
   table: 'instances',
 })
 
@@ -79,9 +79,9 @@ export const loadProvision = async (session: Session, id: string, now: number): 
 }
 
 /** The same, fresh and locked, for an apply; undefined when the lock is no longer ours, and then nothing is applied. */
-export const reload = async (tx: Tx, held: Held, known: ProvisionWork): Promise<ProvisionWork | undefined> => {
+export const reload = async (tx: Tx, lock: RowLock, known: ProvisionWork): Promise<ProvisionWork | undefined> => {
   const [lease] = known.instance.lease_id ? await lockLeases(tx, [known.instance.lease_id]) : []
   const [instance] = await lockInstances(tx, [known.instance.id as InstanceId])
-  if (!instance || (await stillHeld(tx, 'instances', [held])).size === 0) return undefined
+  if (!instance || (await stillLocked(tx, 'instances', [lock])).size === 0) return undefined
   return assemble(tx, instance, lease ?? null, tx.now)
 }

@@ -3,11 +3,11 @@ import { nextLookMs, provedAbsent } from '../../model/provision.ts'
 import { redact } from '../../lib/redact.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityColumns, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
-import { stillHeld, unlocked } from '../../store/due.ts'
+import { stillLocked, unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { Tx } from '../../store/store.ts'
 import { openRemovals } from '../remove/open.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
 import { reload, type ProvisionWork } from './load.ts'
@@ -17,8 +17,8 @@ const unclearRetryMs = 5_000
 const contradictionRetryMs = 300_000
 
 /** Gives the row back under its fence, to be looked at `ms` later; null: never by itself. */
-export const putOff = async (tx: Tx, held: Held, work: ProvisionWork, ms: number | null): Promise<void> => {
-  if ((await stillHeld(tx, 'instances', [held])).size === 0) return
+export const putOff = async (tx: Tx, lock: RowLock, work: ProvisionWork, ms: number | null): Promise<void> => {
+  if ((await stillLocked(tx, 'instances', [lock])).size === 0) return
   await tx.db
     .updateTable('instances')
     .set(unlocked(ms === null ? null : tx.now + ms))
@@ -40,22 +40,22 @@ const reportUnreadable = (tx: Tx, { instance, attempt }: ProvisionWork, unreadab
 /** @param unreadable what may be it; empty: the look itself failed, and is made again */
 export const applyUnclear = async (
   tx: Tx,
-  held: Held,
+  lock: RowLock,
   work: ProvisionWork,
   why: string,
   unreadable: readonly string[] = [],
 ): Promise<void> => {
-  const fresh = await reload(tx, held, work)
+  const fresh = await reload(tx, lock, work)
   if (!fresh?.attempt) return
   await updateAttempt(tx, fresh.attempt.id, { error: redact(why) })
-  await putOff(tx, held, fresh, unclearRetryMs)
+  await putOff(tx, lock, fresh, unclearRetryMs)
   if (unreadable.length > 0) await reportUnreadable(tx, fresh, unreadable.map(redact))
 }
 
-export const applyContradiction = async (tx: Tx, held: Held, work: ProvisionWork, why: string): Promise<void> => {
-  const fresh = await reload(tx, held, work)
+export const applyContradiction = async (tx: Tx, lock: RowLock, work: ProvisionWork, why: string): Promise<void> => {
+  const fresh = await reload(tx, lock, work)
   if (!fresh?.attempt) return
-  await putOff(tx, held, fresh, contradictionRetryMs)
+  await putOff(tx, lock, fresh, contradictionRetryMs)
   await reportFinding(tx, {
     code: 'contradiction',
     project: fresh.instance.project,
@@ -82,15 +82,15 @@ export const closesAttempt = (attempt: AttemptRow, provider: Provider, { at, cal
 /** @param remains what the attempt created besides its machine; it is removed when the attempt closes */
 export const applyNotFound = async (
   tx: Tx,
-  held: Held,
+  lock: RowLock,
   work: ProvisionWork,
   provider: Provider,
   asked: Asked,
   remains: ResourceIdentity[],
 ): Promise<void> => {
-  const fresh = await reload(tx, held, work)
+  const fresh = await reload(tx, lock, work)
   // A late response has settled the attempt meanwhile.
-  if (fresh?.attempt?.outcome !== 'open') return putOff(tx, held, work, 0)
+  if (fresh?.attempt?.outcome !== 'open') return putOff(tx, lock, work, 0)
   await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
   const sighted = { ...fresh.attempt, absent_since: fresh.attempt.absent_since ?? tx.now, absent_count: fresh.attempt.absent_count + 1 }
   const absent = closesAttempt(fresh.attempt, provider, asked)
@@ -100,7 +100,7 @@ export const applyNotFound = async (
     absent_count: sighted.absent_count,
     ...(absent ? { outcome: 'absent' as const, ended_at: tx.now } : {}),
   })
-  await putOff(tx, held, fresh, closesNext ? 0 : nextLookMs(provider.visibilitySeconds))
+  await putOff(tx, lock, fresh, closesNext ? 0 : nextLookMs(provider.visibilitySeconds))
   if (!absent) return
   await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.absent', { number: fresh.attempt.number })])
   if (remains.length > 0)
@@ -113,14 +113,14 @@ export const applyNotFound = async (
  */
 export const applyFound = async (
   tx: Tx,
-  held: Held,
+  lock: RowLock,
   work: ProvisionWork,
   found: FoundResource,
   adoptable: boolean,
   ready: boolean,
 ): Promise<void> => {
-  const fresh = await reload(tx, held, work)
-  if (fresh?.attempt?.outcome !== 'open') return putOff(tx, held, work, 0)
+  const fresh = await reload(tx, lock, work)
+  if (fresh?.attempt?.outcome !== 'open') return putOff(tx, lock, work, 0)
   await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
   await updateAttempt(tx, fresh.attempt.id, { ...identityColumns(found.resource), outcome: 'bound', ended_at: null })
   const attempt = (await attemptById(tx, fresh.attempt.id)) as AttemptRow

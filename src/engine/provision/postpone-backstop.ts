@@ -4,7 +4,7 @@ import { identityOf } from '../../store/attempts.ts'
 import { heldSeconds, isHeld } from '../backstop.ts'
 import type { EngineContext } from '../context.ts'
 import { settle } from './reschedule.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { rearm } from '../rearm.ts'
 import { clockOf, type ProvisionWork } from './load.ts'
 
@@ -16,8 +16,8 @@ export const needsPostponing = async (context: EngineContext, { lease, attempt }
   return context.store.read((session) => isHeld(session, { lease, attempt }, now))
 }
 
-export const postponeHeld = async (context: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<void> => {
+export const postponeHeld = async (context: EngineContext, lock: RowLock, work: ProvisionWork, provider: Provider): Promise<void> => {
   const identity = work.attempt && (await needsPostponing(context, work, provider)) ? identityOf(work.attempt) : null
-  const moved = identity ? await rearm(context, clockOf(held, work, provider, identity), heldSeconds(provider)) : 'none'
-  return settle(context, held, work, { dueIn: moved === 'moved' || moved === 'none' ? null : retryMs })
+  const moved = identity ? await rearm(context, clockOf(lock, work, provider, identity), heldSeconds(provider)) : 'none'
+  return settle(context, lock, work, { dueIn: moved === 'moved' || moved === 'none' ? null : retryMs })
 }

@@ -5,7 +5,7 @@ import type { PrepareOutcome, Provider } from '../../providers/contract.ts'
 import { machineOf } from '../../store/instances.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { applyRejected } from './call.ts'
 import { loadProvision, type ProvisionWork } from './load.ts'
 import { putOff } from './lookup.ts'
@@ -35,11 +35,11 @@ export const showReason = async (tx: Tx, work: ProvisionWork, waitsFor: string |
 }
 
 /** @returns whether to call `create` now. Otherwise the row has been unlocked. */
-export const prepareBox = async ({ store }: EngineContext, held: Held, work: ProvisionWork, provider: Provider): Promise<boolean> => {
+export const prepareBox = async ({ store }: EngineContext, lock: RowLock, work: ProvisionWork, provider: Provider): Promise<boolean> => {
   if (!provider.prepare || work.attempt?.called_at !== null) return true
   const { instance, lease, config } = work
   const stop = new AbortController()
-  const signal = AbortSignal.any([held.signal, held.interrupt ?? held.signal, stop.signal])
+  const signal = AbortSignal.any([lock.signal, lock.interrupt ?? lock.signal, stop.signal])
   let [latest, shown]: (string | null)[] = [null, null]
   const show = async (text: string | null): Promise<void> => {
     if (lease === null || text === shown) return
@@ -64,7 +64,7 @@ export const prepareBox = async ({ store }: EngineContext, held: Held, work: Pro
   // A worker that crashed may have left its progress behind.
   shown ??= lease?.progress ?? null
   await show(null)
-  if (aborted) await store.write((tx) => putOff(tx, held, work, 0))
-  else if (outcome.kind === 'failed') await store.write((tx) => applyRejected(tx, held, work, provider, { ...outcome, kind: 'rejected' }))
+  if (aborted) await store.write((tx) => putOff(tx, lock, work, 0))
+  else if (outcome.kind === 'failed') await store.write((tx) => applyRejected(tx, lock, work, provider, { ...outcome, kind: 'rejected' }))
   return !aborted && outcome.kind === 'ready'
 }

@@ -1,7 +1,7 @@
 /** A fleet's box is given back to its queue, as far as it is still what it was. */
 import { unlocked } from '../../store/due.ts'
 import type { EngineContext } from '../context.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { reload, type ProvisionWork } from './load.ts'
 
 interface Change {
@@ -10,9 +10,14 @@ interface Change {
 }
 
 /** Only while it is what it was: a lease that took it meanwhile has moved the fence on. */
-export const settle = (context: EngineContext, held: Held, work: ProvisionWork, change: Change & { dueIn: number | null }): Promise<void> =>
+export const settle = (
+  context: EngineContext,
+  lock: RowLock,
+  work: ProvisionWork,
+  change: Change & { dueIn: number | null },
+): Promise<void> =>
   context.store.write(async (tx) => {
-    const fresh = await reload(tx, held, work)
+    const fresh = await reload(tx, lock, work)
     if (!fresh) return
     const { dueIn, ...values } = change
     // Given up while it was looked at: its removal has it, and nothing brings it back to this queue (I9).

@@ -9,7 +9,7 @@ import { appendEvents } from '../../store/events.ts'
 import { leaseById } from '../../store/leases.ts'
 import type { Store, Tx } from '../../store/store.ts'
 import { leaseFacts } from '../facts.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { backstopSeconds } from '../rearm.ts'
 import { event } from '../record.ts'
 import { targetsOf } from './apply.ts'
@@ -70,7 +70,7 @@ export const announceDiskWait = (tx: Tx, work: RemovalWork, disks: readonly Reso
   )
 
 /** Postpones the removal until the grace period of `disk` ends. */
-export const applyDiskWait = (tx: Tx, held: Held, work: RemovalWork, disk: ResourceIdentity, until: number): Promise<void> => {
+export const applyDiskWait = (tx: Tx, lock: RowLock, work: RemovalWork, disk: ResourceIdentity, until: number): Promise<void> => {
   const why = `the machine vanished for an unknown cause, so ${disk.kind} ${disk.nativeId} is kept until ${new Date(until).toISOString()}. To keep it longer: ${holdCommand(work, disk)}`
-  return applyWait(tx, held, work, until, why)
+  return applyWait(tx, lock, work, until, why)
 }

@@ -8,14 +8,14 @@ import type { RemovalEvidence } from '../../model/removal/evidence.ts'
 import type { RemovalState } from '../../model/removal/state.ts'
 import { appendAudit, type NewAudit } from '../../store/audit.ts'
 import { lockIn, updateEach } from '../../store/bulk.ts'
-import { stillHeld, unlocked } from '../../store/due.ts'
+import { stillLocked, unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
 import { lockLeases, type LeaseRow } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
 import type { RemoveOutcome, ResourceIdentity } from '../../providers/contract.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { event, instanceTarget, leaseTarget, reportFinding, resourceTargets, systemActor, type Target } from '../record.ts'
 import type { RemovalWork } from './load.ts'
 import { identitiesOf, progressOf, resourcesOf } from './row.ts'
@@ -33,7 +33,7 @@ export interface Locks {
 }
 
 /** Locks leases, instances, then removals: the order of every transaction, so that no two wait for each other. */
-export const lockAll = async (tx: Tx, items: readonly { held: Held; work: RemovalWork }[]): Promise<Locks> => {
+export const lockAll = async (tx: Tx, items: readonly { lock: RowLock; work: RemovalWork }[]): Promise<Locks> => {
   const leases = await lockLeases(
     tx,
     items.flatMap((item) => (item.work.removal.lease_id ? [item.work.removal.lease_id] : [])),
@@ -43,10 +43,10 @@ export const lockAll = async (tx: Tx, items: readonly { held: Held; work: Remova
     'instances',
     items.map((item) => item.work.removal.instance_id),
   )
-  const mine = await stillHeld(
+  const mine = await stillLocked(
     tx,
     'removals',
-    items.map((item) => item.held),
+    items.map((item) => item.lock),
   )
   return { mine, leases: new Map(leases.map((row) => [row.id, row])) }
 }
@@ -83,7 +83,7 @@ const recordOf = (
 })
 
 export interface IntentOf {
-  held: Held
+  lock: RowLock
   work: RemovalWork
   identity: ResourceIdentity
   fingerprint: Record<string, unknown>
@@ -97,14 +97,14 @@ export type Intent = { kind: 'written'; id: string } | { kind: 'lost' } | { kind
  * taken long, and a hold that was answered before the intent wins.
  */
 export const writeIntents = async (tx: Tx, intents: readonly IntentOf[]): Promise<Intent[]> => {
-  const mine = await stillHeld(
+  const mine = await stillLocked(
     tx,
     'removals',
-    intents.map((intent) => intent.held),
+    intents.map((intent) => intent.lock),
   )
   const { holds, frozenScopes } = await readObstacles(tx, tx.now)
-  const verdicts = intents.map(({ held, work, identity }): Intent => {
-    if (!mine.has(held.id)) return { kind: 'lost' }
+  const verdicts = intents.map(({ lock, work, identity }): Intent => {
+    if (!mine.has(lock.id)) return { kind: 'lost' }
     // By the name that was looked up, too: what its attempt never recorded, nobody could have held under another.
     const name = resourceKey(work.removal.provider, identity.location, identity.nativeId)
     const by = heldBy({ ...work.target, resourceKeys: [...work.target.resourceKeys, name] }, holds, frozenScopes)
@@ -139,13 +139,13 @@ export const writeIntents = async (tx: Tx, intents: readonly IntentOf[]): Promis
   )
   await appendAudit(
     tx,
-    written.map(({ id, work, identity, fingerprint, held }) =>
+    written.map(({ id, work, identity, fingerprint, lock }) =>
       recordOf(work, id, 'intent', null, {
         call: 'remove',
         cause: work.removal.cause,
         identity,
         read: fingerprint,
-        fence: held.fence,
+        fence: lock.fence,
         attempt: work.attempt.id,
         lease: work.removal.lease_id,
         ...groupOf(work.removal),
@@ -224,13 +224,13 @@ export const expireLive = async (tx: Tx, items: readonly { work: RemovalWork; le
 }
 
 export interface Accepted extends OutcomeOf {
-  held: Held
+  lock: RowLock
 }
 
 /** The answers themselves are on record already. */
 export const applyAccepted = async (tx: Tx, accepted: readonly Accepted[], { mine, leases }: Locks): Promise<void> => {
   const kept = accepted
-    .filter((item) => mine.has(item.held.id))
+    .filter((item) => mine.has(item.lock.id))
     .map((item) => ({ ...item, lease: leases.get(item.work.removal.lease_id ?? '') }))
   await updateEach(
     tx,
@@ -284,18 +284,18 @@ export const applyAccepted = async (tx: Tx, accepted: readonly Accepted[], { min
 }
 
 /** Gives the row back, to be looked at when `dueAt` comes; `why` it is not worked on shows with it. */
-export const applyPutOff = async (tx: Tx, held: Held, dueAt: number | null, why?: string): Promise<void> => {
-  if ((await stillHeld(tx, 'removals', [held])).size === 0) return
+export const applyPutOff = async (tx: Tx, lock: RowLock, dueAt: number | null, why?: string): Promise<void> => {
+  if ((await stillLocked(tx, 'removals', [lock])).size === 0) return
   await tx.db
     .updateTable('removals')
     .set({ ...unlocked(dueAt), ...(why === undefined ? {} : { error: why }) })
-    .where('id', '=', held.id as never)
+    .where('id', '=', lock.id as never)
     .execute()
 }
 
 /** Looked at again, ever less often; `afterMs`: at another time. */
-export const applyPoll = async (tx: Tx, held: Held, work: RemovalWork, afterMs = pollDelayMs(work.removal.polls)): Promise<void> => {
-  if ((await stillHeld(tx, 'removals', [held])).size === 0) return
+export const applyPoll = async (tx: Tx, lock: RowLock, work: RemovalWork, afterMs = pollDelayMs(work.removal.polls)): Promise<void> => {
+  if ((await stillLocked(tx, 'removals', [lock])).size === 0) return
   await tx.db
     .updateTable('removals')
     .set({ ...unlocked(tx.now + afterMs), polls: work.removal.polls + 1, held_by: null })
@@ -303,8 +303,8 @@ export const applyPoll = async (tx: Tx, held: Held, work: RemovalWork, afterMs =
     .execute()
 }
 
-export const applyHeld = async (tx: Tx, held: Held, work: RemovalWork, by: string): Promise<void> => {
-  const { mine, leases } = await lockAll(tx, [{ held, work }])
+export const applyHeld = async (tx: Tx, lock: RowLock, work: RemovalWork, by: string): Promise<void> => {
+  const { mine, leases } = await lockAll(tx, [{ lock, work }])
   if (mine.size === 0) return
   await tx.db
     .updateTable('removals')
@@ -318,7 +318,7 @@ export const applyHeld = async (tx: Tx, held: Held, work: RemovalWork, by: strin
 }
 
 export interface Failed {
-  held: Held
+  lock: RowLock
   work: RemovalWork
   error: string
   /** The resource that contradicts what is bound: a finding about it opens. */
@@ -329,8 +329,8 @@ export interface Failed {
  * leases R40, R47: the lease keeps its state, and shows error and retry time; the next try comes exactly `retryDelayMs` later. After an hour a finding says so (case E4). Where no lease holds the
  * instance it comes after 30 s (orphans R88), on one clock from the first failure or acceptance (R90).
  */
-export const applyFailed = async (tx: Tx, { held, work, error, contradiction }: Failed): Promise<void> => {
-  const { mine, leases } = await lockAll(tx, [{ held, work }])
+export const applyFailed = async (tx: Tx, { lock, work, error, contradiction }: Failed): Promise<void> => {
+  const { mine, leases } = await lockAll(tx, [{ lock, work }])
   if (mine.size === 0) return
   const failures = work.removal.failures + 1
   const kind = removalKind({ cause: work.removal.cause, leaseId: work.removal.lease_id })

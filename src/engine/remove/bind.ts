@@ -16,7 +16,7 @@ import { inOrder, oneMember, requiredKinds, shapeOf, type Shape, type ShapeMembe
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { removalsOfAttempt, type RemovalRow } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { announceDiskWait, causeOf, policyOf, withCause } from './absence.ts'
 import { applyHeld, type Proved } from './apply.ts'
 import { inspectGroup } from './calls.ts'
@@ -96,14 +96,14 @@ const notOurs = async (
 type Seen = { kind: 'all'; members: Member[] } | { kind: 'failed'; error: string; contradiction: string | null }
 
 /** Everything that exists of the group now. Where the provider knows no groups, what is known is all there is. */
-const lookAt = async (tools: RemovalTools, held: Held, work: RemovalWork, provider: Provider, reads: Reads): Promise<Seen> => {
+const lookAt = async (tools: RemovalTools, lock: RowLock, work: RemovalWork, provider: Provider, reads: Reads): Promise<Seen> => {
   const known = [...reads.values()]
   const present = known.flatMap(({ judged }) => (judged.kind === 'present' ? [judged.found] : []))
   const inspected = await inspectGroup(
     work,
     provider,
     known.map((one) => one.identity),
-    held.signal,
+    lock.signal,
   )
   if (inspected?.kind === 'incomplete')
     return { kind: 'failed', error: `could not read the resource group: ${inspected.why}`, contradiction: null }
@@ -216,59 +216,59 @@ type Decision =
 const settleBy = (by: () => Promise<void>): Decision => ({ kind: 'settle', by })
 
 /** A read that failed, or what protects or changed something that a sweep found: the whole group waits, or is judged afresh. Null: nothing stands against it. */
-const stoppedByReads = (tools: RemovalTools, held: Held, work: RemovalWork, reads: Reads): Decision | null => {
+const stoppedByReads = (tools: RemovalTools, lock: RowLock, work: RemovalWork, reads: Reads): Decision | null => {
   const { store } = tools.context
   for (const { identity, judged } of reads.values()) {
     if (judged.kind !== 'failed') continue
     const contradiction = judged.contradiction ? resourceKey(work.removal.provider, identity.location, identity.nativeId) : null
-    return settleBy(() => tools.failed({ held, work, error: judged.error, contradiction }))
+    return settleBy(() => tools.failed({ lock, work, error: judged.error, contradiction }))
   }
   const unseen = unseenUntil(reads)
-  if (unseen !== null) return settleBy(() => store.write((tx) => applyUnseen(tx, held, work, unseen)))
+  if (unseen !== null) return settleBy(() => store.write((tx) => applyUnseen(tx, lock, work, unseen)))
   const by = protectionOf(reads)
-  if (by !== null) return settleBy(() => store.write((tx) => applyHeld(tx, held, work, by)))
+  if (by !== null) return settleBy(() => store.write((tx) => applyHeld(tx, lock, work, by)))
   for (const { judged } of reads.values()) {
     if (judged.kind !== 'present' || judged.changed === null) continue
     const { changed } = judged
-    return settleBy(() => store.write((tx) => applyDropped(tx, held, work, changed)))
+    return settleBy(() => store.write((tx) => applyDropped(tx, lock, work, changed)))
   }
   return null
 }
 
 const decide = async (
   tools: RemovalTools,
-  held: Held,
+  lock: RowLock,
   work: RemovalWork,
   provider: Provider,
   known: readonly ResourceIdentity[],
 ): Promise<Decision> => {
   const { store } = tools.context
   const found = isFound(work.removal.cause)
-  const reads = await readAll(tools, work, provider, known, held.signal)
-  const stopped = stoppedByReads(tools, held, work, reads)
+  const reads = await readAll(tools, work, provider, known, lock.signal)
+  const stopped = stoppedByReads(tools, lock, work, reads)
   if (stopped !== null) return stopped
   // Companions may be invisible for as long as the machine, unless they were recorded and the machine is known to be terminated.
   const isTerminated = [...reads.values()].some(
     ({ identity, judged }) => judged.kind === 'absent' && judged.terminated !== undefined && isRecordedMachine(work.attempt, identity),
   )
   const young = !(isTerminated && work.attempt.members !== null) && (await tooYoungUntil(store, work, provider)) !== null
-  const seen = await lookAt(tools, held, work, provider, reads)
-  if (seen.kind === 'failed') return settleBy(() => tools.failed({ held, work, ...seen }))
+  const seen = await lookAt(tools, lock, work, provider, reads)
+  if (seen.kind === 'failed') return settleBy(() => tools.failed({ lock, work, ...seen }))
   const { members } = seen
   if (members.length === 0 && young && isGroup(work, provider)) {
     const error = 'no member of the group is visible, but it is too new for that to prove absence'
-    return settleBy(() => tools.failed({ held, work, error, contradiction: null }))
+    return settleBy(() => tools.failed({ lock, work, error, contradiction: null }))
   }
   const shown = keysOf(members)
   const absent = (await absencesIn(tools, work, provider, reads)).filter(({ identity }) => !shown.has(wholeKey(identity)))
   if (members.length === 0)
     return settleBy(async () => {
       // Nothing is left to delete, so only the absences are recorded.
-      const empty = allAbsent(held, work, reads)
+      const empty = allAbsent(lock, work, reads)
       if (empty) await tools.finish({ ...empty, all: absent, proof: absent.at(-1)?.proof ?? empty.proof })
       tools.settle(work)
     })
-  const drop = (why: string): Decision => settleBy(() => store.write((tx) => applyDropped(tx, held, work, why)))
+  const drop = (why: string): Decision => settleBy(() => store.write((tx) => applyDropped(tx, lock, work, why)))
   const continues = policyOf(work) === 'continue'
   const differs = found ? differsFromPlan([...known, ...unlistedOf(work, provider, members)], members, continues) : null
   if (differs !== null) return drop(differs)
@@ -288,13 +288,13 @@ const decide = async (
   if (shape.kind === 'exact' && missing.length === 0) return { kind: 'bind', members: shape.members, before: earlier, absent, absentKinds }
   const why = shape.kind === 'exact' ? `the group is incomplete: ${missing.map(missingText).join(', ')} is gone` : shape.why
   if (found) return drop(why)
-  if (shape.kind === 'refused' || shape.kind === 'blocked') return settleBy(() => store.write((tx) => needsPerson(tx, held, work, why)))
-  if (young) return settleBy(() => tools.failed({ held, work, error: why, contradiction: null }))
+  if (shape.kind === 'refused' || shape.kind === 'blocked') return settleBy(() => store.write((tx) => needsPerson(tx, lock, work, why)))
+  if (young) return settleBy(() => tools.failed({ lock, work, error: why, contradiction: null }))
   const code = work.removal.version === 1 ? 'unexplained-absence' : 'incomplete'
   const { sorted, ring } = inOrder(topology ?? oneMember(provider.ownerKind), members)
   const standing = [...sorted, ...ring].map(({ found: one }) => one.resource)
   return settleBy(() =>
-    store.write((tx) => needsPerson(tx, held, work, why, { code, missing, seen: { at: tx.now, there: standing, unknown: null } })),
+    store.write((tx) => needsPerson(tx, lock, work, why, { code, missing, seen: { at: tx.now, there: standing, unknown: null } })),
   )
 }
 
@@ -311,7 +311,7 @@ const bindingOf = (work: RemovalWork, decision: Decision & { kind: 'bind' }): Bi
 const applyBinding = async (
   tx: Tx,
   { context }: RemovalTools,
-  held: Held,
+  lock: RowLock,
   work: RemovalWork,
   diskKinds: readonly string[],
   decision: Decision & { kind: 'bind' },
@@ -320,10 +320,10 @@ const applyBinding = async (
   const binding = bindingOf(work, decision)
   const machine = decision.absent.find(({ identity }) => isRecordedMachine(attempt, identity))
   const wasLeased = removalKind({ cause: removal.cause, leaseId: removal.lease_id }) === 'ordered'
-  if (machine === undefined || !wasLeased || policyOf(work) === 'stop') return applyBound(tx, held, work, binding)
+  if (machine === undefined || !wasLeased || policyOf(work) === 'stop') return applyBound(tx, lock, work, binding)
   const disks = machine.cause === unknownCause ? binding.members.filter(({ kind }) => diskKinds.includes(kind)) : []
   const disksUntil = disks.length === 0 ? null : tx.now + context.sweepSettings(removal.provider).graceMs.value
-  const bound = await applyBound(tx, held, work, { ...binding, baseline: { ...binding.baseline, vanished: { disksUntil } } })
+  const bound = await applyBound(tx, lock, work, { ...binding, baseline: { ...binding.baseline, vanished: { disksUntil } } })
   if (bound && disksUntil !== null) await announceDiskWait(tx, { ...work, removal: bound }, disks, disksUntil)
   return bound
 }
@@ -331,18 +331,18 @@ const applyBinding = async (
 /** @returns the removal once it is bound; undefined if this step ended otherwise and released the row */
 export const bindGroup = async (
   tools: RemovalTools,
-  held: Held,
+  lock: RowLock,
   work: RemovalWork,
   provider: Provider,
   known: readonly ResourceIdentity[],
 ): Promise<RemovalWork | undefined> => {
-  const decision = await decide(tools, held, work, provider, known)
+  const decision = await decide(tools, lock, work, provider, known)
   if (decision.kind === 'settle') {
     await decision.by()
     return undefined
   }
   const diskKinds = provider.topology?.(work.config).disks ?? []
-  const bound = await tools.context.store.write((tx) => applyBinding(tx, tools, held, work, diskKinds, decision))
+  const bound = await tools.context.store.write((tx) => applyBinding(tx, tools, lock, work, diskKinds, decision))
   // From here on, a hold on any member stops the removal, including in this pass.
   return bound && { ...work, removal: bound, target: { ...work.target, resourceKeys: namesOf(bound, work.attempt) } }
 }

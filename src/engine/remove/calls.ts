@@ -6,7 +6,7 @@ import type { InspectOutcome, Precondition, Provider, ReadOutcome, RemoveOutcome
 import { forRemoval } from '../budget/admit.ts'
 import { passWaits, undefinedUnlessWaiting } from '../budget/deferral.ts'
 import type { Keyring } from '../keyring.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import type { RemovalWork } from './load.ts'
 import { gotTags, isStillUntagged, wasUntagged } from './row.ts'
 
@@ -40,14 +40,14 @@ export const readMember = async (
 }
 
 export const callRemove = async (
-  held: Held,
+  lock: RowLock,
   work: RemovalWork,
   provider: Provider,
   identity: ResourceIdentity,
   precondition: Precondition,
 ): Promise<RemoveOutcome> => {
   try {
-    return await withDeadline(`removing ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, held.signal, (inner) =>
+    return await withDeadline(`removing ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, lock.signal, (inner) =>
       provider.remove(identity, work.config, forRemoval(inner), precondition),
     )
   } catch (error) {
@@ -76,7 +76,7 @@ export const inspectGroup = async (
 
 /** Why the delete that the provider accepted has failed; null if it has not, or that is unknown. */
 export const operationFailure = async (
-  held: Held,
+  lock: RowLock,
   { removal, config }: RemovalWork,
   provider: Provider,
   identity: ResourceIdentity,
@@ -86,7 +86,7 @@ export const operationFailure = async (
   const outcome = await withDeadline(
     `polling the deletion of ${identity.nativeId}`,
     provider.callDeadlineSeconds * 1000,
-    held.signal,
+    lock.signal,
     async (signal) => provider.poll?.(identity, operation, config, forRemoval(signal)),
   ).catch(undefinedUnlessWaiting)
   return outcome?.kind === 'failed' ? outcome.why : null

@@ -8,14 +8,14 @@ import type { SweepMode } from '../../model/settings/sweep.ts'
 import { withSeen, type Seen } from '../../model/removal/stopped.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { findingsAbout, restartQuarantine } from '../../store/findings.ts'
-import { stillHeld, unlocked } from '../../store/due.ts'
+import { stillLocked, unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { leaseById } from '../../store/leases.ts'
 import { markGaveUp } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { event, reportFinding, resolveAbout } from '../record.ts'
 import { lockAll, targetsOf } from './apply.ts'
 import type { RemovalWork } from './load.ts'
@@ -26,7 +26,7 @@ import { leftOf, leftText, stoppedOf, unlistedOf } from './row.ts'
 export const notProvedYet = 'the provider accepted the removal, but the deletion is not verified yet'
 
 export interface GiveUp {
-  held: Held
+  lock: RowLock
   work: RemovalWork
   error: string
   mode: SweepMode
@@ -49,8 +49,8 @@ export const budgetIsOver = (work: RemovalWork, now: number): boolean => {
 }
 
 /** Refused for the account's rate: no failure, and due at once, for the budget says when. The clock of what is given up runs from here all the same (orphans R90). */
-export const applyThrottled = async (tx: Tx, held: Held, work: RemovalWork): Promise<void> => {
-  if ((await stillHeld(tx, 'removals', [held])).size === 0) return
+export const applyThrottled = async (tx: Tx, lock: RowLock, work: RemovalWork): Promise<void> => {
+  if ((await stillLocked(tx, 'removals', [lock])).size === 0) return
   const first = kindOf(work) === 'unheld' ? { first_failed_at: work.removal.first_failed_at ?? tx.now } : {}
   await tx.db
     .updateTable('removals')
@@ -99,8 +99,8 @@ const reportManual = async (
   })
 
 export const applyGiveUp = async (tx: Tx, given: GiveUp): Promise<void> => {
-  const { held, work, error, provider } = given
-  const { mine, leases } = await lockAll(tx, [{ held, work }])
+  const { lock, work, error, provider } = given
+  const { mine, leases } = await lockAll(tx, [{ lock, work }])
   if (mine.size === 0) return
   const { removal } = work
   const kept = seenOf(removal, given.seen)
@@ -148,12 +148,12 @@ export const applyGiveUp = async (tx: Tx, given: GiveUp): Promise<void> => {
 /** What gave up still stands: it is looked at again, ever less often; where a person ended some of it, what is left is said anew. */
 export const applyLook = async (
   tx: Tx,
-  held: Held,
+  lock: RowLock,
   work: RemovalWork,
   seen: Seen | null,
   provider: Provider | undefined,
 ): Promise<void> => {
-  if ((await stillHeld(tx, 'removals', [held])).size === 0) return
+  if ((await stillLocked(tx, 'removals', [lock])).size === 0) return
   const { removal, attempt } = work
   const looks = removal.polls + 1
   const kept = seenOf(removal, seen)
@@ -173,8 +173,8 @@ export const applyLook = async (
 }
 
 /** It is not any more what the sweep judged: nothing is called, and sweeps judge it afresh, with a quarantine of its own (leases R59). */
-export const applyDropped = async (tx: Tx, held: Held, work: RemovalWork, why: string): Promise<void> => {
-  const { mine, leases } = await lockAll(tx, [{ held, work }])
+export const applyDropped = async (tx: Tx, lock: RowLock, work: RemovalWork, why: string): Promise<void> => {
+  const { mine, leases } = await lockAll(tx, [{ lock, work }])
   if (mine.size === 0) return
   const { removal } = work
   await tx.db

@@ -9,7 +9,7 @@ import { instancesByIds } from '../../store/instances.ts'
 import { closeOwners } from '../../store/ledger.ts'
 import { closeGivenUp, markGaveUp } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { event, reportContradictions } from '../record.ts'
 import { resolveGone } from './resolve-gone.ts'
 import { expireLive, lockAll, recordProofs, targetsOf, type Locks } from './apply.ts'
@@ -18,7 +18,7 @@ import { closeOvertaken, endedCause, leaveToSweeps, overtakenBy } from './overta
 import { goneOf, identitiesOf, namesIn, progressOf } from './row.ts'
 
 export interface Gone {
-  held: Held
+  lock: RowLock
   work: RemovalWork
   identity: ResourceIdentity
   proof: string
@@ -84,7 +84,7 @@ const answeredColumns = [...goneColumns, ['accepted_at', 'bigint']] as const
  */
 export const applyGone = async (tx: Tx, items: readonly Gone[], locks?: Locks): Promise<(number | null)[]> => {
   const { mine, leases } = locks ?? (await lockAll(tx, items))
-  const whole = items.filter((item) => mine.has(item.held.id) && isWhole(item))
+  const whole = items.filter((item) => mine.has(item.lock.id) && isWhole(item))
   const attempts = await attemptsOf(
     tx,
     whole.map(({ work }) => work.removal.instance_id),
@@ -92,13 +92,13 @@ export const applyGone = async (tx: Tx, items: readonly Gone[], locks?: Locks): 
   const overtaken = await overtakenBy(tx, whole, attempts, provedBy)
   const instances = await instancesByIds(
     tx,
-    whole.filter((one) => overtaken.has(one.held.id)).map((one) => one.work.removal.instance_id),
+    whole.filter((one) => overtaken.has(one.lock.id)).map((one) => one.work.removal.instance_id),
   )
   const terminating = new Set<string>(instances.filter((row) => row.state === 'terminating').map((row) => row.id))
   // Beside a box that is in use, what a sweep found is simply gone, and says nothing of the box.
   const isBeside = (one: Gone): boolean =>
-    overtaken.has(one.held.id) && endedCause(one.work) === null && !terminating.has(one.work.removal.instance_id)
-  const gone = whole.filter((item) => !overtaken.has(item.held.id) || isBeside(item))
+    overtaken.has(one.lock.id) && endedCause(one.work) === null && !terminating.has(one.work.removal.instance_id)
+  const gone = whole.filter((item) => !overtaken.has(item.lock.id) || isBeside(item))
   const ending = gone.filter((item) => !isBeside(item))
   await updateEach(
     tx,
@@ -130,7 +130,7 @@ export const applyGone = async (tx: Tx, items: readonly Gone[], locks?: Locks): 
   // Of a member of a group it was recorded with its progress.
   await recordProofs(tx, whole.flatMap(provedNow))
   const unfinished = whole.flatMap((one) => {
-    const attempt = overtaken.get(one.held.id)
+    const attempt = overtaken.get(one.lock.id)
     if (!attempt || isBeside(one)) return []
     return [{ ...one, attempt, progress: progressWith(one), lease: leases.get(one.work.removal.lease_id ?? '') }]
   })

@@ -8,7 +8,7 @@ import { wholeKey } from '../../model/removal/member-key.ts'
 import { isMissing, missingText, type MissingMember } from '../../model/removal/stopped.ts'
 import type { Contradiction, FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { answeredMembers } from '../../store/audit.ts'
-import { stillHeld } from '../../store/due.ts'
+import { stillLocked } from '../../store/due.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { applyDiskWait, causeOf, policyOf, withCause } from './absence.ts'
 import { applyHeld, applyPoll } from './apply.ts'
@@ -22,7 +22,7 @@ import { needsPerson } from './stop.ts'
 import { applyUnseen, readJudged } from './young.ts'
 import type { RemovalTools } from './tools.ts'
 import { acknowledgedOf, baselineOf, boundMembers, identitiesOf, isRecordedMachine, machineVanished, namesIn, progressOf } from './row.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 
 /** By `wholeKey`. */
 export type Reads = ReadonlyMap<string, { identity: ResourceIdentity; judged: Judged }>
@@ -55,7 +55,7 @@ export const unseenUntil = (reads: Reads): number | null => {
 }
 
 /** All of these are proved absent, by exact reads; undefined: not all are. */
-export const allAbsent = (held: Held, work: RemovalWork, reads: Reads): Gone | undefined => {
+export const allAbsent = (lock: RowLock, work: RemovalWork, reads: Reads): Gone | undefined => {
   const all: { identity: ResourceIdentity; proof: string }[] = []
   const contradictions: Contradiction[] = []
   for (const { identity, judged } of reads.values()) {
@@ -64,7 +64,7 @@ export const allAbsent = (held: Held, work: RemovalWork, reads: Reads): Gone | u
     contradictions.push(...judged.contradictions)
   }
   const [first] = all
-  return first && { held, work, identity: first.identity, proof: all.at(-1)?.proof ?? first.proof, contradictions, all }
+  return first && { lock, work, identity: first.identity, proof: all.at(-1)?.proof ?? first.proof, contradictions, all }
 }
 
 const underWay = (removal: RemovalRow): { underWay?: string } => {
@@ -114,32 +114,32 @@ const allowingReuse = (reads: Reads): Reads => {
 }
 
 /** Finishes a removal whose members were all verified gone, if one more read of each confirms that. */
-const clear = async (tools: RemovalTools, held: Held, work: RemovalWork, provider: Provider): Promise<void> => {
+const clear = async (tools: RemovalTools, lock: RowLock, work: RemovalWork, provider: Provider): Promise<void> => {
   const { log, store } = tools.context
   const members = identitiesOf(work.removal)
-  const fresh = await readAll(tools, work, provider, members, held.signal)
+  const fresh = await readAll(tools, work, provider, members, lock.signal)
   const reads = policyOf(work) === 'continue' ? allowingReuse(fresh) : fresh
   for (const { identity, judged } of reads.values()) {
     if (judged.kind === 'absent') continue
-    if (judged.kind === 'unseen') return store.write((tx) => applyUnseen(tx, held, work, judged.until))
+    if (judged.kind === 'unseen') return store.write((tx) => applyUnseen(tx, lock, work, judged.until))
     if (judged.kind === 'failed')
-      return tools.failed({ held, work, error: `${identity.kind} ${identity.nativeId}: ${judged.error}`, contradiction: null })
+      return tools.failed({ lock, work, error: `${identity.kind} ${identity.nativeId}: ${judged.error}`, contradiction: null })
     log.warn(
       { removal: work.removal.id, member: identity.nativeId },
       'a resource that was verified gone has reappeared; the removal stays open',
     )
-    await store.write(async (tx) => (await stillHeld(tx, 'removals', [held])).size > 0 && lapse(tx, work, [identity]))
+    await store.write(async (tx) => (await stillLocked(tx, 'removals', [lock])).size > 0 && lapse(tx, work, [identity]))
     const error = `${identity.kind} ${identity.nativeId} was verified gone and has reappeared, so the removal stays open`
-    return tools.failed({ held, work, error, contradiction: resourceKey(work.removal.provider, identity.location, identity.nativeId) })
+    return tools.failed({ lock, work, error, contradiction: resourceKey(work.removal.provider, identity.location, identity.nativeId) })
   }
-  const whole = allAbsent(held, work, reads)
+  const whole = allAbsent(lock, work, reads)
   if (whole) await tools.finish(whole)
   tools.settle(work)
 }
 
 const missingOf = ({ immutableId, nativeId, kind, location }: BoundMember): MissingMember => ({ immutableId, nativeId, kind, location })
 
-export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWork, provider: Provider): Promise<void> => {
+export const stepGroup = async (tools: RemovalTools, lock: RowLock, work: RemovalWork, provider: Provider): Promise<void> => {
   const { context } = tools
   const { store } = context
   const { removal } = work
@@ -148,19 +148,19 @@ export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWo
   // A vanished machine is read again before every step, in case it reappears.
   const isWatched = (one: ResourceIdentity): boolean => isRecordedMachine(work.attempt, one) && machineVanished(removal)
   const wanted = identitiesOf(removal).filter((one) => !progress.has(nameOf(one)) || isWatched(one))
-  const reads = await readAll(tools, work, provider, wanted, held.signal)
+  const reads = await readAll(tools, work, provider, wanted, lock.signal)
   for (const { identity, judged } of reads.values())
     if (judged.kind === 'failed' && isWatched(identity)) {
       const contradiction = judged.contradiction ? resourceKey(removal.provider, identity.location, identity.nativeId) : null
-      return tools.failed({ held, work, error: `${named(identity)}: ${judged.error}`, contradiction })
+      return tools.failed({ lock, work, error: `${named(identity)}: ${judged.error}`, contradiction })
     }
   const unseen = unseenUntil(reads)
-  if (unseen !== null) return store.write((tx) => applyUnseen(tx, held, work, unseen))
+  if (unseen !== null) return store.write((tx) => applyUnseen(tx, lock, work, unseen))
   const facts = await factsOf(tools, work, reads)
   const cascades = cascadesNow(facts)
   // Record a cascade that no longer applies before any further call.
   if (cascades.size > 0) {
-    await store.write((tx) => applyCascades(tx, held, removal, cascades))
+    await store.write((tx) => applyCascades(tx, lock, removal, cascades))
     context.signals.wake('remove')
     return
   }
@@ -172,12 +172,12 @@ export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWo
   }
   // A protecting label holds the removal; any other change is evaluated below.
   const by = verdict.kind === 'changed' || verdict.kind === 'next' ? protectionOf(reads) : null
-  if (by !== null) return store.write((tx) => applyHeld(tx, held, work, by))
+  if (by !== null) return store.write((tx) => applyHeld(tx, lock, work, by))
   switch (verdict.kind) {
     case 'done':
-      return clear(tools, held, work, provider)
+      return clear(tools, lock, work, provider)
     case 'lapsed':
-      await store.write((tx) => applyLapsed(tx, held, work, verdict.members))
+      await store.write((tx) => applyLapsed(tx, lock, work, verdict.members))
       return context.signals.wake('remove')
     case 'append':
     case 'missing': {
@@ -185,25 +185,25 @@ export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWo
       if (judged.kind !== 'absent') throw new Error(`removal ${removal.id}: ${identity.nativeId} was not read as absent`)
       const proof =
         verdict.kind === 'append' ? verdict.proof : withCause(judged.proof, await causeOf(store, work, provider, identity, judged))
-      await store.write((tx) => applyProgress(tx, { held, work, identity, proof }))
+      await store.write((tx) => applyProgress(tx, { lock, work, identity, proof }))
       context.signals.wake('remove')
       return tools.settle(work)
     }
     case 'failed': {
       const { location, nativeId } = verdict.member
       const contradiction = verdict.contradiction ? resourceKey(removal.provider, location, nativeId) : null
-      return tools.failed({ held, work, error: verdict.error, contradiction })
+      return tools.failed({ lock, work, error: verdict.error, contradiction })
     }
     case 'changed': {
-      if (isFound(removal.cause)) return store.write((tx) => applyDropped(tx, held, work, verdict.why))
+      if (isFound(removal.cause)) return store.write((tx) => applyDropped(tx, lock, work, verdict.why))
       const { location, nativeId } = verdict.member
       const error = `the group changed after the removal began: ${verdict.why}`
-      return tools.failed({ held, work, error, contradiction: resourceKey(removal.provider, location, nativeId) })
+      return tools.failed({ lock, work, error, contradiction: resourceKey(removal.provider, location, nativeId) })
     }
     case 'unexplained': {
       const missing = verdict.members.map(missingOf)
       const error = `${missing.map(missingText).join(', ')} of the group ${missing.length === 1 ? 'is' : 'are'} gone without a confirmed delete call, so the other members are not deleted`
-      return store.write((tx) => needsPerson(tx, held, work, error, { code: 'unexplained-absence', missing }))
+      return store.write((tx) => needsPerson(tx, lock, work, error, { code: 'unexplained-absence', missing }))
     }
     case 'next': {
       const { identity, judged } = of(verdict.member)
@@ -211,13 +211,13 @@ export const stepGroup = async (tools: RemovalTools, held: Held, work: RemovalWo
       const isDisk = provider.topology?.(work.config).disks?.includes(identity.kind) === true
       const until = (isDisk ? baselineOf(removal)?.vanished?.disksUntil : null) ?? null
       if (until !== null && until > (await store.now())) {
-        await store.write((tx) => applyDiskWait(tx, held, work, identity, until))
+        await store.write((tx) => applyDiskWait(tx, lock, work, identity, until))
         return tools.settle(work)
       }
-      const answer = await tools.take(held, work, provider, identity, judged, undefined, alongWith(reads, judged.found))
+      const answer = await tools.take(lock, work, provider, identity, judged, undefined, alongWith(reads, judged.found))
       // The next pass verifies the deletion without sending a second call.
       if (answer?.kind === 'gone') {
-        await store.write((tx) => applyPoll(tx, held, work, 0))
+        await store.write((tx) => applyPoll(tx, lock, work, 0))
         context.signals.wake('remove')
       }
     }

@@ -1,10 +1,10 @@
 /** A person said that something is gone, and a read shows it: that word counts no more, and the removal says so (leases R91). */
 import { isLapsed, missingText, type Acknowledged } from '../../model/removal/stopped.ts'
-import { stillHeld, unlocked } from '../../store/due.ts'
+import { stillLocked, unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { removalsByIds } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { event } from '../record.ts'
 import { targetsOf } from './apply.ts'
 import type { RemovalWork } from './load.ts'
@@ -39,8 +39,8 @@ export const lapse = async (tx: Tx, work: RemovalWork, there: Read): Promise<Ack
 }
 
 /** And the removal is looked at again at once, by what is there. */
-export const applyLapsed = async (tx: Tx, held: Held, work: RemovalWork, there: Read): Promise<void> => {
-  if ((await stillHeld(tx, 'removals', [held])).size === 0) return
+export const applyLapsed = async (tx: Tx, lock: RowLock, work: RemovalWork, there: Read): Promise<void> => {
+  if ((await stillLocked(tx, 'removals', [lock])).size === 0) return
   const lapsed = await lapse(tx, work, there)
   await tx.db
     .updateTable('removals')

@@ -5,10 +5,10 @@ import { mergeProgress } from '../../model/removal/progress.ts'
 import { removalKind } from '../../model/removal/index.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { appendEvents } from '../../store/events.ts'
-import { stillHeld, unlocked } from '../../store/due.ts'
+import { stillLocked, unlocked } from '../../store/due.ts'
 import { removalsByIds, type RemovalRow } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { event, resolveAbout } from '../record.ts'
 import { recordProofs, targetsOf, type Proved } from './apply.ts'
 import { lapse } from './lapsed.ts'
@@ -39,11 +39,11 @@ export interface Binding {
  */
 export const applyBound = async (
   tx: Tx,
-  held: Held,
+  lock: RowLock,
   work: RemovalWork,
   { members, before, baseline, absent }: Binding,
 ): Promise<RemovalRow | undefined> => {
-  if ((await stillHeld(tx, 'removals', [held])).size === 0) return undefined
+  if ((await stillLocked(tx, 'removals', [lock])).size === 0) return undefined
   // What had gone before anything was bound is no member, and its absence is on record all the same.
   await recordProofs(tx, absent)
   await lapse(tx, work, members)
@@ -57,20 +57,20 @@ export const applyBound = async (
       baseline: before.length + members.length > 1 ? JSON.stringify({ ...baseline, boundAt: tx.now }) : null,
       stopped: null,
     })
-    .where('id', '=', held.id as never)
+    .where('id', '=', lock.id as never)
     .where('identity', 'is', null)
     .execute()
-  return (await removalsByIds(tx, [held.id]))[0]
+  return (await removalsByIds(tx, [lock.id]))[0]
 }
 
 /** A cascade that was bound is none any more: it explains nothing from here on (leases R80). Looked at again at once. */
 export const applyCascades = async (
   tx: Tx,
-  held: Held,
+  lock: RowLock,
   removal: RemovalRow,
   cascades: ReadonlyMap<string, readonly string[]>,
 ): Promise<void> => {
-  if ((await stillHeld(tx, 'removals', [held])).size === 0) return
+  if ((await stillLocked(tx, 'removals', [lock])).size === 0) return
   const baseline = baselineOf(removal)
   if (baseline === null) return
   const members = baseline.members.map((one) => ({ ...one, takesAlong: cascades.get(one.immutableId) ?? one.takesAlong }))
@@ -82,7 +82,7 @@ export const applyCascades = async (
 }
 
 export interface MemberGone {
-  held: Held
+  lock: RowLock
   work: RemovalWork
   identity: ResourceIdentity
   proof: string
@@ -93,13 +93,13 @@ export interface MemberGone {
  * @returns the progress as it is stored now; undefined: the lock was lost
  * @throws when what is stored is not of this removal's sequence
  */
-export const applyProgress = async (tx: Tx, { held, work, identity, proof }: MemberGone): Promise<string[] | undefined> => {
-  if ((await stillHeld(tx, 'removals', [held])).size === 0) return undefined
-  const [stored] = await removalsByIds(tx, [held.id])
+export const applyProgress = async (tx: Tx, { lock, work, identity, proof }: MemberGone): Promise<string[] | undefined> => {
+  if ((await stillLocked(tx, 'removals', [lock])).size === 0) return undefined
+  const [stored] = await removalsByIds(tx, [lock.id])
   if (!stored) return undefined
-  if (stored.identity !== work.removal.identity) throw new Error(`removal ${held.id} is now bound to different resources`)
+  if (stored.identity !== work.removal.identity) throw new Error(`removal ${lock.id} is now bound to different resources`)
   const merged = mergeProgress(progressOf(stored), [...progressOf(work.removal), namesIn(stored)(identity)])
-  if (merged.kind === 'diverged') throw new Error(`removal ${held.id}: ${merged.why}`)
+  if (merged.kind === 'diverged') throw new Error(`removal ${lock.id}: ${merged.why}`)
   const isOrdered = removalKind({ cause: stored.cause, leaseId: stored.lease_id }) === 'ordered'
   await tx.db
     .updateTable('removals')
@@ -136,8 +136,8 @@ export const applyProgress = async (tx: Tx, { held, work, identity, proof }: Mem
 }
 
 /** leases R87: what still seems to be in use by a member that just went is asked for again soon, and counts as no failure. */
-export const applyQuickTry = async (tx: Tx, held: Held, work: RemovalWork, error: string, delayMs: number): Promise<void> => {
-  if ((await stillHeld(tx, 'removals', [held])).size === 0) return
+export const applyQuickTry = async (tx: Tx, lock: RowLock, work: RemovalWork, error: string, delayMs: number): Promise<void> => {
+  if ((await stillLocked(tx, 'removals', [lock])).size === 0) return
   await tx.db
     .updateTable('removals')
     .set({

@@ -22,7 +22,7 @@ import type { RemovalWork } from './load.ts'
 import { goneOf } from './row.ts'
 
 interface Whole {
-  held: { id: string }
+  lock: { id: string }
   work: RemovalWork
   identity: ResourceIdentity
 }
@@ -61,7 +61,7 @@ export const overtakenBy = async <W extends Whole>(
     const recorded = identityOf(attempt)
     if (recorded === null || provedOf(one).some((gone) => isItself(gone, recorded))) continue
     if (await isProvedElsewhere(tx, attempt, recorded)) continue
-    overtaken.set(one.held.id, attempt)
+    overtaken.set(one.lock.id, attempt)
   }
   return overtaken
 }

@@ -4,7 +4,7 @@ import type { Stopped } from '../../model/removal/stopped.ts'
 import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { Tx } from '../../store/store.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { event, reportFinding } from '../record.ts'
 import { endsLease, lockAll, targetsOf } from './apply.ts'
 import type { RemovalWork } from './load.ts'
@@ -16,13 +16,13 @@ import { recallTold } from './told.ts'
  */
 export const needsPerson = async (
   tx: Tx,
-  held: Held,
+  lock: RowLock,
   work: RemovalWork,
   why: string,
   stopped: Stopped | null = null,
   dueAt: number | null = null,
 ): Promise<void> => {
-  const { mine, leases } = await lockAll(tx, [{ held, work }])
+  const { mine, leases } = await lockAll(tx, [{ lock, work }])
   if (mine.size === 0) return
   const error = await recallTold(tx, work, why, stopped)
   const lease = leases.get(work.removal.lease_id ?? '')

@@ -4,11 +4,11 @@ import { redact } from '../../lib/redact.ts'
 import { hostReleaseBlockedBy } from '../../model/host.ts'
 import { isFound, resourceKey } from '../../model/removal/index.ts'
 import type { Precondition, Provider, RemoveOutcome, ResourceIdentity } from '../../providers/contract.ts'
-import { heldNow } from '../../store/due.ts'
+import { lockedNow } from '../../store/due.ts'
 import { admitDelete, forRemoval } from '../budget/admit.ts'
 import type { EngineContext } from '../context.ts'
 import { hostPolicy } from '../host-policy.ts'
-import { batch, stillStands, type Held } from '../pipeline.ts'
+import { batch, isLockValid, type RowLock } from '../pipeline.ts'
 import { createReach, type Reach, type Unreached } from '../reachability.ts'
 import { applyAnswers, proofBy, type Answered, type Proof } from './answers.ts'
 import { applyFailed, applyHeld, applyPoll, recordOutcome, writeIntents, type Failed, type IntentOf } from './apply.ts'
@@ -38,7 +38,7 @@ export interface RemovalTools {
   /** Every member is proved gone. */
   finish(one: Gone): Promise<void>
   failed(failure: Failed): Promise<void>
-  giveUp(held: Held, work: RemovalWork, error: string, contradiction?: boolean): Promise<void>
+  giveUp(lock: RowLock, work: RemovalWork, error: string, contradiction?: boolean): Promise<void>
   /** Whoever waits for its lease looks again. */
   settle(work: RemovalWork): void
   /**
@@ -48,7 +48,7 @@ export interface RemovalTools {
    * @returns what was answered and taken on; undefined: nothing was called, or it failed, and the row is given back; or it is proved gone
    */
   take(
-    held: Held,
+    lock: RowLock,
     work: RemovalWork,
     provider: Provider,
     identity: ResourceIdentity,
@@ -57,7 +57,7 @@ export interface RemovalTools {
     along?: Precondition['along'],
   ): Promise<RemoveOutcome | undefined>
   /** What is there after an answer "gone" for all that there is of it. */
-  proofOf(held: Held, work: RemovalWork, provider: Provider, identity: ResourceIdentity, before: Gone['contradictions']): Proof
+  proofOf(lock: RowLock, work: RemovalWork, provider: Provider, identity: ResourceIdentity, before: Gone['contradictions']): Proof
 }
 
 /** Only what may still be seen as in use by a member that went a moment ago. */
@@ -82,9 +82,9 @@ export const createTools = (context: EngineContext): RemovalTools => {
   // While the server writes one batch, this process can make the next.
   const many = { largest: batch, concurrent: store.dialect === 'postgresql' ? 2 : 1 }
   const intend = coalesce((intents: IntentOf[]) => store.write((tx) => writeIntents(tx, intents)), many)
-  const isOurs = coalesce(async (held: Held[]) => {
-    const ours = await store.read((session) => heldNow(session, 'removals', held))
-    return held.map((one) => ours.has(one.id))
+  const isOurs = coalesce(async (lock: RowLock[]) => {
+    const ours = await store.read((session) => lockedNow(session, 'removals', lock))
+    return lock.map((one) => ours.has(one.id))
   }, many)
   const meter = (work: RemovalWork, tookMs: number | null): void => {
     if (tookMs !== null) context.meter.reclaimed(work.removal.provider, work.removal.cause, tookMs / 1000)
@@ -108,58 +108,58 @@ export const createTools = (context: EngineContext): RemovalTools => {
   const settle = (work: RemovalWork): void => {
     if (work.removal.lease_id) signals.changed(work.removal.lease_id)
   }
-  const giveUp: RemovalTools['giveUp'] = async (held, work, error, contradiction = false) => {
+  const giveUp: RemovalTools['giveUp'] = async (lock, work, error, contradiction = false) => {
     const mode = context.sweepSettings(work.removal.provider).mode.value
     const provider = context.providers.get(work.removal.provider)
     // Of a group that was never bound only its owner is on record, and a person has to end all of it.
     const isUnbound = provider?.inspect !== undefined && work.removal.identity === null
-    const seen = isUnbound ? await seeLeft(context, work, held.signal) : null
-    await store.write((tx) => applyGiveUp(tx, { held, work, error, mode, provider, contradiction, seen }))
+    const seen = isUnbound ? await seeLeft(context, work, lock.signal) : null
+    await store.write((tx) => applyGiveUp(tx, { lock, work, error, mode, provider, contradiction, seen }))
     settle(work)
   }
   const failed: RemovalTools['failed'] = async (failure) => {
     const error = redact(failure.error)
-    const { held, work, contradiction } = failure
-    if (budgetIsOver(work, await store.now())) return giveUp(held, work, error, contradiction !== null)
+    const { lock, work, contradiction } = failure
+    if (budgetIsOver(work, await store.now())) return giveUp(lock, work, error, contradiction !== null)
     await store.write((tx) => applyFailed(tx, { ...failure, error }))
   }
 
-  const take: RemovalTools['take'] = async (held, work, provider, identity, judged, proof, along = []) => {
+  const take: RemovalTools['take'] = async (lock, work, provider, identity, judged, proof, along = []) => {
     const { removal } = work
     const giveBack = async (given: Promise<void>): Promise<undefined> => {
       await given
       return undefined
     }
     if (removal.state === 'verifying' && removal.accepted_at !== null) {
-      const why = await operationFailure(held, work, provider, identity)
+      const why = await operationFailure(lock, work, provider, identity)
       if (why !== null)
-        return giveBack(failed({ held, work, error: `the provider accepted the removal, but it failed: ${why}`, contradiction: null }))
+        return giveBack(failed({ lock, work, error: `the provider accepted the removal, but it failed: ${why}`, contradiction: null }))
       const now = await store.now()
-      if (budgetIsOver(work, now)) return giveBack(giveUp(held, work, notProvedYet))
-      log.debug({ removal: held.id, state: judged.existence }, 'deletion accepted, not verified yet')
+      if (budgetIsOver(work, now)) return giveBack(giveUp(lock, work, notProvedYet))
+      log.debug({ removal: lock.id, state: judged.existence }, 'deletion accepted, not verified yet')
       const stands = judged.existence === 'exists'
       if (now - removal.accepted_at <= (stands ? acceptedButThereMs : goingMs))
-        return giveBack(store.write((tx) => applyPoll(tx, held, work)))
+        return giveBack(store.write((tx) => applyPoll(tx, lock, work)))
       const error = stands
         ? 'the provider accepted the removal, but the resource still exists'
         : 'the provider has reported the resource as deleting for an hour, and it still exists'
-      return giveBack(failed({ held, work, error, contradiction: null }))
+      return giveBack(failed({ lock, work, error, contradiction: null }))
     }
     // It waits for a person, or for the label to go; what is not as it was found is judged afresh.
     const { changed } = judged
     const protectedBy =
       judged.protectedBy ?? stoppedByMode(context, work) ?? stoppedByHostPolicy(context, work, identity.kind === provider.hosts?.kind)
-    if (protectedBy !== null) return giveBack(store.write((tx) => applyHeld(tx, held, work, protectedBy)))
-    if (changed !== null) return giveBack(store.write((tx) => applyDropped(tx, held, work, changed)))
+    if (protectedBy !== null) return giveBack(store.write((tx) => applyHeld(tx, lock, work, protectedBy)))
+    if (changed !== null) return giveBack(store.write((tx) => applyDropped(tx, lock, work, changed)))
     if (provider.countsRequests) await admitDelete(context, provider, removal)
-    const intent = await intend({ held, work, identity, fingerprint: judged.fingerprint })
-    if (intent.kind === 'held') return giveBack(store.write((tx) => applyHeld(tx, held, work, intent.by)))
+    const intent = await intend({ lock, work, identity, fingerprint: judged.fingerprint })
+    if (intent.kind === 'held') return giveBack(store.write((tx) => applyHeld(tx, lock, work, intent.by)))
     // The fence was not ours any more: somebody else works on it, and nothing destructive is called (I3). Asked once more, because the commit of the intent may
     // have taken longer than the lock stands.
-    if (intent.kind === 'lost' || !(await isOurs(held)) || !stillStands(held)) return undefined
+    if (intent.kind === 'lost' || !(await isOurs(lock)) || !isLockValid(lock)) return undefined
     const intentId = intent.id
     const { version } = judged.found
-    const answer = await callRemove(held, work, provider, identity, {
+    const answer = await callRemove(lock, work, provider, identity, {
       ...(version === undefined ? {} : { version }),
       ...(along.length === 0 ? {} : { along }),
     })
@@ -169,24 +169,24 @@ export const createTools = (context: EngineContext): RemovalTools => {
       if (answer.kind === 'notBefore') {
         const until = (await store.now()) + Math.max(1, answer.afterSeconds) * 1000
         const why = redact(`${identity.kind} ${identity.nativeId} cannot be deleted before ${new Date(until).toISOString()}: ${answer.why}`)
-        return giveBack(store.write((tx) => applyWait(tx, held, work, until, why)))
+        return giveBack(store.write((tx) => applyWait(tx, lock, work, until, why)))
       }
       // Read afresh at once: only what the next read shows says whether it still goes (leases R91).
       if (answer.kind === 'changed' && work.removal.tries < quickTries) {
-        await store.write((tx) => applyQuickTry(tx, held, work, redact(failure), 0))
+        await store.write((tx) => applyQuickTry(tx, lock, work, redact(failure), 0))
         signals.wake('remove')
         return undefined
       }
       // Nothing was done, and nothing failed: once there is room the whole step is taken anew. What is given up after a time is so all the same.
       if (answer.rate?.throttled === true) {
-        if (budgetIsOver(work, await store.now())) return giveBack(giveUp(held, work, failure))
-        return giveBack(store.write((tx) => applyThrottled(tx, held, work)))
+        if (budgetIsOver(work, await store.now())) return giveBack(giveUp(lock, work, failure))
+        return giveBack(store.write((tx) => applyThrottled(tx, lock, work)))
       }
-      if (mayBeStale(work, answer)) return giveBack(store.write((tx) => applyQuickTry(tx, held, work, redact(failure), quickTryMs)))
-      return giveBack(failed({ held, work, error: failure, contradiction: null }))
+      if (mayBeStale(work, answer)) return giveBack(store.write((tx) => applyQuickTry(tx, lock, work, redact(failure), quickTryMs)))
+      return giveBack(failed({ lock, work, error: failure, contradiction: null }))
     }
     if (answer.kind === 'gone') proof?.begin()
-    const proved = await outcome({ held, work, intentId, answer, proof })
+    const proved = await outcome({ lock, work, intentId, answer, proof })
     settle(work)
     return proved ? undefined : answer
   }
@@ -203,12 +203,12 @@ export const createTools = (context: EngineContext): RemovalTools => {
     finish: async (one) => {
       await finish(one)
     },
-    proofOf: (held, work, provider, identity, before) =>
+    proofOf: (lock, work, provider, identity, before) =>
       proofBy(async () => {
-        const after = judge(work, identity, await readMember(context.keyring, work, provider, identity, held.signal), installation)
+        const after = judge(work, identity, await readMember(context.keyring, work, provider, identity, lock.signal), installation)
         if (after.kind !== 'absent') return undefined
         // What the read before the call showed beside the box stands when the box's own record of it is gone.
-        return { held, work, identity, proof: after.proof, contradictions: onceEach(provider.name, [...before, ...after.contradictions]) }
+        return { lock, work, identity, proof: after.proof, contradictions: onceEach(provider.name, [...before, ...after.contradictions]) }
       }),
   }
 }

@@ -3,21 +3,21 @@
  * that is missing. Once that is reached again it goes on by itself.
  */
 import { withoutUnreached, withUnreached } from '../../model/removal/stopped.ts'
-import { stillHeld, unlocked } from '../../store/due.ts'
+import { stillLocked, unlocked } from '../../store/due.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { outOfReachMs } from '../reachability.ts'
 import type { RemovalWork } from './load.ts'
 import { stoppedOf } from './row.ts'
 
 export const applyUnreached = async (
   tx: Tx,
-  held: Held,
+  lock: RowLock,
   work: RemovalWork,
   { reached, why }: { reached: string; why: string },
 ): Promise<void> => {
-  if ((await stillHeld(tx, 'removals', [held])).size === 0) return
+  if ((await stillLocked(tx, 'removals', [lock])).size === 0) return
   const { removal } = work
   await tx.db
     .updateTable('removals')
@@ -32,13 +32,13 @@ export const applyUnreached = async (
 }
 
 /** @returns the row as it stands from now on */
-export const applyReached = async (tx: Tx, held: Held, removal: RemovalRow): Promise<RemovalRow> => {
+export const applyReached = async (tx: Tx, lock: RowLock, removal: RemovalRow): Promise<RemovalRow> => {
   const rest = withoutUnreached(stoppedOf(removal))
   const after = {
     stopped: rest === null ? null : JSON.stringify(rest),
     ...(removal.state === 'gave-up' || removal.failures > 0 ? {} : { error: null }),
   }
-  if ((await stillHeld(tx, 'removals', [held])).size > 0)
+  if ((await stillLocked(tx, 'removals', [lock])).size > 0)
     await tx.db.updateTable('removals').set(after).where('id', '=', removal.id).execute()
   return { ...removal, ...after }
 }

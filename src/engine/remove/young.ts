@@ -8,15 +8,15 @@ import { wholeKey } from '../../model/removal/member-key.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { answeredMembers } from '../../store/audit.ts'
-import { stillHeld, unlocked } from '../../store/due.ts'
+import { stillLocked, unlocked } from '../../store/due.ts'
 import type { Store, Tx } from '../../store/store.ts'
-import type { Held } from '../pipeline.ts'
+import type { RowLock } from '../pipeline.ts'
 import { readMember } from './calls.ts'
 import { judge, type Judged } from './judge.ts'
 import type { RemovalWork } from './load.ts'
 import { boundMembers, isRecordedCascade, isRecordedMachine, machineVanished, orderOf } from './row.ts'
 import type { RemovalTools } from './tools.ts'
-import { youngUntil } from '../consistency-window.ts'
+import { consistencyWindowEnd } from '../consistency-window.ts'
 
 /** Looked at again so soon, in case that it shows before. */
 const againMs = 15_000
@@ -32,7 +32,7 @@ export const tooYoungUntil = (
   // A direct cleanup orders the removal after one not-found. The second must come a visibility window later.
   const confirms = removal.identity === null && orderOf(removal)?.direct !== undefined
   const confirmedFrom = confirms ? removal.opened_at + provider.visibilitySeconds * 1000 : 0
-  return youngUntil(store, Math.max(countsFrom, confirmedFrom), removal.opened_at)
+  return consistencyWindowEnd(store, Math.max(countsFrom, confirmedFrom), removal.opened_at)
 }
 
 /** The native ids of the members that the answered calls delete by cascade, directly or through another member. */
@@ -67,8 +67,8 @@ export const readJudged = async (
   return read?.kind === 'absent' && read.terminated !== undefined ? judged : { kind: 'unseen', until }
 }
 
-export const applyUnseen = async (tx: Tx, held: Held, { removal }: RemovalWork, until: number): Promise<void> => {
-  if ((await stillHeld(tx, 'removals', [held])).size === 0) return
+export const applyUnseen = async (tx: Tx, lock: RowLock, { removal }: RemovalWork, until: number): Promise<void> => {
+  if ((await stillLocked(tx, 'removals', [lock])).size === 0) return
   await tx.db
     .updateTable('removals')
     .set({ ...unlocked(Math.max(tx.now, Math.min(until, tx.now + againMs))), error: tooYoung(until), held_by: null })

@@ -9,7 +9,7 @@ import { afterSweep, nextDue, sweepOutcome, type Ended, type SweepFacts } from '
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { isIssuedAfter } from '../../model/stop.ts'
 import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
-import { unlocked, stillHeld } from '../../store/due.ts'
+import { unlocked, stillLocked } from '../../store/due.ts'
 import { setBackendScope } from '../../store/backends.ts'
 import { lockScope, rememberScope } from '../../store/scopes.ts'
 import { finishSweep, insertSweep } from '../../store/sweeps.ts'
@@ -18,7 +18,7 @@ import type { ScopeId } from '../../model/ids.ts'
 import { endStranded, noteAccount } from '../account.ts'
 import type { EngineContext } from '../context.ts'
 import { checkMachines } from '../leases/check-machine.ts'
-import type { Held, PipelineSpec } from '../pipeline.ts'
+import type { RowLock, PipelineSpec } from '../pipeline.ts'
 import { reportFinding, resolveAbout, systemActor } from '../record.ts'
 import { certificateOf, type Occasion } from './report.ts'
 import { noteDenied } from './denied.ts'
@@ -193,14 +193,14 @@ const noteInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, swee
 
 const apply = async (
   context: EngineContext,
-  held: Held,
+  lock: RowLock,
   work: SweepWork,
   inspection: Inspection,
   occasion: Occasion,
 ): Promise<Ended | null> =>
   context.store.write(async (tx) => {
     // Who lost the lock writes nothing: no finding, no event, no watermark (orphans R83).
-    if ((await stillHeld(tx, 'cleanups', [held])).size === 0) return null
+    if ((await stillLocked(tx, 'cleanups', [lock])).size === 0) return null
     const mode: SweepMode = work.settings.mode.value
     const sweepId = `sw_${uuidv7Hex(tx.now)}`
     const { facts, plan } =
@@ -278,15 +278,15 @@ const logJudged = (context: EngineContext, work: SweepWork, { judged }: Inspecte
 
 /** What can't be written down is a failed sweep like one that can't be listed: put off, not begun again at once (orphans R79). */
 const applyOrFail = async (...given: Parameters<typeof apply>): Promise<Ended | null> => {
-  const [context, held, work, inspection] = given
+  const [context, lock, work, inspection] = given
   try {
     return await apply(...given)
   } catch (error) {
-    context.log.error({ backend: held.id, error: errorText(error) }, 'could not record the results of a sweep')
+    context.log.error({ backend: lock.id, error: errorText(error) }, 'could not record the results of a sweep')
     const failures = work.cleanup.failures + 1
     const listed = inspection.kind === 'inspected' ? inspection.listing.startedAt : inspection.startedAt
     await context.store.write(async (tx) => {
-      if ((await stillHeld(tx, 'cleanups', [held])).size > 0)
+      if ((await stillLocked(tx, 'cleanups', [lock])).size > 0)
         await giveBack(tx, work, { failures, listed_at: listed, outcome: 'failed' }, failures, null)
     })
     return null
@@ -299,37 +299,37 @@ export const sweepPipeline = (context: EngineContext): PipelineSpec => ({
   capacity: 8,
   patient: true,
   settle: (now) => settleIdle(context, now),
-  async process(held) {
-    const work = await loadSweep(context, held.id)
+  async process(lock) {
+    const work = await loadSweep(context, lock.id)
     if (!work)
       return context.store.write(async (tx) => {
-        if ((await stillHeld(tx, 'cleanups', [held])).size > 0)
-          await tx.db.updateTable('cleanups').set(unlocked(null)).where('id', '=', held.id).execute()
+        if ((await stillLocked(tx, 'cleanups', [lock])).size > 0)
+          await tx.db.updateTable('cleanups').set(unlocked(null)).where('id', '=', lock.id).execute()
       })
     const now = await context.store.now()
     const gate = work.settings.mode.value === 'off' ? shut : await context.store.read((session) => readGate(session, work, now))
-    const occasion = await occasionOf(context, work, gate, held.signal)
+    const occasion = await occasionOf(context, work, gate, lock.signal)
     const { reasons } = occasion
     // A person who asks is answered also by an account that is left alone.
     const waits = gate.circuitOpenUntil !== null && !reasons.includes('requested')
     if (reasons.length === 0 || waits)
       return context.store.write(async (tx) => {
-        if ((await stillHeld(tx, 'cleanups', [held])).size === 0) return
+        if ((await stillLocked(tx, 'cleanups', [lock])).size === 0) return
         if (reasons.length === 0) await giveBack(tx, work, {}, 0, null)
-        else await tx.db.updateTable('cleanups').set(unlocked(gate.circuitOpenUntil)).where('id', '=', held.id).execute()
+        else await tx.db.updateTable('cleanups').set(unlocked(gate.circuitOpenUntil)).where('id', '=', lock.id).execute()
       })
     const { provider, scope } = work.backend
     if (scope !== null) await context.budgets.admit({ provider, scope, burst: context.providers.get(provider)?.accountBurst }, 'read')
-    const inspection = await inspect(context, work, held.signal)
-    if (inspection.kind === 'raised') context.log.warn({ backend: held.id, error: inspection.error }, 'a sweep failed')
-    const ended = await applyOrFail(context, held, work, inspection, occasion)
+    const inspection = await inspect(context, work, lock.signal)
+    if (inspection.kind === 'raised') context.log.warn({ backend: lock.id, error: inspection.error }, 'a sweep failed')
+    const ended = await applyOrFail(context, lock, work, inspection, occasion)
     if (ended !== null && inspection.kind === 'inspected') {
       logJudged(context, work, inspection)
       const unlisted = inspection.vanished.flatMap(({ unseen, absence }) => (absence !== null && unseen.leased ? [unseen.ref] : []))
-      await checkMachines(context, work, unlisted, held.signal)
+      await checkMachines(context, work, unlisted, lock.signal)
     }
-    context.log.info({ backend: held.id, outcome: ended?.outcome ?? 'lost its lock', why: ended?.why ?? [] }, 'sweep ended')
+    context.log.info({ backend: lock.id, outcome: ended?.outcome ?? 'lost its lock', why: ended?.why ?? [] }, 'sweep ended')
     context.signals.wake('remove')
-    context.signals.changed(`sweep:${held.id}`)
+    context.signals.changed(`sweep:${lock.id}`)
   },
 })

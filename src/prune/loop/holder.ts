@@ -1,5 +1,5 @@
 /** Which process works for a controller id: the one that has the lock of its app set in the database. All status is written under it. */
-import { type Holding, leaveAppSet, renewAppSet, takeAppSet, whileHeld } from '../../store/prune/applications.ts'
+import { type Holding, leaveAppSet, renewAppSet, takeAppSet, whileLocked } from '../../store/prune/applications.ts'
 import type { Tx } from '../../store/store.ts'
 import type { LoopContext } from './context.ts'
 
@@ -39,7 +39,7 @@ export const createHolder = ({ store, replicaId, controllerId, time }: LoopConte
     async write(body) {
       const mine = holding
       if (mine === null) return undefined
-      return store.write((tx) => whileHeld(tx, mine, () => body(tx, mine)))
+      return store.write((tx) => whileLocked(tx, mine, () => body(tx, mine)))
     },
     async leave() {
       const mine = holding

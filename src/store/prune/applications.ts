@@ -82,7 +82,7 @@ export const pushesOf = async (session: Session, controllerId: string): Promise<
   (await session.db.selectFrom('app_sets').select('pushes').where('controller_id', '=', controllerId).executeTakeFirst())?.pushes ?? 0
 
 /** Whether the transaction may write status: nobody can take the lock over until it has ended. */
-const held = async (tx: Tx, holding: Holding): Promise<boolean> => {
+const hasLock = async (tx: Tx, holding: Holding): Promise<boolean> => {
   const query = tx.db
     .selectFrom('app_sets')
     .select('lock_fence')
@@ -93,8 +93,8 @@ const held = async (tx: Tx, holding: Holding): Promise<boolean> => {
 }
 
 /** @returns undefined: the hold was lost, and nothing was written */
-export const whileHeld = async <T>(tx: Tx, holding: Holding, body: () => Promise<T>): Promise<T | undefined> =>
-  (await held(tx, holding)) ? await body() : undefined
+export const whileLocked = async <T>(tx: Tx, holding: Holding, body: () => Promise<T>): Promise<T | undefined> =>
+  (await hasLock(tx, holding)) ? await body() : undefined
 
 /** Within `whileHeld`. @param body JSON */
 export const saveAppSet = async (tx: Tx, { controllerId }: Holding, body: string): Promise<void> => {

@@ -5,7 +5,7 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Engine } from '../../../src/engine/engine.ts'
-import { lockMs, type Held } from '../../../src/engine/pipeline.ts'
+import { lockMs, type RowLock } from '../../../src/engine/pipeline.ts'
 import { provisionPipeline } from '../../../src/engine/provision/index.ts'
 import { removePipeline } from '../../../src/engine/remove/index.ts'
 import type { Provider, RemoveOutcome } from '../../../src/providers/contract.ts'
@@ -120,8 +120,8 @@ export const startProcess = async (one: Case, real: Provider, fate: Fate, table:
       const locked = await one.store.write((tx) => lockDue(tx, table, engine.context.replicaId, 10, lockMs))
       counting = true
       // Never told that it lost its lock: the worst that a process that stood still can be. Its own clock went on all the while.
-      const own = table === 'removals' ? {} : { standsUntil: { get: () => (struck.stands ? 0 : Number.POSITIVE_INFINITY) } }
-      const held = locked.map((lock): Held => Object.defineProperties({ ...lock, signal: new AbortController().signal }, own))
+      const own = table === 'removals' ? {} : { validUntil: { get: () => (struck.stands ? 0 : Number.POSITIVE_INFINITY) } }
+      const held = locked.map((lock): RowLock => Object.defineProperties({ ...lock, signal: new AbortController().signal }, own))
       const work = Promise.all(held.map((lock) => pipeline.process(lock))).catch((error: unknown) => {
         if (!(error instanceof Killed)) throw error
       })

@@ -7,7 +7,7 @@ import type { AuditRow } from '../../../model/wire/index.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../../providers/contract.ts'
 import { tellAccount, type OfBackend } from '../../account.ts'
 import type { EngineContext } from '../../context.ts'
-import { youngUntil } from '../../consistency-window.ts'
+import { consistencyWindowEnd } from '../../consistency-window.ts'
 
 export interface Look {
   cloudStatus: AuditRow['cloudStatus']
@@ -89,7 +89,7 @@ const look = async (context: EngineContext, provider: Provider, subject: Subject
   const wrong = await wrongAccount(context, provider, subject, signal)
   if (wrong !== null) return wrong
   const from = deadlineAt === null ? 0 : absenceCountsFrom({ deadlineAt, knownAt: null }, provider.visibilitySeconds)
-  const until = await youngUntil(context.store, from)
+  const until = await consistencyWindowEnd(context.store, from)
   if (identity !== null) {
     const known = await readIdentity(until, provider, subject, identity, signal)
     if (known.cloudStatus !== 'missing' || !subject.mayExist) return known
