@@ -40,7 +40,7 @@ declare module 'fastify' {
 export interface EngineState {
   /** Do the pipelines run? */
   ready(): boolean | Promise<boolean>
-  awake: { /** Why expiry stands still, or null. */ paused(): string | null }
+  liveness: { /** Why expiry stands still, or null. */ paused(): string | null }
 }
 
 /** What the routes of applications ask. A `Prune` is one. */

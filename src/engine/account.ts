@@ -8,7 +8,7 @@ import { openAmong } from '../store/findings.ts'
 import { reportFinding, resolveAbout } from './record.ts'
 import type { EngineContext } from './context.ts'
 
-export interface OfBackend {
+export interface BackendKey {
   project: string
   backend: string
 }
@@ -20,7 +20,7 @@ export interface OpenRef {
 }
 
 /** Also those whose create was never answered: what it may have made is in that account, and nowhere else. */
-export const openRefsElsewhere = ({ db }: Session, { project, backend }: OfBackend, reached: string): Promise<OpenRef[]> =>
+export const openRefsElsewhere = ({ db }: Session, { project, backend }: BackendKey, reached: string): Promise<OpenRef[]> =>
   db
     .selectFrom('instances')
     .innerJoin('attempts', 'attempts.instance_id', 'instances.id')
@@ -35,10 +35,10 @@ export const openRefsElsewhere = ({ db }: Session, { project, backend }: OfBacke
     .limit(1000)
     .execute()
 
-const targetOf = ({ project, backend }: OfBackend) => ({ type: 'backend', id: `${project}/${backend}`, name: backend })
+const targetOf = ({ project, backend }: BackendKey) => ({ type: 'backend', id: `${project}/${backend}`, name: backend })
 
 /** Opens the finding, or ends it: only the account of the backend, with nothing open in any other, ends it. */
-export const noteAccount = async (tx: Tx, of: OfBackend, reached: string): Promise<void> => {
+export const recordAccount = async (tx: Tx, of: BackendKey, reached: string): Promise<void> => {
   const scope = (await findBackend(tx, of.project, of.backend))?.scope ?? null
   const openRefs = await openRefsElsewhere(tx, of, reached)
   const target = targetOf(of)
@@ -56,21 +56,21 @@ export const noteAccount = async (tx: Tx, of: OfBackend, reached: string): Promi
   })
 }
 
-const isTold = async (session: Session, of: OfBackend): Promise<boolean> =>
+const isReported = async (session: Session, of: BackendKey): Promise<boolean> =>
   (await openAmong(session, [{ code: 'scope-stranded', targetType: 'backend', targetId: targetOf(of).id }])).length > 0
 
 /** Where it was told of another account: is that over? */
-export const endStranded = async (tx: Tx, of: OfBackend, reached: string): Promise<void> => {
-  if (await isTold(tx, of)) await noteAccount(tx, of, reached)
+export const resolveStranded = async (tx: Tx, of: BackendKey, reached: string): Promise<void> => {
+  if (await isReported(tx, of)) await recordAccount(tx, of, reached)
 }
 
 /** Written only where there is something to say: most often it is the account that it was. */
-export const tellAccount = async (
+export const reportAccount = async (
   { store }: Pick<EngineContext, 'store'>,
-  of: OfBackend,
+  of: BackendKey,
   reached: string,
   scope: string,
 ): Promise<void> => {
-  if (reached === scope && !(await store.read((session) => isTold(session, of)))) return
-  await store.write((tx) => noteAccount(tx, of, reached))
+  if (reached === scope && !(await store.read((session) => isReported(session, of)))) return
+  await store.write((tx) => recordAccount(tx, of, reached))
 }

@@ -17,7 +17,7 @@ import { backstopSeconds, rearm } from './rearm.ts'
 import { iso } from './leases/views.ts'
 
 const atOnce = 16
-const patienceMs = 20_000
+const timeoutMs = 20_000
 
 interface Machine {
   lease: LeaseRow
@@ -25,7 +25,7 @@ interface Machine {
 }
 
 /** The margin keeps this later than the backstop of a lease with the longest TTL. */
-export const heldSeconds = (provider: Provider): number => retainSeconds + backstopSeconds(provider)
+export const holdBackstopSeconds = (provider: Provider): number => retainSeconds + backstopSeconds(provider)
 
 const isCovered = (holds: readonly HoldFacts[], { lease, attempt }: Machine): boolean => {
   const members = [identityOf(attempt) ?? [], companionsOf(attempt)].flat()
@@ -34,7 +34,7 @@ const isCovered = (holds: readonly HoldFacts[], { lease, attempt }: Machine): bo
   return holdAmong(holds, target) !== undefined
 }
 
-export const isHeld = async (session: Session, machine: Machine, now: number): Promise<boolean> =>
+export const isOnHold = async (session: Session, machine: Machine, now: number): Promise<boolean> =>
   isCovered((await readObstacles(session, now)).holds, machine)
 
 const existsOrMayAppear = ({ lease, attempt }: Machine): boolean =>
@@ -57,7 +57,7 @@ const postpone = async (context: EngineContext, provider: Provider, { lease, att
   if (!backend || !identity) return false
   const box = { provider, identity, config: JSON.parse(backend.config) as Config, instanceId: lease.instance_id, madeAt: attempt.opened_at }
   const lock = { id: lease.id, fence: lease.lock_fence, signal }
-  return (await rearm(context, { ...box, lock, table: 'leases' }, heldSeconds(provider))) === 'moved'
+  return (await rearm(context, { ...box, lock, table: 'leases' }, holdBackstopSeconds(provider))) === 'moved'
 }
 
 /** Without `rearm`, a fleet's box keeps the backstop that it was created with, whichever lease has it. */
@@ -68,7 +68,7 @@ const destroyedAt = async ({ store }: EngineContext, provider: Provider, lease: 
 
 /** @returns a warning that says when the machines whose backstop did not move will be destroyed; null if all moved */
 const postponeAll = async (context: EngineContext, machines: readonly Machine[]): Promise<string | null> => {
-  const signal = AbortSignal.timeout(patienceMs)
+  const signal = AbortSignal.timeout(timeoutMs)
   const unmoved: { name: string; at: number; retried: boolean }[] = []
   const queue = machines.values()
   const work = async (): Promise<void> => {

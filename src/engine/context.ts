@@ -56,7 +56,7 @@ export interface EngineContext {
   /** Why each declared backend or fleet has not been applied. */
   unapplied?: ReadonlyMap<string, string>
   /** After a stall of this process: the deadlines that fell into it are moved first (decisions 1). Undefined when there was none. */
-  awake(): Promise<void> | undefined
+  catchUp(): Promise<void> | undefined
 }
 
 export const isSkipped = (

@@ -4,7 +4,7 @@ import type { Provider } from '../providers/contract.ts'
 import type { Store } from '../store/store.ts'
 import { createBudgets } from './budget/budgets.ts'
 import { metered } from './budget/metered.ts'
-import { createAwake, type Awake } from './background/liveness.ts'
+import { createLiveness, type Liveness } from './background/liveness.ts'
 import type { EngineContext, Log } from './context.ts'
 import { createPricer } from './cost/pricer.ts'
 import { noMeter, type Meter } from './meter.ts'
@@ -12,17 +12,17 @@ import { expirePipeline } from './leases/expire.ts'
 import { createLeaseChecks } from './leases/check.ts'
 import { installationOf } from './installation/index.ts'
 import { createKeyring } from './keyring.ts'
-import { withFeed } from './background/event-log.ts'
-import { createNewsroom } from './background/replica-signals.ts'
+import { withEventLog } from './background/event-log.ts'
+import { createSignalRelay } from './background/replica-signals.ts'
 import { createPipeline } from './pipeline.ts'
 import { fleetPipeline } from './fleet/index.ts'
-import { lookAtIdle } from '../store/fleets.ts'
+import { recheckIdle } from '../store/fleets.ts'
 import { provisionPipeline } from './provision/index.ts'
 import { removePipeline } from './remove/index.ts'
 import { describeSelf, sharedSettings, type Self } from './background/replica.ts'
 import { createRetention, defaultRetain, type RetainPolicy } from './background/retention.ts'
 import { createSealer } from './background/seal.ts'
-import { createServed, type Served } from './background/served-backends.ts'
+import { createServedBackends, type ServedBackends } from './background/served-backends.ts'
 import { createSignals } from './signals.ts'
 import { noCaps, type AdmissionCaps } from '../model/admission.ts'
 import { defaultLeaseCheckSeconds } from '../model/lease-check.ts'
@@ -32,7 +32,7 @@ import { defaultLimits, defaultShareExempt, type LimitPolicy } from '../model/sw
 import { sweepSettings, type SweepSettings } from '../model/settings/sweep.ts'
 import { createEnrolment } from './sweep/enrol.ts'
 import { sweepPipeline } from './sweep/index.ts'
-import { createWhereabouts } from './installation/location-check.ts'
+import { createLocationCheck } from './installation/location-check.ts'
 
 const defaultSweepSettings = (provider: string): SweepSettings => {
   const result = sweepSettings({}, { name: provider }, false)
@@ -77,8 +77,8 @@ export interface EngineOptions {
 export interface Engine {
   context: EngineContext
   self: Self
-  awake: Awake
-  served: Served
+  liveness: Liveness
+  served: ServedBackends
   /**
    * Extends idle deadlines by the downtime, checks the database's location, and starts the background loops.
    * @param mode `manual` starts no loops: a test calls `runDue` instead
@@ -100,7 +100,7 @@ export interface Engine {
 export const createEngine = async (options: EngineOptions): Promise<Engine> => {
   const { log } = options
   const eventsTtlMs = options.eventsTtlMs ?? defaultEventsTtlSeconds * 1000
-  const store = withFeed(options.store, eventsTtlMs, log)
+  const store = withEventLog(options.store, eventsTtlMs, log)
   const installation = await installationOf(store)
   const replicaId = `re_${uuidv7Hex(Date.now())}${hex(2)}`
   const callsPerSecond = options.callsPerSecond ?? ((): null => null)
@@ -125,18 +125,18 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     fourEyes: options.fourEyes ?? false,
     work: options.work ?? 'all',
     skipped: () => served.skipped(),
-    awake: () => awake.awake(),
+    catchUp: () => liveness.catchUp(),
   }
   const retain = options.retain ?? defaultRetain
   const settings = sharedSettings(context, eventsTtlMs, retain)
   const self = describeSelf(replicaId, options.version, settings)
-  const served = createServed(context, settings)
-  const awake = createAwake(store, self, log, options.watchClocks ?? true)
+  const served = createServedBackends(context, settings)
+  const liveness = createLiveness(store, self, log, options.watchClocks ?? true)
   const pipelines = [
     createPipeline(context, provisionPipeline(context)),
     createPipeline(context, expirePipeline(context), (now) => {
-      void awake.awake()?.catch(() => {})
-      return awake.paused(now) !== null
+      void liveness.catchUp()?.catch(() => {})
+      return liveness.paused(now) !== null
     }),
     createPipeline(context, removePipeline(context)),
     createPipeline(context, sweepPipeline(context)),
@@ -147,22 +147,28 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
   const retention = createRetention(context, eventsTtlMs, retain)
   const pricer = createPricer(context)
   const sealer = createSealer(context)
-  const newsroom = createNewsroom(store.news, replicaId, context.signals, log)
-  const whereabouts = createWhereabouts(store, installation.installation_id, log, options.watchClocks ?? true, options.synchronousFailover)
-  context.signals.onForked(() => void whereabouts.look().catch(() => {}))
+  const signalRelay = createSignalRelay(store.news, replicaId, context.signals, log)
+  const locationCheck = createLocationCheck(
+    store,
+    installation.installation_id,
+    log,
+    options.watchClocks ?? true,
+    options.synchronousFailover,
+  )
+  context.signals.onForked(() => void locationCheck.check().catch(() => {}))
   let running = false
-  void whereabouts.forked.then(() => (running = false))
+  void locationCheck.forked.then(() => (running = false))
   return {
     context,
     self,
-    awake,
+    liveness,
     served,
     async start(mode = 'background') {
-      await awake.start()
-      if (mode === 'background') await newsroom.start()
+      await liveness.start()
+      if (mode === 'background') await signalRelay.start()
       // A database that was moved or restored must be detected before anything is deleted.
-      await whereabouts.start()
-      await store.write(lookAtIdle)
+      await locationCheck.start()
+      await store.write(recheckIdle)
       if (mode === 'manual') return
       if (context.work === 'all') {
         await served.start()
@@ -189,14 +195,14 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
       await retention.stop()
       await Promise.all(pipelines.map((pipeline) => pipeline.stop(graceMs)))
       await sealer.stop()
-      await newsroom.stop()
+      await signalRelay.stop()
       try {
-        await whereabouts.stop()
+        await locationCheck.stop()
       } finally {
-        await awake.stop()
+        await liveness.stop()
       }
     },
     ready: () => running,
-    forked: whereabouts.forked,
+    forked: locationCheck.forked,
   }
 }

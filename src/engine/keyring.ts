@@ -18,10 +18,10 @@ const digits = (key: string, claim: MacClaim): string => createHmac('sha256', ke
 export const makeMac = (key: Pick<KeyRow, 'id' | 'secret'>, claim: MacClaim): string =>
   formatMac({ keyId: key.id, epoch: claim.epoch, digits: digits(key.secret, claim) })
 
-export type JudgeMac = (tags: OwnershipTags, scope: string) => MacVerdict
+export type VerifyMac = (tags: OwnershipTags, scope: string) => MacVerdict
 
-const judgeBy =
-  (secrets: ReadonlyMap<string, string>, installation: string): JudgeMac =>
+const verifierOf =
+  (secrets: ReadonlyMap<string, string>, installation: string): VerifyMac =>
   (tags, scope) => {
     if (tags.mac === null) return { kind: 'none' }
     const value = parseMac(tags.mac)
@@ -36,9 +36,9 @@ const judgeBy =
   }
 
 /** All keys as they are now, as a judge of keyed tags; and since when there are any, in ms. */
-export const readJudge = async (session: Session, installation: string): Promise<{ judgeMac: JudgeMac; since: number | null }> => {
+export const readVerifier = async (session: Session, installation: string): Promise<{ judgeMac: VerifyMac; since: number | null }> => {
   const keys = await listKeys(session)
-  return { judgeMac: judgeBy(new Map(keys.map((key) => [key.id, key.secret])), installation), since: keys[0]?.created_at ?? null }
+  return { judgeMac: verifierOf(new Map(keys.map((key) => [key.id, key.secret])), installation), since: keys[0]?.created_at ?? null }
 }
 
 export interface Keyring {
@@ -47,16 +47,16 @@ export interface Keyring {
    * tags left to read.
    * @param macKey of the attempt
    */
-  whyNotOurs(found: Pick<FoundResource, 'tags' | 'existence' | 'resource'>, macKey: string | null): Promise<string | null>
+  signatureProblem(found: Pick<FoundResource, 'tags' | 'existence' | 'resource'>, macKey: string | null): Promise<string | null>
 }
 
 export const createKeyring = (store: Store, installation: string): Keyring => {
-  let judge: JudgeMac | undefined
-  const load = async (): Promise<JudgeMac> => (judge = (await store.read((session) => readJudge(session, installation))).judgeMac)
+  let verify: VerifyMac | undefined
+  const load = async (): Promise<VerifyMac> => (verify = (await store.read((session) => readVerifier(session, installation))).judgeMac)
   return {
-    async whyNotOurs({ tags, existence, resource }, macKey) {
+    async signatureProblem({ tags, existence, resource }, macKey) {
       if (tags.mac === null) return whyNotOurs({ kind: 'none' }, macKey !== null && existence === 'exists')
-      const first = (judge ?? (await load()))(tags, resource.scope)
+      const first = (verify ?? (await load()))(tags, resource.scope)
       // Another replica may have made it since.
       return whyNotOurs(first.kind === 'unknown-key' ? (await load())(tags, resource.scope) : first, macKey !== null)
     },

@@ -6,7 +6,7 @@ import { maskedValue } from '../model/report-filter.ts'
 import type { FindingRow } from '../store/findings.ts'
 
 /** What an older version did not keep is missing. */
-export interface ShownMember {
+export interface MemberSnapshot {
   kind: string
   nativeId: string
   location: string
@@ -23,22 +23,26 @@ export interface ShownMember {
 }
 
 /** What a finding told of. */
-export const membersOf = (row: Pick<FindingRow, 'evidence'>): Partial<ShownMember>[] =>
-  (JSON.parse(row.evidence) as { members?: Partial<ShownMember>[] }).members ?? []
+export const membersOf = (row: Pick<FindingRow, 'evidence'>): Partial<MemberSnapshot>[] =>
+  (JSON.parse(row.evidence) as { members?: Partial<MemberSnapshot>[] }).members ?? []
 
 /** What was told of, and this inventory could not have shown: a page that failed makes no group smaller (I5). */
-export const unshown = (inventory: Inventory, row: Pick<FindingRow, 'evidence'>, listed: readonly ShownMember[]): Partial<ShownMember>[] =>
+export const uncoveredMembers = (
+  inventory: Inventory,
+  row: Pick<FindingRow, 'evidence'>,
+  listed: readonly MemberSnapshot[],
+): Partial<MemberSnapshot>[] =>
   membersOf(row).filter(
     ({ location = '', kind = '', nativeId }) =>
       completeCell(inventory, location, kind) === null && !listed.some((one) => one.kind === kind && one.nativeId === nativeId),
   )
 
-const shownLabels = (labels: Readonly<Record<string, string>>): Record<string, string> =>
+const redactedLabels = (labels: Readonly<Record<string, string>>): Record<string, string> =>
   Object.fromEntries(
     Object.entries(labels).map(([key, value]) => [key, redact(`${key}=${value}`) === `${key}=${value}` ? value : maskedValue]),
   )
 
-export const shownMember = (seen: SeenResource): ShownMember & SeenResource['resource'] => ({
+export const memberSnapshot = (seen: SeenResource): MemberSnapshot & SeenResource['resource'] => ({
   ...seen.resource,
   name: seen.name,
   state: seen.providerState,
@@ -46,16 +50,16 @@ export const shownMember = (seen: SeenResource): ShownMember & SeenResource['res
   fixedAttemptToken: seen.fixedAttemptToken,
   tags: { installation: seen.tags.installation, attempt: seen.tags.attempt },
   attachedTo: [...seen.attachedTo],
-  labels: seen.labels === null ? null : shownLabels(seen.labels),
+  labels: seen.labels === null ? null : redactedLabels(seen.labels),
 })
 
 /** What stays told: why, and whether this listing should have shown it as ours. */
-export interface StillThere {
+export interface Recheck {
   why: string
   hidden: boolean
   /** Those of it that stay told by that. */
-  members: readonly Partial<ShownMember>[]
+  members: readonly Partial<MemberSnapshot>[]
 }
 
 /** By finding: null is over; of what is listed by its leader, that all of it is accounted for. What is not among them was not looked at. */
-export type StillTold = ReadonlyMap<string, StillThere | null>
+export type Rechecks = ReadonlyMap<string, Recheck | null>

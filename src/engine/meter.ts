@@ -10,7 +10,7 @@ export const noMeter: Meter = { called() {}, reclaimed() {} }
 
 /** @param outcomeOf what an answer counts as */
 export const measured = async <T>(
-  tell: (outcome: string, seconds: number) => void,
+  record: (outcome: string, seconds: number) => void,
   outcomeOf: (answer: T) => string,
   work: () => Promise<T>,
 ): Promise<T> => {
@@ -21,6 +21,6 @@ export const measured = async <T>(
     outcome = outcomeOf(answer)
     return answer
   } finally {
-    tell(outcome, (performance.now() - began) / 1000)
+    record(outcome, (performance.now() - began) / 1000)
   }
 }

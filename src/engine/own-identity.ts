@@ -2,12 +2,12 @@
 import type { Own } from '../model/sweep/own.ts'
 import { readInstallation } from '../store/installation.ts'
 import type { Session } from '../store/store.ts'
-import { readJudge } from './keyring.ts'
+import { readVerifier } from './keyring.ts'
 
 /** Read after a listing it holds every epoch that the listing can show of ours. */
-export const ownOf = async (session: Session, installation: string, writesMac: boolean): Promise<Own> => {
+export const readOwnIdentity = async (session: Session, installation: string, writesMac: boolean): Promise<Own> => {
   const row = await readInstallation(session)
-  const { judgeMac, since } = await readJudge(session, installation)
+  const { judgeMac, since } = await readVerifier(session, installation)
   return {
     former: JSON.parse(row?.former ?? '[]') as string[],
     heldSince: row?.held_since ?? 0,

@@ -38,7 +38,7 @@ export interface Taken {
   /** Called once that has committed. */
   committed: () => void
   /** What more there is to do of some. Their locks do not stand: what it writes, it guards by itself. */
-  left: readonly { row: Locked; process: (lock: RowLock) => Promise<void> }[]
+  remaining: readonly { row: Locked; process: (lock: RowLock) => Promise<void> }[]
 }
 
 export interface PipelineSpec {
@@ -79,22 +79,22 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   const { store, log } = context
   // Expiry needs no provider, so every replica does it.
   const skipped = spec.table === 'leases' ? undefined : context.skipped
-  const inWork = new Map<string, { lock: RowLock; abort: AbortController; done: Promise<void> }>()
+  const inProgress = new Map<string, { lock: RowLock; abort: AbortController; done: Promise<void> }>()
   let stopping = false
   let renewal: NodeJS.Timeout | undefined
   let loop: Promise<void> = Promise.resolve()
-  let rouse: () => void = () => {}
+  let wake: () => void = () => {}
   /** More was due at the last fetch than was taken. */
-  let crowded = false
+  let backlogged = false
   let lastServed = ''
-  let roused = false
+  let woken = false
   let emptyFetches = 0
   /** Collects processing errors for `runDue`. The background loop only logs them. */
   let thrown: Error[] | undefined
 
   const work = (row: Locked, validUntil: number, process = (one: RowLock): Promise<void> => spec.process(one)): void => {
     // If this row is already in progress here, its earlier lock expired before renewal, so abort that worker.
-    inWork.get(row.id)?.abort.abort(new Error('the lock on this row was lost'))
+    inProgress.get(row.id)?.abort.abort(new Error('the lock on this row was lost'))
     const abort = new AbortController()
     const lock: RowLock = { ...row, signal: abort.signal, validUntil }
     const done = process(lock)
@@ -108,10 +108,10 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
         thrown?.push(new Error(`the ${spec.name} pipeline failed on ${row.id}: ${errorText(error)}`, { cause: error }))
       })
       .finally(() => {
-        if (inWork.get(row.id)?.lock === lock) inWork.delete(row.id)
-        rouse()
+        if (inProgress.get(row.id)?.lock === lock) inProgress.delete(row.id)
+        wake()
       })
-    inWork.set(row.id, { lock, abort, done })
+    inProgress.set(row.id, { lock, abort, done })
   }
 
   type Choose = (rowsOf: (limit: number, project?: string) => Promise<Locked[]>) => Promise<Locked[]>
@@ -125,7 +125,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
         return { rows: chosen, taken: chosen.length === 0 ? undefined : await spec.take?.(tx, chosen) }
       })
       taken?.committed()
-      for (const { row, process } of taken?.left ?? []) work(row, Number.POSITIVE_INFINITY, process)
+      for (const { row, process } of taken?.remaining ?? []) work(row, Number.POSITIVE_INFINITY, process)
       return rows
     } catch (error) {
       log.debug({ pipeline: spec.name, error: errorText(error) }, 'could not process rows as a batch')
@@ -134,7 +134,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   }
 
   /** @returns how many were taken */
-  const fetchThose = async (choose: Choose): Promise<number> => {
+  const fetchRows = async (choose: Choose): Promise<number> => {
     const taken = await take(choose)
     if (taken) return taken.length
     // Before the database is asked: what the lock's own clock counts from is later.
@@ -148,9 +148,9 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
 
   /** The longest due first, whoever's they are. */
   const fetchOldest = async (free: number): Promise<number> => {
-    const most = Math.min(free, shareAlone(spec.capacity) - inWork.size)
-    const taken = most <= 0 ? 0 : await fetchThose((rowsOf) => rowsOf(most))
-    crowded = taken >= most
+    const most = Math.min(free, shareAlone(spec.capacity) - inProgress.size)
+    const taken = most <= 0 ? 0 : await fetchRows((rowsOf) => rowsOf(most))
+    backlogged = taken >= most
     return taken
   }
 
@@ -158,32 +158,32 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   const fetchFairly = async (free: number, now: number): Promise<number> => {
     const due = await store.read((session) => dueProjects(session, spec.table, now, skipped?.()))
     const counts = new Map<string, number>()
-    for (const { lock } of inWork.values()) counts.set(lock.project ?? '', (counts.get(lock.project ?? '') ?? 0) + 1)
+    for (const { lock } of inProgress.values()) counts.set(lock.project ?? '', (counts.get(lock.project ?? '') ?? 0) + 1)
     const shares = fairShares(due, counts, free, spec.capacity, lastServed)
     lastServed = shares.at(-1)?.project ?? ''
-    const taken = await fetchThose(async (rowsOf) => {
+    const taken = await fetchRows(async (rowsOf) => {
       const rows: Locked[] = []
       for (const { project, limit } of shares) rows.push(...(await rowsOf(limit, project)))
       return rows
     })
-    crowded = due.length > 0 && (taken > 0 || shares.length === 0)
+    backlogged = due.length > 0 && (taken > 0 || shares.length === 0)
     return taken
   }
 
   /** @returns 0: nothing is due before the next tick */
   const fetch = async (now: number): Promise<number> => {
-    const free = Math.min(batch, spec.capacity - inWork.size)
+    const free = Math.min(batch, spec.capacity - inProgress.size)
     const rest = (await spec.settle?.(now)) ?? 'lock'
     if (rest !== 'lock') return rest === 'again' ? 1 : 0
-    const taken = crowded ? 0 : await fetchOldest(free)
-    return crowded && taken === 0 ? fetchFairly(free, now) : taken
+    const taken = backlogged ? 0 : await fetchOldest(free)
+    return backlogged && taken === 0 ? fetchFairly(free, now) : taken
   }
 
   const nextDue = (): Promise<number | null> => store.read((session) => nextDueAt(session, spec.table, skipped?.()))
 
   const msToNext = async (fetchedAt: number): Promise<number> => {
     // Whatever is due while it is crowded waits for a place: a row that is done rouses.
-    if (spec.patient === true || crowded || inWork.size >= spec.capacity) return longestTickMs
+    if (spec.patient === true || backlogged || inProgress.size >= spec.capacity) return longestTickMs
     const now = await store.now()
     const at = await nextDue()
     emptyFetches = at !== null && at <= fetchedAt ? emptyFetches + 1 : 0
@@ -191,25 +191,25 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   }
 
   /** Takes what is due. @returns ms until the next look; 0: at once */
-  const look = async (): Promise<number> => {
+  const poll = async (): Promise<number> => {
     const now = await store.now()
-    if (paused(now) || inWork.size >= spec.capacity) return longestTickMs
+    if (paused(now) || inProgress.size >= spec.capacity) return longestTickMs
     const at = await nextDue()
     const due = at !== null && at <= now
     if (due && (await fetch(now)) === 0) return msToNext(now)
     emptyFetches = 0
     if (due) return 0
-    crowded = false
+    backlogged = false
     return spec.patient === true ? longestTickMs : pollInMs(at === null ? null : at - now, 0, Math.random())
   }
 
   const wait = (ms: number): Promise<void> =>
     new Promise((resolve) => {
-      if (roused || stopping) return resolve()
+      if (woken || stopping) return resolve()
       const timer = setTimeout(resolve, ms)
-      rouse = () => {
+      wake = () => {
         clearTimeout(timer)
-        roused = true
+        woken = true
         resolve()
       }
     })
@@ -217,12 +217,12 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   const run = async (): Promise<void> => {
     let failures = 0
     while (!stopping) {
-      roused = false
-      rouse = () => {
-        roused = true
+      woken = false
+      wake = () => {
+        woken = true
       }
       try {
-        const ms = await look()
+        const ms = await poll()
         failures = 0
         if (ms > 0) await wait(ms)
       } catch (error) {
@@ -235,11 +235,11 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
 
   const renew = async (): Promise<void> => {
     // What a `take` left to do has no lock to renew, and so none to lose.
-    const locks = [...inWork.values()].map((entry) => entry.lock).filter((one) => one.validUntil !== Number.POSITIVE_INFINITY)
+    const locks = [...inProgress.values()].map((entry) => entry.lock).filter((one) => one.validUntil !== Number.POSITIVE_INFINITY)
     if (locks.length === 0) return
     const validUntil = performance.now() + lockMs
     const kept = await store.write((tx) => extendLocks(tx, spec.table, locks, context.replicaId, lockMs))
-    for (const entry of inWork.values()) {
+    for (const entry of inProgress.values()) {
       if (!locks.includes(entry.lock)) continue
       if (kept.has(entry.lock.id)) entry.lock.validUntil = validUntil
       else entry.abort.abort(new Error('the lock on this row was lost'))
@@ -248,7 +248,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
 
   return {
     start() {
-      context.signals.onWake(spec.name, () => rouse())
+      context.signals.onWake(spec.name, () => wake())
       renewal = setInterval(
         () => void renew().catch((error: unknown) => log.error({ pipeline: spec.name, error: errorText(error) }, 'could not renew locks')),
         renewMs,
@@ -257,16 +257,16 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     },
     async runDue() {
       thrown = []
-      const worked = !stopping && (await look()) === 0
-      await Promise.all([...inWork.values()].map((entry) => entry.done))
+      const worked = !stopping && (await poll()) === 0
+      await Promise.all([...inProgress.values()].map((entry) => entry.done))
       if (thrown[0]) throw thrown[0]
       return worked
     },
     async stop(ms) {
       stopping = true
-      rouse()
+      wake()
       await loop
-      const finished = Promise.allSettled([...inWork.values()].map((entry) => entry.done))
+      const finished = Promise.allSettled([...inProgress.values()].map((entry) => entry.done))
       const { promise: late, resolve } = Promise.withResolvers<void>()
       const timer = setTimeout(resolve, ms)
       await Promise.race([finished, late])

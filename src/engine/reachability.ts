@@ -5,8 +5,8 @@
 import { withDeadline } from '../lib/deadline.ts'
 import { errorText } from '../lib/redact.ts'
 import { otherAccount } from '../model/account.ts'
-import { tellAccount, type OfBackend } from './account.ts'
-import { passWaits } from './budget/deferral.ts'
+import { reportAccount, type BackendKey } from './account.ts'
+import { rethrowIfDeferred } from './budget/deferral.ts'
 import type { EngineContext } from './context.ts'
 import type { CallContext, Provider, ScopeOutcome } from '../providers/contract.ts'
 
@@ -23,7 +23,7 @@ export interface Unreached {
   /** `why` ends with a next step from the provider. */
   hasAdvice?: boolean
 }
-export interface Behind extends OfBackend {
+export interface BackendAccess extends BackendKey {
   provider: Provider
   config: Record<string, unknown>
   /** Its row is gone: there is no backend to tell of. */
@@ -33,7 +33,7 @@ export interface Behind extends OfBackend {
  * @param as `now`: asked of the provider at this very moment, because what is concluded would be wrong in another account
  * @returns null when the scope is reached
  */
-export type Reach = (behind: Behind, scope: string, signal: AbortSignal, as?: 'remembered' | 'now') => Promise<Unreached | null>
+export type Reach = (access: BackendAccess, scope: string, signal: AbortSignal, as?: 'remembered' | 'now') => Promise<Unreached | null>
 
 type Reached = ScopeOutcome & { kind: 'known' }
 
@@ -45,27 +45,27 @@ export const createReach = (
   contextOf = (signal: AbortSignal): CallContext => ({ signal }),
 ): Reach => {
   const known = new Map<string, Reached & { until: number }>()
-  const told = new Map<string, { scope: string; until: number }>()
+  const reported = new Map<string, { scope: string; until: number }>()
   /** Once a minute, and whenever it is another one. */
-  const tell = async ({ project, backend }: OfBackend, reached: string, scope: string): Promise<void> => {
+  const report = async ({ project, backend }: BackendKey, reached: string, scope: string): Promise<void> => {
     const key = `${project}/${backend} ${scope}`
-    const before = told.get(key)
+    const before = reported.get(key)
     const now = performance.now()
     if (before?.scope === reached && before.until > now) return
-    told.set(key, { scope: reached, until: now + rememberMs })
+    reported.set(key, { scope: reached, until: now + rememberMs })
     try {
-      await tellAccount(context, { project, backend }, reached, scope)
+      await reportAccount(context, { project, backend }, reached, scope)
     } catch (error) {
-      told.delete(key)
+      reported.delete(key)
       context.log.warn({ backend: `${project}/${backend}`, error: errorText(error) }, 'could not report the account of a backend')
     }
   }
-  return async (behind, scope, signal, as = 'remembered') => {
-    const { provider, config } = behind
+  return async (access, scope, signal, as = 'remembered') => {
+    const { provider, config } = access
     const key = `${provider.name} ${JSON.stringify(config)}`
     const remembered = known.get(key)
     if (as === 'remembered' && remembered && remembered.until > performance.now()) {
-      if (behind.backendMissing !== true) await tell(behind, remembered.scope, scope)
+      if (access.backendMissing !== true) await report(access, remembered.scope, scope)
       return elsewhere(remembered, scope)
     }
     const answer: ScopeOutcome = await withDeadline(
@@ -74,14 +74,14 @@ export const createReach = (
       signal,
       (inner) => provider.scope(config, contextOf(inner)),
     ).catch((error: unknown) => {
-      passWaits(error)
+      rethrowIfDeferred(error)
       return { kind: 'unknown', error: errorText(error) } as const
     })
     if (answer.kind === 'unknown')
       return { why: `could not read the account: ${answer.error}`, reached: null, ...(answer.missing ? { missing: answer.missing } : {}) }
     // Credentials that come back are noticed soon.
     known.set(key, { ...answer, until: performance.now() + (answer.scope === scope ? rememberMs : outOfReachMs) })
-    if (behind.backendMissing !== true) await tell(behind, answer.scope, scope)
+    if (access.backendMissing !== true) await report(access, answer.scope, scope)
     return elsewhere(answer, scope)
   }
 }

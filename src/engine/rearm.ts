@@ -5,7 +5,7 @@ import { retainSeconds } from '../model/clocks.ts'
 import { anotherMayHave, type Stop } from '../model/stop.ts'
 import type { Provider, ResourceIdentity, UpdateOutcome } from '../providers/contract.ts'
 import { lockedNow, type QueueTable } from '../store/due.ts'
-import { lookAgain } from '../store/fleets.ts'
+import { recheckBox } from '../store/fleets.ts'
 import { readInstallation } from '../store/installation.ts'
 import { instancesByIds } from '../store/instances.ts'
 import { readObstacles, stopsAmong } from '../store/obstacles.ts'
@@ -16,7 +16,7 @@ import { isLockValid, type RowLock } from './pipeline.ts'
 /** How long after its lease's TTL a box ends itself, so that the coordinator's removal comes first. */
 export const backstopSeconds = (provider: Pick<Provider, 'backstopSeconds'>): number => provider.backstopSeconds ?? 300
 
-export interface BoxClock {
+export interface Backstop {
   provider: Provider
   identity: ResourceIdentity
   config: Record<string, unknown>
@@ -38,7 +38,10 @@ export type Moved = 'moved' | 'failed' | 'stopped' | 'none'
  * `order` goes by the fence of the instance, which grows with each holder; null: the lock is not ours any more. It counts from the last adoption, because a
  * restore rewinds the fences, and the boxes remember the greater ones.
  */
-const look = async (session: Session, { lock, table, instanceId }: BoxClock): Promise<{ stops: Stop[]; order: number | null }> => {
+const readStopsAndOrder = async (
+  session: Session,
+  { lock, table, instanceId }: Backstop,
+): Promise<{ stops: Stop[]; order: number | null }> => {
   // Holds are asked for by whoever wants to remove: none of them bars a clock.
   const stops = stopsAmong(await readObstacles(session, 0))
   const base = (await readInstallation(session))?.adopted_at ?? 0
@@ -49,9 +52,9 @@ const look = async (session: Session, { lock, table, instanceId }: BoxClock): Pr
 }
 
 /** A call that nobody waited for any more has ended: it may have landed behind that of a later holder, so a fleet's box is looked at afresh. */
-const afterLate = async ({ store, signals, log }: EngineContext, { instanceId, identity }: BoxClock): Promise<void> => {
+const afterLate = async ({ store, signals, log }: EngineContext, { instanceId, identity }: Backstop): Promise<void> => {
   try {
-    await store.write((tx) => lookAgain(tx, instanceId))
+    await store.write((tx) => recheckBox(tx, instanceId))
     signals.wake('provision')
   } catch (error) {
     log.debug({ box: identity.nativeId, error: errorText(error) }, 'could not recheck a box after a late TTL update')
@@ -61,25 +64,25 @@ const afterLate = async ({ store, signals, log }: EngineContext, { instanceId, i
 /**
  * To 24 h from now: the coordinator's last word (leases R37). A failure is logged; the next look tries again.
  */
-export const rearm = async (context: EngineContext, clock: BoxClock, lifetimeSeconds = retainSeconds): Promise<Moved> => {
-  const { provider, identity, config, lock } = clock
+export const rearm = async (context: EngineContext, backstop: Backstop, lifetimeSeconds = retainSeconds): Promise<Moved> => {
+  const { provider, identity, config, lock } = backstop
   const move = provider.rearm?.bind(provider)
   if (!move) return 'none'
-  const { stops, order } = await context.store.read((session) => look(session, clock))
-  if (anotherMayHave({ scope: identity.scope, at: clock.madeAt }, stops) !== null) return 'stopped'
-  const stands = (): boolean => isLockValid(lock)
-  if (order === null || !stands()) return 'failed'
+  const { stops, order } = await context.store.read((session) => readStopsAndOrder(session, backstop))
+  if (anotherMayHave({ scope: identity.scope, at: backstop.madeAt }, stops) !== null) return 'stopped'
+  const isValid = (): boolean => isLockValid(lock)
+  if (order === null || !isValid()) return 'failed'
   let moving: Promise<UpdateOutcome> | undefined
   let answered = false
   try {
     const outcome = await withDeadline(`re-arming ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, lock.signal, (signal) => {
-      const context = { signal, stands: () => !signal.aborted && stands(), order }
+      const context = { signal, stands: () => !signal.aborted && isValid(), order }
       return (moving = move(identity, lifetimeSeconds, config, context).finally(() => (answered = true)))
     })
     if (outcome?.rate?.throttled === true) return 'failed'
     return 'moved'
   } catch (error) {
-    if (!answered) void moving?.catch(() => {}).then(() => afterLate(context, clock))
+    if (!answered) void moving?.catch(() => {}).then(() => afterLate(context, backstop))
     context.log.warn({ box: identity.nativeId, error: errorText(error) }, 'could not extend the backstop TTL of a box')
     return 'failed'
   }

@@ -5,7 +5,7 @@ import { resourceKey } from '../model/removal/index.ts'
 import { systemActor } from '../model/removal/evidence.ts'
 import { appendEvents } from '../store/events.ts'
 import type { NewEvent } from '../store/event-rows.ts'
-import { markReported, resolveFindings, sight, type SweepColumns, type Whose } from '../store/findings.ts'
+import { markReported, resolveFindings, sight, type SweepColumns, type FindingOwner } from '../store/findings.ts'
 import type { FleetRow } from '../store/fleets.ts'
 import type { InstanceRow } from '../store/instances.ts'
 import type { LeaseRow } from '../store/leases.ts'
@@ -98,9 +98,9 @@ export const resolveAbout = async (
   targetType: string,
   targetIds: readonly string[],
   code: FindingCode | null = null,
-  whose: Whose = {},
+  owner: FindingOwner = {},
 ): Promise<void> => {
-  const resolved = await resolveFindings(tx, code, targetType, targetIds, whose)
+  const resolved = await resolveFindings(tx, code, targetType, targetIds, owner)
   await appendEvents(
     tx,
     resolved.map((row) =>

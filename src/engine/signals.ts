@@ -6,12 +6,12 @@ export const pipelineNames = ['provision', 'expire', 'remove', 'sweep', 'fleet']
 export type PipelineName = (typeof pipelineNames)[number]
 
 /** Who passes on what is said here. */
-export interface Said {
+export interface SignalSink {
   wake(pipeline: PipelineName): void
   changed(leaseId: string): void
 }
 
-export interface Signals extends Said {
+export interface Signals extends SignalSink {
   /** There may be work for this pipeline. */
   wake(pipeline: PipelineName): void
   onWake(pipeline: PipelineName, listener: () => void): () => void
@@ -20,9 +20,9 @@ export interface Signals extends Said {
   /** Resolves at the next change of the lease, or after `ms`. */
   nextChange(leaseId: string, ms: number): Promise<void>
   /** What is said in this process, not what is heard from others. */
-  onSaid(listener: Said): void
+  onSent(listener: SignalSink): void
   /** What another process said. */
-  hear(news: { wake: readonly PipelineName[]; changed: readonly string[] }): void
+  receive(news: { wake: readonly PipelineName[]; changed: readonly string[] }): void
   /** This process has forked its database. */
   forked(): void
   onForked(listener: () => void): void
@@ -31,14 +31,14 @@ export interface Signals extends Said {
 export const createSignals = (): Signals => {
   const wakers = new Map<PipelineName, Set<() => void>>()
   const waiters = new Map<string, Set<() => void>>()
-  const passing: Said[] = []
+  const sinks: SignalSink[] = []
   const listenersOf = <K>(map: Map<K, Set<() => void>>, key: K): Set<() => void> => {
     const known = map.get(key) ?? new Set()
     map.set(key, known)
     return known
   }
   const forkListeners: (() => void)[] = []
-  const tell = <K>(map: Map<K, Set<() => void>>, key: K): void => {
+  const notify = <K>(map: Map<K, Set<() => void>>, key: K): void => {
     for (const listener of map.get(key) ?? []) listener()
   }
   return {
@@ -47,8 +47,8 @@ export const createSignals = (): Signals => {
     },
     onForked: (listener) => void forkListeners.push(listener),
     wake(pipeline) {
-      tell(wakers, pipeline)
-      for (const one of passing) one.wake(pipeline)
+      notify(wakers, pipeline)
+      for (const one of sinks) one.wake(pipeline)
     },
     onWake(pipeline, listener) {
       const listeners = listenersOf(wakers, pipeline)
@@ -56,8 +56,8 @@ export const createSignals = (): Signals => {
       return () => listeners.delete(listener)
     },
     changed(leaseId) {
-      tell(waiters, leaseId)
-      for (const one of passing) one.changed(leaseId)
+      notify(waiters, leaseId)
+      for (const one of sinks) one.changed(leaseId)
     },
     nextChange: (leaseId, ms) =>
       new Promise((resolve) => {
@@ -71,10 +71,10 @@ export const createSignals = (): Signals => {
         const timer = setTimeout(done, ms)
         listeners.add(done)
       }),
-    onSaid: (listener) => void passing.push(listener),
-    hear({ wake, changed }) {
-      for (const pipeline of wake) tell(wakers, pipeline)
-      for (const leaseId of changed) tell(waiters, leaseId)
+    onSent: (listener) => void sinks.push(listener),
+    receive({ wake, changed }) {
+      for (const pipeline of wake) notify(wakers, pipeline)
+      for (const leaseId of changed) notify(waiters, leaseId)
     },
   }
 }

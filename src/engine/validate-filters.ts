@@ -15,7 +15,7 @@ import { listedProject, type Actor } from './actor.ts'
 import type { EngineContext } from './context.ts'
 import { membersOf } from './member-snapshot.ts'
 
-export interface Asked extends ReportFilter {
+export interface Filters extends ReportFilter {
   project?: string | undefined
   backend?: string | undefined
   provider?: string | undefined
@@ -28,8 +28,8 @@ const listed = (names: readonly string[], none = 'available: none'): string =>
     ? none
     : `available: ${names.slice(0, most).join(', ')}${names.length > most ? ` and ${names.length - most} more` : ''}`
 
-const refuse = (field: string, name: string, what: string, there: readonly string[], none?: string): never => {
-  throw new LeaseholdError('bad_request', `${field}: ${what} ${JSON.stringify(name)} is known here; ${listed(there, none)}`)
+const refuse = (field: string, name: string, what: string, available: readonly string[], none?: string): never => {
+  throw new LeaseholdError('bad_request', `${field}: ${what} ${JSON.stringify(name)} is known here; ${listed(available, none)}`)
 }
 
 const exists = async (
@@ -54,7 +54,7 @@ const requireProject = async (session: Session, actor: Actor, name: string): Pro
  * A project that something is to be made in, or done to; one that is deleted takes nothing new.
  * @throws LeaseholdError bad_request with those that there are
  */
-export const requireLiving = async (session: Session, { project }: Pick<Actor, 'project'>, name: string): Promise<void> => {
+export const requireActiveProject = async (session: Session, { project }: Pick<Actor, 'project'>, name: string): Promise<void> => {
   const known = await findProject(session, name)
   if (known?.deleted_at === null) return
   const rows = (await listProjects(session)).filter((row) => project === null || row.name === project)
@@ -137,8 +137,8 @@ export const requireLabel = async (session: Session, project: string | null, tex
   if (had.rows.length > 0 || seen.rows.length > 0) return
   const all = await knownLabels(session, mine)
   const values = all.filter(([key]) => key === label.key).map(([key, value]) => `${key}=${value}`)
-  const there = namesOf(values.length > 0 ? values : all.map(([key]) => key))
-  refuse('label', text, 'no resource with the label', there, 'no lease or finding has a user-defined label')
+  const available = namesOf(values.length > 0 ? values : all.map(([key]) => key))
+  refuse('label', text, 'no resource with the label', available, 'no lease or finding has a user-defined label')
 }
 
 /**
@@ -149,15 +149,15 @@ export const requireKnown = async (
   context: Pick<EngineContext, 'providers'>,
   session: Session,
   actor: Actor,
-  asked: Asked,
+  filters: Filters,
 ): Promise<string | null> => {
-  const project = listedProject(actor, asked.project)
-  if (asked.project !== undefined) await requireProject(session, actor, asked.project)
-  if (asked.backend !== undefined) await requireBackend(session, project, asked.backend)
-  if (asked.provider !== undefined) await requireProvider(session, context, project, asked.provider)
-  if (asked.owner !== undefined) await requireOwner(session, actor, project, asked.owner)
-  if (asked.kind !== undefined) requireKind(context, asked.kind)
-  if (asked.label !== undefined && parseLabel(asked.label) === null)
-    throw new LeaseholdError('bad_request', `label: must be key=value, not ${JSON.stringify(asked.label)}`)
+  const project = listedProject(actor, filters.project)
+  if (filters.project !== undefined) await requireProject(session, actor, filters.project)
+  if (filters.backend !== undefined) await requireBackend(session, project, filters.backend)
+  if (filters.provider !== undefined) await requireProvider(session, context, project, filters.provider)
+  if (filters.owner !== undefined) await requireOwner(session, actor, project, filters.owner)
+  if (filters.kind !== undefined) requireKind(context, filters.kind)
+  if (filters.label !== undefined && parseLabel(filters.label) === null)
+    throw new LeaseholdError('bad_request', `label: must be key=value, not ${JSON.stringify(filters.label)}`)
   return project
 }

@@ -4,11 +4,11 @@ import type { BoundWords } from '../model/sweep/bound-table.ts'
 import type { Session } from './store.ts'
 
 /** Written into the statement: PostgreSQL, which plans it once for all values, then knows that it is after a few. */
-export const boundAStatement = 500
+export const boundPageSize = 500
 
 const activeText = (project: string, backend: string, after: string): string =>
   `instances where project = ${project} and backend = ${backend} and ref > ${after} and state in ('provisioning', 'idle', 'busy')
-    order by ref limit ${boundAStatement}`
+    order by ref limit ${boundPageSize}`
 
 const wordsText = (active: string, attemptKey: string): string =>
   `select i.ref, a.token || '\n' || a.scope || '\n' || a.location as place, a.kind || '\n' || a.immutable_id as identity

@@ -42,7 +42,7 @@ export const wakeCleanupsOfHold = async (tx: Tx, holdId: string): Promise<void> 
 }
 
 /** A row as it was read: whoever has locked it since, or was asked for a sweep, has changed one of these. */
-export interface PutOff {
+export interface Deferral {
   id: string
   lockFence: number
   seenDueAt: number
@@ -51,7 +51,7 @@ export interface PutOff {
 }
 
 /** Moves rows that need no work to their next time, in one statement and without a lock; the fence shows that they were processed. @returns how many were still as they had been read */
-export const putOff = async (tx: Tx, rows: readonly PutOff[]): Promise<number> => {
+export const deferCleanups = async (tx: Tx, rows: readonly Deferral[]): Promise<number> => {
   if (rows.length === 0) return 0
   const json = JSON.stringify(rows.map((row) => [row.id, row.lockFence, row.seenDueAt, row.requestedAt ?? 0, row.dueAt]))
   const given =

@@ -116,7 +116,7 @@ export const openUnderRefs = async (session: Session, refs: readonly string[]): 
 }
 
 /** Whose: only of this project, and of this account. */
-export interface Whose {
+export interface FindingOwner {
   project?: string
   scope?: string
 }
@@ -127,7 +127,7 @@ export const resolveFindings = async (
   code: string | null,
   targetType: string,
   targetIds: readonly string[],
-  whose: Whose = {},
+  owner: FindingOwner = {},
 ): Promise<FindingRow[]> => {
   if (targetIds.length === 0) return []
   const open = await tx.db
@@ -137,8 +137,8 @@ export const resolveFindings = async (
     .where('target_id', 'in', targetIds)
     .where('state', '=', 'open')
     .$if(code !== null, (query) => query.where('code', '=', code as string))
-    .$if(whose.project !== undefined, (query) => query.where('project', '=', whose.project as string))
-    .$if(whose.scope !== undefined, (query) => query.where('scope', '=', whose.scope as ScopeId))
+    .$if(owner.project !== undefined, (query) => query.where('project', '=', owner.project as string))
+    .$if(owner.scope !== undefined, (query) => query.where('scope', '=', owner.scope as ScopeId))
     .execute()
   if (open.length > 0)
     await tx.db

@@ -87,7 +87,7 @@ export const takeReady = async (
 }
 
 /** Now, whoever works on it: that one begins anew. Only what waits or what a lease has. */
-export const lookAgain = async (tx: Tx, instanceId: string): Promise<void> => {
+export const recheckBox = async (tx: Tx, instanceId: string): Promise<void> => {
   await tx.db
     .updateTable('instances')
     .set((set) => ({ due_at: tx.now, lock_owner: null, lock_until: null, lock_fence: set('lock_fence', '+', 1) }))
@@ -98,7 +98,7 @@ export const lookAgain = async (tx: Tx, instanceId: string): Promise<void> => {
 }
 
 /** After a start nobody knows what became of them: they are looked at now. */
-export const lookAtIdle = async (tx: Tx): Promise<void> => {
+export const recheckIdle = async (tx: Tx): Promise<void> => {
   await tx.db
     .updateTable('instances')
     .set({ due_at: tx.now })

@@ -39,7 +39,7 @@ export const listHolds = (session: Session, filter: { project: string | null; al
     .execute()
 
 /** The holds that stand at `now`: few, so the engine reads them all and matches in memory. */
-export const standingHolds = (session: Session, now: number): Promise<HoldRow[]> => listHolds(session, { project: null, all: false, now })
+export const activeHolds = (session: Session, now: number): Promise<HoldRow[]> => listHolds(session, { project: null, all: false, now })
 
 export const listFreezes = (session: Session): Promise<FreezeRow[]> =>
   session.db.selectFrom('freezes').selectAll().orderBy('scope').execute()

@@ -141,7 +141,7 @@ export const leasesWithDebt = (session: Session, filter: LeaseFilter, now: numbe
  * createdAt + ttl. `due_at` stays: the pipeline moves it when it finds the lease not expired.
  * @returns how many moved
  */
-export const forgiveIdleness = async (tx: Tx, from: number, to: number, until: number): Promise<number> => {
+export const extendIdleDeadlines = async (tx: Tx, from: number, to: number, until: number): Promise<number> => {
   const capped = sql<number>`case when created_at + ttl_seconds * 1000 < ${until} then created_at + ttl_seconds * 1000 else ${sql`cast(${until} as bigint)`} end`
   const result = await tx.db
     .updateTable('leases')

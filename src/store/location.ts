@@ -53,4 +53,4 @@ const serverPlace = async (session: Session): Promise<ServerPlace> => {
 }
 
 /** Not within a transaction that writes: on PostgreSQL a question that may not be asked would end it. */
-export const readPlace = (session: Session): Promise<Place> => (session.dialect === 'sqlite' ? filePlace(session) : serverPlace(session))
+export const readLocation = (session: Session): Promise<Place> => (session.dialect === 'sqlite' ? filePlace(session) : serverPlace(session))

@@ -50,7 +50,7 @@ const start = performance.now()
 const inspection = await inspect(engine.context, work, new AbortController().signal)
 const end = performance.now()
 delay.disable()
-if (inspection.kind !== 'inspected' || inspection.seen !== Number(listed) || inspection.judged.length > 0)
+if (inspection.kind !== 'inspected' || inspection.seen !== Number(listed) || inspection.classified.length > 0)
   throw new Error(`the sweep did not see what there is: ${JSON.stringify(inspection).slice(0, 300)}`)
 process.stdout.write(
   `${JSON.stringify({

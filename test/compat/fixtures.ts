@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { openStore } from '../../src/store/open.ts'
-import { readPlace } from '../../src/store/location.ts'
+import { readLocation } from '../../src/store/location.ts'
 import { current } from './build.ts'
 import { openCoordinator, type Coordinator, type Request } from './coordinator.ts'
 import { dialectOf, execute } from './sql.ts'
@@ -45,7 +45,7 @@ export const restoreDatabase = (release: string, target: string): Promise<void> 
 export const markInPlace = async (target: string): Promise<void> => {
   const store = await openStore(target)
   try {
-    const here = await store.read(readPlace)
+    const here = await store.read(readLocation)
     await store.write(async ({ db }) => {
       const { place } = await db.selectFrom('installation').select('place').executeTakeFirstOrThrow()
       const fields = Object.keys(JSON.parse(place as string) as object)

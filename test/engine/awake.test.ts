@@ -7,7 +7,7 @@ import { openRemovals } from '../../src/engine/remove/open.ts'
 import type { LeaseId } from '../../src/model/ids.ts'
 import { attemptsOf, type AttemptRow } from '../../src/store/attempts.ts'
 import { lockInstances, type InstanceRow } from '../../src/store/instances.ts'
-import { forgiveIdleness, leaseById, lockLeases, type LeaseRow } from '../../src/store/leases.ts'
+import { extendIdleDeadlines, leaseById, lockLeases, type LeaseRow } from '../../src/store/leases.ts'
 import type { Store } from '../../src/store/store.ts'
 import { ann, leaseOn, leaseWhen, makeEngine } from '../support/engine.ts'
 import { gate, scriptedProvider, type Scripted } from '../support/scripted-provider.ts'
@@ -142,7 +142,7 @@ eachStore('a coordinator that was away', (open) => {
     await locked.promise
     const forgiving = store.write((tx) => {
       opened.open()
-      return forgiveIdleness(tx, t0, t0 + 10_000, t0 + 130_000)
+      return extendIdleDeadlines(tx, t0, t0 + 10_000, t0 + 130_000)
     })
     // On PostgreSQL it waits for the row by now; on SQLite for its turn.
     if (store.dialect === 'postgresql') {
@@ -244,7 +244,7 @@ eachStore('a coordinator that was away', (open) => {
       await at(engine, t0 + ms)
     }
     await jump(600_000)
-    expect(engine.awake.paused(t0 + 600_000)).not.toBeNull()
+    expect(engine.liveness.paused(t0 + 600_000)).not.toBeNull()
     /** A beat that falls into one that is still under way is not a beat of its own: beats go on until it is seen. */
     const markedUntil = (code: string): Promise<unknown> =>
       until(async () => {
@@ -256,14 +256,14 @@ eachStore('a coordinator that was away', (open) => {
     await marked()
     expect((await getLease(engine.context, ann, lease.id)).state).toBe('active')
     // The event can be read a little before it is on the disk, and it is believed when it is.
-    await until(() => engine.awake.paused(), 'it is believed')
-    expect(engine.awake.paused()).toMatch(/clock ran \d+ s ahead of the monotonic one/)
+    await until(() => engine.liveness.paused(), 'it is believed')
+    expect(engine.liveness.paused()).toMatch(/clock ran \d+ s ahead of the monotonic one/)
     expect(await events(store, 'clock.jumped')).toHaveLength(1)
     expect(provider.count('remove')).toBe(0)
     // Set right again: within five minutes of the monotonic one they agree, and the lease goes on until its own end.
     await jump(0)
     await markedUntil('clock.agreed')
-    await until(() => engine.awake.paused() === null, 'expiry goes on')
+    await until(() => engine.liveness.paused() === null, 'expiry goes on')
     expect((await getLease(engine.context, ann, lease.id)).state).toBe('active')
     // Twin: a clock that is not five minutes ahead ends it at its end.
     vi.setSystemTime(wall)

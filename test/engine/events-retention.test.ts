@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest'
 import { createEngine, type Engine } from '../../src/engine/engine.ts'
-import { withFeed } from '../../src/engine/background/event-log.ts'
+import { withEventLog } from '../../src/engine/background/event-log.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import { expireEvents } from '../../src/engine/background/retention.ts'
 import { event } from '../../src/engine/record.ts'
@@ -151,7 +151,7 @@ eachStore('how long events are kept', (open) => {
         return store.write(body)
       },
     }
-    await withFeed(again, 0, engine.context.log).write((tx) => {
+    await withEventLog(again, 0, engine.context.log).write((tx) => {
       runs++
       return appendEvents(tx, [event(tx, 'lease.cancelled', {}, { project: 'default', targets: [] })])
     })

@@ -2,7 +2,7 @@
 import { afterEach, expect, inject, it } from 'vitest'
 import { silentLog } from '../../src/engine/context.ts'
 import { installationOf } from '../../src/engine/installation/index.ts'
-import { createWhereabouts } from '../../src/engine/installation/location-check.ts'
+import { createLocationCheck } from '../../src/engine/installation/location-check.ts'
 import { openPostgresStore } from '../../src/store/postgres/index.ts'
 import { listStops } from '../../src/store/stops.ts'
 import { startPostgres } from '../support/services/postgres.ts'
@@ -26,7 +26,7 @@ serviceOr(
     )
     const { installation_id: id } = await installationOf(store)
     const coordinator = async (synchronous: boolean) => {
-      const one = createWhereabouts(store, id, silentLog, false, synchronous)
+      const one = createLocationCheck(store, id, silentLog, false, synchronous)
       await one.start()
       return one
     }
@@ -39,7 +39,7 @@ serviceOr(
     const { server, coordinator, stops, events } = await start()
     const running = [await coordinator(true), await coordinator(true)]
     await server.failover('latest')
-    for (const one of [...running, ...running]) await one.look()
+    for (const one of [...running, ...running]) await one.check()
     await coordinator(true)
     expect([await stops(), await events()]).toEqual([[], ['installation.failover-accepted']])
   })
@@ -48,7 +48,7 @@ serviceOr(
     const { server, coordinator, stops, events } = await start()
     const one = await coordinator(false)
     await server.failover('latest')
-    await one.look()
+    await one.check()
     expect([await stops(), await events()]).toEqual([
       [expect.stringContaining('timeline 1 to 2')],
       ['installation.stopped', 'finding.opened'],
@@ -67,11 +67,11 @@ serviceOr(
     const { server, coordinator, stops } = await start()
     const [first, second] = [await coordinator(true), await coordinator(true)]
     await server.snapshot()
-    await (whose === 'the same' ? first : second).look()
+    await (whose === 'the same' ? first : second).check()
     await server.failover('snapshot')
-    await first.look()
+    await first.check()
     expect(await stops()).toHaveLength(whose === 'the same' ? 1 : 0)
-    await second.look()
+    await second.check()
     expect(await stops()).toHaveLength(1)
   })
 })

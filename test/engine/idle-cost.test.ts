@@ -3,7 +3,7 @@ import type { Engine } from '../../src/engine/engine.ts'
 import { settleIdle } from '../../src/engine/sweep/idle.ts'
 import { readDueGates } from '../../src/engine/sweep/gate.ts'
 import type { Provider } from '../../src/providers/contract.ts'
-import { putOff, type PutOff } from '../../src/store/cleanups.ts'
+import { deferCleanups, type Deferral } from '../../src/store/cleanups.ts'
 import { lockDue } from '../../src/store/due.ts'
 import type { Store } from '../../src/store/store.ts'
 import { makeEngine } from '../support/engine.ts'
@@ -120,14 +120,14 @@ eachStore('what idle backends cost', (open) => {
         .execute()
       expect((await lockDue(tx, 'cleanups', 'somebody', 1, 30_000)).map((lock) => lock.id)).toEqual([locked.id])
     })
-    const as = (row: typeof asked): PutOff => ({
+    const as = (row: typeof asked): Deferral => ({
       id: row.id,
       lockFence: row.lock_fence,
       seenDueAt: row.due_at ?? 0,
       requestedAt: row.requested_at,
       dueAt: t0 + intervalMs,
     })
-    expect(await store.write((tx) => putOff(tx, [as(asked), as(locked), as(plain)]))).toBe(1)
+    expect(await store.write((tx) => deferCleanups(tx, [as(asked), as(locked), as(plain)]))).toBe(1)
     const after = new Map((await rows(store)).map((row) => [row.id, row]))
     expect(after.get(asked.id)?.due_at).toBe(t0 - 5)
     expect(after.get(locked.id)).toMatchObject({ lock_owner: 'somebody', lock_fence: 1, due_at: t0 + 30_000 })

@@ -1,7 +1,7 @@
 /** Two replicas on one PostgreSQL: what one does, the other hears of at once rather than at its next look. */
 import { sql } from 'kysely'
 import { expect, inject, it, onTestFinished } from 'vitest'
-import { createNewsroom } from '../../src/engine/background/replica-signals.ts'
+import { createSignalRelay } from '../../src/engine/background/replica-signals.ts'
 import { silentLog } from '../../src/engine/context.ts'
 import { createSignals, type PipelineName, type Signals } from '../../src/engine/signals.ts'
 import type { News, Store } from '../../src/store/store.ts'
@@ -33,7 +33,7 @@ serviceOr(
   }
   const replica = async (store: Store, id: string): Promise<Signals> => {
     const signals = createSignals()
-    const newsroom = createNewsroom(store.news, id, signals, silentLog)
+    const newsroom = createSignalRelay(store.news, id, signals, silentLog)
     await newsroom.start()
     onTestFinished(() => newsroom.stop())
     return signals
@@ -99,7 +99,7 @@ serviceOr(
     onTestFinished(() => one.stop(0))
     // Serves requests, and takes no rows: only the news can tell it.
     const two = await createEngine({ store: other, providers: [provider], log: silentLog, version: 'test', watchClocks: false })
-    const newsroom = createNewsroom(other.news, two.context.replicaId, two.context.signals, silentLog)
+    const newsroom = createSignalRelay(other.news, two.context.replicaId, two.context.signals, silentLog)
     await newsroom.start()
     onTestFinished(() => newsroom.stop())
     const lease = await leaseOn(one)

@@ -222,7 +222,7 @@ eachStore('a pipeline', (open, database) => {
               .where('id', '=', id as never)
               .execute()
           if (broken) throw new Error('one of them can not be read')
-          return { committed: () => void committed.push(rows.length), left: [] }
+          return { committed: () => void committed.push(rows.length), remaining: [] }
         },
       },
     )

@@ -2,7 +2,7 @@
 import { uptime } from 'node:os'
 import { expect, it } from 'vitest'
 import { readStatus } from '../../src/engine/admin/index.ts'
-import { buryDead, register } from '../../src/engine/background/replica.ts'
+import { releaseDeadReplicas, register } from '../../src/engine/background/replica.ts'
 import { compactOld, defaultRetain } from '../../src/engine/background/retention.ts'
 import { isKnownDead, markAlive } from '../../src/store/replicas.ts'
 import { root } from '../support/engine.ts'
@@ -18,9 +18,9 @@ eachStore('a replica on another machine', (open) => {
     const { context, self } = (await started()).engine
     const { store } = context
     await store.write((tx) => register(tx, { ...self, id: 're_clone', boot_id: 'another' }, 0))
-    expect(await store.write((tx) => buryDead(tx, self))).toEqual([])
+    expect(await store.write((tx) => releaseDeadReplicas(tx, self))).toEqual([])
     await advance(store, Math.ceil(uptime()) * 1000 + day)
-    expect(await store.write((tx) => buryDead(tx, self))).toEqual(['re_clone'])
+    expect(await store.write((tx) => releaseDeadReplicas(tx, self))).toEqual(['re_clone'])
     await store.write((tx) => markAlive(tx, 're_clone', 0))
     expect(await store.read((session) => isKnownDead(session, 're_clone'))).toBe(false)
   })

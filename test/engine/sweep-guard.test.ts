@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest'
-import { letCountsPass } from '../../src/engine/admin/index.ts'
+import { overrideInventoryCheck } from '../../src/engine/admin/index.ts'
 import type { ListedResource } from '../../src/providers/contract.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
 import { readEvents } from '../../src/store/events.ts'
@@ -84,8 +84,8 @@ eachStore('a listing that shows far less than it should', (open) => {
     show(w, leases, 2)
     await w.round()
     const reason = 'a region was emptied on purpose'
-    await expect(letCountsPass(w.engine.context, ann, { backend: 'local', reason })).rejects.toMatchObject({ code: 'forbidden' })
-    await letCountsPass(w.engine.context, root, { backend: 'local', reason })
+    await expect(overrideInventoryCheck(w.engine.context, ann, { backend: 'local', reason })).rejects.toMatchObject({ code: 'forbidden' })
+    await overrideInventoryCheck(w.engine.context, root, { backend: 'local', reason })
     expect(await w.round()).toMatchObject({ guard: expect.stringMatching(/^overridden by root: only 2 of the 10 refs/) })
     expect(await codes(w)).toEqual(Array(8).fill('not-seen'))
     // Once: the next one stops again.
@@ -113,7 +113,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     const { w, leases } = await begin()
     show(w, leases, 2)
     await w.round()
-    await letCountsPass(w.engine.context, root, { backend: 'local', reason: 'as shown' })
+    await overrideInventoryCheck(w.engine.context, root, { backend: 'local', reason: 'as shown' })
     show(w, leases, 1)
     expect((await w.round())?.guard).toMatch(/^tripped/)
     show(w, leases, 2)
@@ -124,14 +124,14 @@ eachStore('a listing that shows far less than it should', (open) => {
   it('a listing that failed uses up no pass, and there is nothing to let pass where the counts are plausible', async () => {
     const { w, leases } = await begin()
     await w.round()
-    await expect(letCountsPass(w.engine.context, root, { backend: 'local', reason: 'just in case' })).rejects.toMatchObject({
+    await expect(overrideInventoryCheck(w.engine.context, root, { backend: 'local', reason: 'just in case' })).rejects.toMatchObject({
       code: 'not_found',
     })
     // Activity, so that the next one lists.
     await w.orphan()
     show(w, leases, 2)
     await w.round()
-    await letCountsPass(w.engine.context, root, { backend: 'local', reason: 'as shown' })
+    await overrideInventoryCheck(w.engine.context, root, { backend: 'local', reason: 'as shown' })
     w.provider.onList = () => {
       throw new Error('503')
     }
@@ -182,7 +182,7 @@ eachStore('a listing that shows far less than it should', (open) => {
   /** Three of eleven are new and unreadable: that is over a fifth, and a person looks at it once. */
   const letSee = async (w: Rounds): Promise<void> => {
     expect((await w.round())?.guard).toMatch(/^tripped/)
-    await letCountsPass(w.engine.context, root, { backend: 'local', reason: 'they belong to another tool' })
+    await overrideInventoryCheck(w.engine.context, root, { backend: 'local', reason: 'they belong to another tool' })
     expect((await w.round())?.guard).toMatch(/^overridden/)
   }
 })

@@ -5,7 +5,7 @@ import { adoptInstallation, readInstallationView } from '../../src/engine/admin/
 import { silentLog } from '../../src/engine/context.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import { installationOf } from '../../src/engine/installation/index.ts'
-import { createWhereabouts } from '../../src/engine/installation/location-check.ts'
+import { createLocationCheck } from '../../src/engine/installation/location-check.ts'
 import { listStops } from '../../src/store/stops.ts'
 import { makeEngine, root } from '../support/engine.ts'
 import { copyFileOf } from '../support/copies.ts'
@@ -17,7 +17,7 @@ eachStore('the epoch', (open) => {
   it('is counted up at each start, and several that start at once each get one', async () => {
     const store = await open()
     const { installation_id: id } = await installationOf(store)
-    const starts = [1, 2, 3].map(() => createWhereabouts(store, id, silentLog, false))
+    const starts = [1, 2, 3].map(() => createLocationCheck(store, id, silentLog, false))
     await Promise.all(starts.map((one) => one.start()))
     const { epoch, place } = await installationOf(store)
     expect(epoch).toBe(3)
@@ -27,20 +27,20 @@ eachStore('the epoch', (open) => {
   it('where the database lived before is forgotten by nobody who only looks: another place stops all removals while it runs, too', async () => {
     const store = await open()
     const { installation_id: id } = await installationOf(store)
-    const one = createWhereabouts(store, id, silentLog, false)
+    const one = createLocationCheck(store, id, silentLog, false)
     await one.start()
-    await one.look()
+    await one.check()
     expect(await store.read(listStops)).toEqual([])
     const { place } = await installationOf(store)
     const then = JSON.parse(place ?? '{}') as Record<string, unknown>
     const moved = JSON.stringify(then['kind'] === 'file' ? { ...then, inode: '1' } : { ...then, timeline: Number(then['timeline']) - 1 })
     await store.write((tx) => tx.db.updateTable('installation').set({ place: moved }).execute())
-    await one.look()
+    await one.check()
     expect(await store.read(listStops)).toMatchObject([{ scope: '*', code: 'elsewhere' }])
     expect((await installationOf(store)).place).toBe(moved)
     // Back where it was, nobody has said yet which one is the true one.
     await store.write((tx) => tx.db.updateTable('installation').set({ place }).execute())
-    await one.look()
+    await one.check()
     expect(await store.read(listStops)).toHaveLength(1)
   })
 })

@@ -7,13 +7,13 @@ import { afterEach, describe, expect, inject, it } from 'vitest'
 import { comparePlaces, type Place, type ServerPlace } from '../../src/model/place.ts'
 import { openPostgresStore } from '../../src/store/postgres/index.ts'
 import { openSqliteStore } from '../../src/store/sqlite/index.ts'
-import { readPlace } from '../../src/store/location.ts'
+import { readLocation } from '../../src/store/location.ts'
 import type { Store } from '../../src/store/store.ts'
 import { asAdminOf, copyDatabase, copyFileOf } from '../support/copies.ts'
 import { eachStore } from '../support/stores.ts'
 import { serviceOr } from '../support/services/skip.ts'
 
-const placeOf = (store: Store): Promise<Place> => store.read(readPlace)
+const placeOf = (store: Store): Promise<Place> => store.read(readLocation)
 const at = async (path: string): Promise<Place> => {
   const store = await openSqliteStore(path)
   try {

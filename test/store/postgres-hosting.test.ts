@@ -103,7 +103,7 @@ serviceOr(
     }
     await advance(store, 20_000)
     await drain(engine)
-    await engine.awake.awake()
+    await engine.liveness.catchUp()
     await drain(engine)
     expect((await getLease(engine.context, ann, id)).state).toBe(state)
   })

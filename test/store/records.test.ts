@@ -2,9 +2,9 @@ import { expect, it } from 'vitest'
 import { appendAudit, auditOfRemoval, type NewAudit } from '../../src/store/audit.ts'
 import { updateEach } from '../../src/store/bulk.ts'
 import { listFindings, resolveFindings, sight, type NewFinding } from '../../src/store/findings.ts'
-import { everyScope, freeze, insertHold, listFreezes, listHolds, removeHold, standingHolds, unfreeze } from '../../src/store/holds.ts'
+import { everyScope, freeze, insertHold, listFreezes, listHolds, removeHold, activeHolds, unfreeze } from '../../src/store/holds.ts'
 import { closeOwners, ledgerByRef } from '../../src/store/ledger.ts'
-import { forgiveIdleness, liveLeasesBySlug, slugIsLive } from '../../src/store/leases.ts'
+import { extendIdleDeadlines, liveLeasesBySlug, slugIsLive } from '../../src/store/leases.ts'
 import { wakeHeldRemovals } from '../../src/store/removals.ts'
 import type { Store } from '../../src/store/store.ts'
 import { eachStore, setClock } from '../support/stores.ts'
@@ -92,7 +92,7 @@ eachStore('holds and freezes', (open) => {
     await store.write((tx) => insertHold(tx, { ...hold, id: 'hd_ever', until_at: null }))
     await store.write((tx) => insertHold(tx, { ...hold, id: 'hd_until', until_at: t0 + 1000 }))
     const standing = async (now: number): Promise<string[]> =>
-      (await store.read((session) => standingHolds(session, now))).map((row) => row.id).toSorted()
+      (await store.read((session) => activeHolds(session, now))).map((row) => row.id).toSorted()
     expect(await standing(t0 + 999)).toEqual(['hd_ever', 'hd_until'])
     expect(await standing(t0 + 1000)).toEqual(['hd_ever'])
     await store.write((tx) => removeHold(tx, 'hd_ever', 'ann'))
@@ -166,7 +166,7 @@ eachStore('rows of leases and of the ledger', (open) => {
       9: idle(t0 - 1, { state: 'provisioning' }),
     }
     await store.write((tx) => insertRows(tx, 'leases', 9, (n) => ({ ...rows[n], due_at: 77 })))
-    expect(await store.write((tx) => forgiveIdleness(tx, gone, t0 + 120_000, t0 + 120_000))).toBe(5)
+    expect(await store.write((tx) => extendIdleDeadlines(tx, gone, t0 + 120_000, t0 + 120_000))).toBe(5)
     const after = await store.read(({ db }) => db.selectFrom('leases').select(['expires_at', 'due_at']).orderBy('id').execute())
     expect(after.map((row) => row.expires_at - t0)).toEqual([120_000, 120_000, 120_000, -3_600_000, 120_001, -1, -10_000, 10_000, 120_000])
     expect(new Set(after.map((row) => row.due_at))).toEqual(new Set([77]))

@@ -58,7 +58,7 @@ it.each([
   }
   await advance(store, 20_000)
   await drain(engine)
-  await engine.awake.awake()
+  await engine.liveness.catchUp()
   await drain(engine)
   const lease = await getLease(engine.context, ann, id)
   await engine.stop()

@@ -6,7 +6,7 @@ import { installationOf } from '../../src/engine/installation/index.ts'
 import { createPrune, type LoopOptions, type Prune } from '../../src/prune/loop/index.ts'
 import type { ApplicationView } from '../../src/prune/loop/service.ts'
 import type { EngineCalls } from '../../src/providers/swarm/index.ts'
-import { withFeed } from '../../src/engine/background/event-log.ts'
+import { withEventLog } from '../../src/engine/background/event-log.ts'
 import { readEvents } from '../../src/store/events.ts'
 import type { Store } from '../../src/store/store.ts'
 import { advance, setClock } from './stores.ts'
@@ -92,7 +92,7 @@ export interface ControllerOptions extends Partial<Omit<LoopOptions, 'store' | '
 let replicas = 0
 
 export const pruneController = async (scratch: Scratch, plain: Store, options: ControllerOptions): Promise<Controller> => {
-  const store = withFeed(plain, 30 * 86_400_000, silentLog)
+  const store = withEventLog(plain, 30 * 86_400_000, silentLog)
   await installationOf(store)
   const { swarms, clock = { ms: 1_000_000 }, ...rest } = options
   replicas++

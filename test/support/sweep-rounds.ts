@@ -1,6 +1,6 @@
 /** Sweeps as their schedule makes them, on a clock that stands still until it is moved: for suites about the gate and what it leaves on its rows. */
 import { releaseLease } from '../../src/engine/leases/index.ts'
-import type { Certificate } from '../../src/engine/sweep/report.ts'
+import type { SweepReport } from '../../src/engine/sweep/report.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import type { Log } from '../../src/engine/context.ts'
 import type { SweepMode } from '../../src/model/settings/sweep.ts'
@@ -27,9 +27,9 @@ export interface Rounds {
   engine: Engine
   settings: { mode: SweepMode; graceMs: number }
   /** Moves the clock, makes one backend's row due, and waits until it was processed. @returns its newest certificate */
-  round(afterMs?: number, backend?: string): Promise<Certificate | null>
+  round(afterMs?: number, backend?: string): Promise<SweepReport | null>
   cleanup(backend?: string): Promise<CleanupRow>
-  certificates(): Promise<Certificate[]>
+  certificates(): Promise<SweepReport[]>
   open(): Promise<FindingRow[]>
   /** A lease whose box is gone and whose leftover turns up again, exactly as it was recorded. */
   orphan(): Promise<{ lease: LeaseView; box: ListedResource }>
@@ -55,7 +55,7 @@ export const sweepRounds = async (
   settings.mode = 'off'
   await startEngine(engine, given)
   settings.mode = given.mode ?? 'report'
-  const certificates = async (backend?: string): Promise<Certificate[]> =>
+  const certificates = async (backend?: string): Promise<SweepReport[]> =>
     (
       await store.read(({ db }) =>
         db
@@ -66,7 +66,7 @@ export const sweepRounds = async (
           .orderBy('id')
           .execute(),
       )
-    ).map((row) => JSON.parse(row.certificate ?? '{}') as Certificate)
+    ).map((row) => JSON.parse(row.certificate ?? '{}') as SweepReport)
   return {
     store,
     provider,

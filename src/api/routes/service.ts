@@ -70,7 +70,7 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
         response: answers({ 200: answer('The coordinator status.', { status: ref(Status) }) }),
       },
     },
-    async (request) => ({ status: await readStatus(context, request.actor, { version, expiryPaused: engine.awake.paused() }) }),
+    async (request) => ({ status: await readStatus(context, request.actor, { version, expiryPaused: engine.liveness.paused() }) }),
   )
 
   app.get(
@@ -100,7 +100,7 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
       },
     },
     async ({ actor }, reply) => {
-      const status = await readStatus(context, actor, { version, expiryPaused: engine.awake.paused() })
+      const status = await readStatus(context, actor, { version, expiryPaused: engine.liveness.paused() })
       reply.type(metrics.contentType).serializer((body: unknown) => body as string)
       const service = actor.project === null ? prune?.service : undefined
       const cleanup = await context.store.read((session) => readCleanupHealth(session, actor.project, Date.parse(status.now)))

@@ -1,6 +1,6 @@
 /** Sweeps on demand, their certificates, and why something is judged as it is. */
 import { Type } from 'typebox'
-import { dryRunSweep, getSweep, letCountsPass, listSweeps, requestSweep } from '../../engine/admin/index.ts'
+import { dryRunSweep, getSweep, overrideInventoryCheck, listSweeps, requestSweep } from '../../engine/admin/index.ts'
 import { explainKey } from '../../engine/explain/index.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
@@ -35,7 +35,7 @@ export const sweepRoutes = (app: Api, { context, closing }: Wiring): void => {
         const { backend, ...rest } = input
         if (backend === undefined)
           throw new LeaseholdError('bad_request', 'letPass: specify the backend whose inventory sanity check to override')
-        await letCountsPass(context, request.actor, { ...rest, backend, reason: letPass })
+        await overrideInventoryCheck(context, request.actor, { ...rest, backend, reason: letPass })
       }
       if (dryRun) return { sweeps: await dryRunSweep(context, request.actor, input, gone) }
       const sweeps = await requestSweep(context, request.actor, input, sweepWaitMs, gone)

@@ -2,11 +2,11 @@
  * Answers a command's requests inside its own process, so that one command works with and without a coordinator. Leases go to the direct door. Records and
  * safety switches go through the API's own routes, which are loaded only then and listen on nothing.
  */
-import type { Door } from '../../engine/direct/session.ts'
+import type { DirectRuntime } from '../../engine/direct/runtime.ts'
 import { postponeForRetention } from '../../engine/backstop.ts'
 import { continueDirect, releaseDirect } from '../../engine/direct/end.ts'
 import { asClaimed, resolveDirect, viewDirect } from '../../engine/direct/record.ts'
-import { touchDirect } from '../../engine/direct/heartbeat.ts'
+import { heartbeatDirect } from '../../engine/direct/heartbeat.ts'
 import { accessTo, listLeases } from '../../engine/leases/find.ts'
 import { secret } from '../../lib/ids.ts'
 import { directAddress } from '../../model/direct/claim-file.ts'
@@ -17,10 +17,10 @@ import { packageVersion } from '../support/version.ts'
 
 const givenIn = ({ query = {} }: CallOptions) => Object.entries(query).filter(([, value]) => value !== null && value !== undefined)
 
-const openRoutes = async ({ context, actor }: Door) => {
+const openRoutes = async ({ context, actor }: DirectRuntime) => {
   const [{ createApi }, { onlyToken }] = await Promise.all([import('../../api/index.ts'), import('../../api/authenticate.ts')])
   const token = secret('lhx_')
-  const engine = { ready: () => true, awake: { paused: () => null } }
+  const engine = { ready: () => true, liveness: { paused: () => null } }
   const api = await createApi({
     context: { ...context, direct: true },
     engine,
@@ -45,15 +45,15 @@ const openRoutes = async ({ context, actor }: Door) => {
 const switches = /^\/v1\/(backends|findings|holds|freezes|removals|installation)(\/|$)/
 const defaultLimit = 100
 
-const list = async (door: Door, options: CallOptions): Promise<LeaseView[]> => {
+const list = async (runtime: DirectRuntime, options: CallOptions): Promise<LeaseView[]> => {
   const { state, ...filter } = Object.fromEntries(givenIn(options))
   // A lease that is active in the database is still provisioning until its claim is ready.
   const states = state === undefined ? [] : state === 'provisioning' ? [state, 'active'] : [String(state)]
-  const leases = await listLeases(door.context, door.actor, { limit: defaultLimit, ...filter, state: states })
-  return leases.map((lease) => asClaimed(door, lease)).filter((lease) => state === undefined || lease.state === state)
+  const leases = await listLeases(runtime.context, runtime.actor, { limit: defaultLimit, ...filter, state: states })
+  return leases.map((lease) => asClaimed(runtime, lease)).filter((lease) => state === undefined || lease.state === state)
 }
 
-export const directClient = (door: Door, answer: <T>(work: Promise<T>) => Promise<T>): Client => {
+export const directClient = (runtime: DirectRuntime, answer: <T>(work: Promise<T>) => Promise<T>): Client => {
   let routes: ReturnType<typeof openRoutes> | undefined
   /** Nothing else works on their removals, so this command does while it waits for the proof. */
   const released = new Set<string>()
@@ -62,26 +62,27 @@ export const directClient = (door: Door, answer: <T>(work: Promise<T>) => Promis
     // No server would accept the lease's token.
     if (action === 'access')
       return {
-        ...(await accessTo(door.context, door.actor, id, query?.['refresh'] === 'true', query?.['renew'] === 'true')),
+        ...(await accessTo(runtime.context, runtime.actor, id, query?.['refresh'] === 'true', query?.['renew'] === 'true')),
         holder: undefined,
       }
-    if (action === 'heartbeat') return { lease: await touchDirect(door, id, body as object) }
+    if (action === 'heartbeat') return { lease: await heartbeatDirect(runtime, id, body as object) }
     if (action === 'release') {
-      const lease = await releaseDirect(door, id, body as object)
+      const lease = await releaseDirect(runtime, id, body as object)
       released.add(id)
-      const warning = await postponeForRetention({ ...door.context, direct: true }, lease)
+      const warning = await postponeForRetention({ ...runtime.context, direct: true }, lease)
       return { lease, ...(warning === null ? {} : { warnings: [warning] }) }
     }
-    if (released.has(id)) await continueDirect(door, id)
-    return { lease: await viewDirect(door, id) }
+    if (released.has(id)) await continueDirect(runtime, id)
+    return { lease: await viewDirect(runtime, id) }
   }
 
   const route = async (method: Method, path: string, options: CallOptions): Promise<Answer<unknown>> => {
-    if (method === 'GET' && path === '/v1/leases') return { status: 200, body: { leases: await list(door, options) } }
+    if (method === 'GET' && path === '/v1/leases') return { status: 200, body: { leases: await list(runtime, options) } }
     const [, key, action] = /^\/v1\/leases\/([^/]+)(?:\/(access|heartbeat|release))?$/.exec(path) ?? []
-    if (key !== undefined) return { status: 200, body: await ofLease(await resolveDirect(door, decodeURIComponent(key)), action, options) }
+    if (key !== undefined)
+      return { status: 200, body: await ofLease(await resolveDirect(runtime, decodeURIComponent(key)), action, options) }
     if (method !== 'GET' && !switches.test(path)) throw usageError('this command needs a coordinator: start one with "leasehold serve"')
-    return (await (routes ??= openRoutes(door)))(method, path, options)
+    return (await (routes ??= openRoutes(runtime)))(method, path, options)
   }
 
   const call = <T>(method: Method, path: string, options: CallOptions = {}) => answer(route(method, path, options)) as Promise<Answer<T>>

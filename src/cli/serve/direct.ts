@@ -7,8 +7,8 @@ import { adoptDirect, adoptionEvidence } from '../../engine/direct/adopt.ts'
 import { cleanupDirect } from '../../engine/direct/cleanup.ts'
 import { createDirect } from '../../engine/direct/create.ts'
 import { doctorDirect } from '../../engine/direct/doctor.ts'
-import { openDoor, underClaim } from '../../engine/direct/session.ts'
-import { touchDirect } from '../../engine/direct/heartbeat.ts'
+import { openRuntime, withClaim } from '../../engine/direct/runtime.ts'
+import { heartbeatDirect } from '../../engine/direct/heartbeat.ts'
 import { createEngine } from '../../engine/engine.ts'
 import { installationOf } from '../../engine/installation/index.ts'
 import { guardScript } from '../../guard/script.ts'
@@ -69,7 +69,7 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
     sweepSettings: () => sweepsOff('no coordinator'),
     watchClocks: false,
   })
-  const door = await openDoor(engine, {
+  const runtime = await openRuntime(engine, {
     claims: openClaims(data),
     user: userName(),
     repoRoot: repositoryRoot(cli.io.folder),
@@ -79,7 +79,7 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
   cli.atEnd.push(async () => {
     // A last heartbeat may still be under way.
     await Promise.allSettled(inFlight)
-    await door.close()
+    await runtime.close()
   })
   /** A refusal reaches the command as a coordinator's would. */
   const answer = async <T>(work: Promise<T>): Promise<T> => {
@@ -94,18 +94,18 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
   }
   return {
     settings,
-    client: directClient(door, answer),
+    client: directClient(runtime, answer),
     direct: {
       create(input, signal, newID) {
         isCreating = true
-        return answer(createDirect(door, input, signal, newID)).finally(() => (isCreating = false))
+        return answer(createDirect(runtime, input, signal, newID)).finally(() => (isCreating = false))
       },
-      touch: (leaseID, input) => answer(touchDirect(door, leaseID, input)),
-      lockRun: (leaseID) => answer(underClaim(door, leaseID, (file) => file.lockRun())),
-      cleanup: (input) => answer(cleanupDirect(door, input)),
-      doctor: (provider) => answer(doctorDirect(door, provider)),
-      evidence: (leaseID, provider) => answer(adoptionEvidence(door, leaseID, provider)),
-      adopt: (shown) => answer(adoptDirect(door, shown)),
+      touch: (leaseID, input) => answer(heartbeatDirect(runtime, leaseID, input)),
+      lockRun: (leaseID) => answer(withClaim(runtime, leaseID, (file) => file.lockRun())),
+      cleanup: (input) => answer(cleanupDirect(runtime, input)),
+      doctor: (provider) => answer(doctorDirect(runtime, provider)),
+      evidence: (leaseID, provider) => answer(adoptionEvidence(runtime, leaseID, provider)),
+      adopt: (shown) => answer(adoptDirect(runtime, shown)),
     },
   }
 }

@@ -1,7 +1,7 @@
 /** What a command can ask of the direct door besides the API's requests. Types only: `serve/direct.ts` loads the engine. */
 import type { CleanupInput } from '../../engine/direct/cleanup.ts'
 import type { DirectCreated } from '../../engine/direct/create.ts'
-import type { DirectTouch } from '../../engine/direct/heartbeat.ts'
+import type { DirectHeartbeat } from '../../engine/direct/heartbeat.ts'
 import type { CreateInput } from '../../engine/leases/create.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
 import type { Settings } from '../../model/settings/config.ts'
@@ -14,7 +14,7 @@ import type { Client } from './http.ts'
 export interface Direct {
   /** @param newID the lease's id unless `input` has a fixed one */
   create(input: CreateInput, signal: AbortSignal, newID: string): Promise<DirectCreated>
-  touch(leaseID: string, input: DirectTouch): Promise<LeaseView>
+  touch(leaseID: string, input: DirectHeartbeat): Promise<LeaseView>
   /** Counts this command as running in the box until the result is called. */
   lockRun(leaseID: string): Promise<() => void>
   cleanup(input: CleanupInput): Promise<CleanupReport>

@@ -18,7 +18,7 @@ export { adoptInstallation, forkInstallation, readInstallationView, rotateKey } 
 export { getInstance, listInstances } from './leases/instances.ts'
 export { auditLeases, type AuditInput } from './leases/lease-audit.ts'
 export { adminDelete, adminRelease } from './leases/release.ts'
-export { letCountsPass, type LetPassInput } from './sweeps/override-check.ts'
+export { overrideInventoryCheck, type OverrideInput } from './sweeps/override-check.ts'
 export { acknowledgeAbsence, closeRemoval } from './leases/removal-review.ts'
 export { getRemoval, listRemovals } from './leases/removals.ts'
 export { createProject, deleteProject, listProjects } from './access/projects.ts'

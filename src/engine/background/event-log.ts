@@ -9,14 +9,14 @@ import type { Log } from '../context.ts'
 
 const levels = { info: 'info', warning: 'warn', error: 'error' } as const
 
-const tell = (log: Log, event: NewEvent, stored: boolean): void => {
+const logEvent = (log: Log, event: NewEvent, stored: boolean): void => {
   const { code, project, actor, targets } = event
   const fields = { event: code, project, actor, targets: targets.map(({ type, id }) => `${type} ${id}`) }
   // What the feed has and asks for nobody would only double it.
   log[event.level === 'info' && stored ? 'debug' : levels[event.level]](fields, event.message)
 }
 
-class FedStore implements Store {
+class EventLoggingStore implements Store {
   readonly dialect: Store['dialect']
   readonly description: string
   readonly news?: News
@@ -52,7 +52,7 @@ class FedStore implements Store {
       written = []
       return body({ ...tx, feed: { stores: this.#stores, written: (events) => void written.push(...events) } })
     })
-    for (const event of written) tell(this.#log, event, this.#stores(event.code))
+    for (const event of written) logEvent(this.#log, event, this.#stores(event.code))
     return value
   }
 
@@ -62,4 +62,5 @@ class FedStore implements Store {
 }
 
 /** @param ttlMs how long events are kept; 0 or less: they are logged and not stored */
-export const withFeed = (store: Store, ttlMs: number, log: Log): Store => new FedStore(store, (code) => ttlMs > 0 || isLasting(code), log)
+export const withEventLog = (store: Store, ttlMs: number, log: Log): Store =>
+  new EventLoggingStore(store, (code) => ttlMs > 0 || isLasting(code), log)

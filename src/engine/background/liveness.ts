@@ -5,23 +5,23 @@
 import { forgiveness } from '../../model/clocks.ts'
 import { errorText } from '../../lib/redact.ts'
 import { appendEvents } from '../../store/events.ts'
-import { forgiveIdleness } from '../../store/leases.ts'
+import { extendIdleDeadlines } from '../../store/leases.ts'
 import { lastAliveMark, markAlive } from '../../store/replicas.ts'
 import type { Store, Tx } from '../../store/store.ts'
 import type { Log } from '../context.ts'
 import { event } from '../record.ts'
-import { buryDead, register, type Self } from './replica.ts'
+import { releaseDeadReplicas, register, type Self } from './replica.ts'
 
 const markEveryMs = 10_000
 const gapMs = 60_000
 const jumpMs = 300_000
 
-export interface Awake {
+export interface Liveness {
   /** Registers this process and forgives the downtime before it. */
   start(): Promise<void>
   stop(): Promise<void>
   /** Resolves at once while marks are fresh; after a stall it marks first. */
-  awake(): Promise<void> | undefined
+  catchUp(): Promise<void> | undefined
   /**
    * Why expiry stands still, or null.
    * @param now the database's time, if just read: a clock that jumped is then noticed before anything is done by it, not at the next mark
@@ -31,10 +31,10 @@ export interface Awake {
   skewMs(): number
 }
 
-const forgive = async (tx: Tx, last: number | null, self: Self): Promise<void> => {
+const extendDeadlines = async (tx: Tx, last: number | null, self: Self): Promise<void> => {
   const gap = forgiveness(last, tx.now)
   if (gap === null || last === null) return
-  const moved = await forgiveIdleness(tx, gap.from, gap.to, gap.until)
+  const moved = await extendIdleDeadlines(tx, gap.from, gap.to, gap.until)
   if (moved === 0) return
   const payload = { gapSeconds: Math.round((tx.now - last) / 1000), moved }
   await appendEvents(tx, [
@@ -43,7 +43,7 @@ const forgive = async (tx: Tx, last: number | null, self: Self): Promise<void> =
 }
 
 /** @param watch false: only the marks of start and stop; for tests that move the clock themselves */
-export const createAwake = (store: Store, self: Self, log: Log, watch: boolean): Awake => {
+export const createLiveness = (store: Store, self: Self, log: Log, watch: boolean): Liveness => {
   let timer: NodeJS.Timeout | undefined
   let markedAt = performance.now()
   let ownMark: number | null = null
@@ -51,7 +51,7 @@ export const createAwake = (store: Store, self: Self, log: Log, watch: boolean):
   let pausedBecause: string | null = null
   let skew = 0
   const outages = (): number => store.outages?.() ?? 0
-  let forgivenOutages = outages()
+  let handledOutages = outages()
   // On SQLite we work by the monotonic clock and watch the wall clock; on PostgreSQL we work by its clock and watch that.
   const reference = async (): Promise<number> => (store.dialect === 'sqlite' ? Date.now() : store.now())
   let start = { reference: 0, monotonic: 0 }
@@ -83,15 +83,15 @@ export const createAwake = (store: Store, self: Self, log: Log, watch: boolean):
         const last = others === null ? ownMark : Math.max(others, ownMark ?? 0)
         // Heartbeats fail during a database outage, however short it is.
         const seen = outages()
-        if (seen !== forgivenOutages) await forgive(tx, ownMark, self)
-        else if (last !== null && tx.now - last > gapMs) await forgive(tx, last, self)
+        if (seen !== handledOutages) await extendDeadlines(tx, ownMark, self)
+        else if (last !== null && tx.now - last > gapMs) await extendDeadlines(tx, last, self)
         const why = await watchClocks(tx)
         await markAlive(tx, self.id, skew)
-        await buryDead(tx, self)
+        await releaseDeadReplicas(tx, self)
         return { now: tx.now, why, seen }
       })
       .then(({ now, why, seen }) => {
-        forgivenOutages = seen
+        handledOutages = seen
         pausedBecause = why
         ownMark = now
         markedAt = performance.now()
@@ -101,14 +101,14 @@ export const createAwake = (store: Store, self: Self, log: Log, watch: boolean):
       })
     return marking
   }
-  const stalled = (): boolean => watch && (outages() !== forgivenOutages || performance.now() - markedAt > gapMs)
+  const stalled = (): boolean => watch && (outages() !== handledOutages || performance.now() - markedAt > gapMs)
 
   return {
     async start() {
       start = { reference: await reference(), monotonic: performance.now() }
       ownMark = await store.write(async (tx) => {
-        await buryDead(tx, self)
-        await forgive(tx, await lastAliveMark(tx, self.id), self)
+        await releaseDeadReplicas(tx, self)
+        await extendDeadlines(tx, await lastAliveMark(tx, self.id), self)
         skew = Date.now() - tx.now
         await register(tx, self, skew)
         return tx.now
@@ -128,7 +128,7 @@ export const createAwake = (store: Store, self: Self, log: Log, watch: boolean):
         await tx.db.updateTable('replicas').set({ stopped_at: tx.now }).where('id', '=', self.id).execute()
       })
     },
-    awake: () => (stalled() ? mark() : undefined),
+    catchUp: () => (stalled() ? mark() : undefined),
     paused: (now) => {
       if (stalled()) return 'the coordinator or its database was unavailable; extending idle deadlines first'
       if (pausedBecause !== null || !watch || now === undefined) return pausedBecause

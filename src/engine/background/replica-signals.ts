@@ -7,11 +7,11 @@ import type { News } from '../../store/store.ts'
 import type { Log } from '../context.ts'
 import { pipelineNames, type PipelineName, type Signals } from '../signals.ts'
 
-const togetherMs = 10
+const batchMs = 10
 /** Below the 8,000 bytes that a notification may have. Of more leases nobody is told: whoever waits for one looks again by itself. */
 const mostLeases = 200
 
-interface Told {
+interface SignalBatch {
   from: string
   wake: PipelineName[]
   changed: string[]
@@ -21,7 +21,7 @@ const isText = (value: unknown): value is string => typeof value === 'string'
 const isPipeline = (value: unknown): value is PipelineName => (pipelineNames as readonly unknown[]).includes(value)
 
 /** Of whatever version the teller is: what is not understood is left out. */
-const read = (text: string): Told | null => {
+const read = (text: string): SignalBatch | null => {
   try {
     const { from, wake, changed } = JSON.parse(text) as Record<string, unknown>
     if (!isText(from)) return null
@@ -31,12 +31,12 @@ const read = (text: string): Told | null => {
   }
 }
 
-export interface Newsroom {
+export interface SignalRelay {
   start(): Promise<void>
   stop(): Promise<void>
 }
 
-export const createNewsroom = (news: News | undefined, replicaId: string, signals: Signals, log: Log): Newsroom => {
+export const createSignalRelay = (news: News | undefined, replicaId: string, signals: Signals, log: Log): SignalRelay => {
   if (news === undefined) return { start: async () => {}, stop: async () => {} }
   const wake = new Set<PipelineName>()
   const changed = new Set<string>()
@@ -45,32 +45,32 @@ export const createNewsroom = (news: News | undefined, replicaId: string, signal
 
   const flush = (): void => {
     timer = undefined
-    const told: Told = { from: replicaId, wake: [...wake], changed: [...changed] }
+    const batch: SignalBatch = { from: replicaId, wake: [...wake], changed: [...changed] }
     wake.clear()
     changed.clear()
-    news.publish(JSON.stringify(told)).catch((error: unknown) => log.debug({ error: errorText(error) }, 'could not notify other replicas'))
+    news.publish(JSON.stringify(batch)).catch((error: unknown) => log.debug({ error: errorText(error) }, 'could not notify other replicas'))
   }
-  const soon = (): void => {
-    if (unsubscribe !== undefined) timer ??= setTimeout(flush, togetherMs)
+  const scheduleFlush = (): void => {
+    if (unsubscribe !== undefined) timer ??= setTimeout(flush, batchMs)
   }
-  signals.onSaid({
+  signals.onSent({
     wake: (pipeline) => {
       wake.add(pipeline)
-      soon()
+      scheduleFlush()
     },
     changed: (leaseId) => {
       if (changed.size < mostLeases) changed.add(leaseId)
-      soon()
+      scheduleFlush()
     },
   })
   return {
     async start() {
       unsubscribe = await news.subscribe(
         (text) => {
-          const told = read(text)
-          if (told !== null && told.from !== replicaId) signals.hear(told)
+          const batch = read(text)
+          if (batch !== null && batch.from !== replicaId) signals.receive(batch)
         },
-        () => signals.hear({ wake: pipelineNames, changed: [] }),
+        () => signals.receive({ wake: pipelineNames, changed: [] }),
       )
     },
     async stop() {

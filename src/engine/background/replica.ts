@@ -63,7 +63,7 @@ const isDead = (self: Self, other: ReplicaRow, now: number): boolean => {
 }
 
 /** Rows of a replica that is known to be dead are taken over at once; those of others when their locks end. */
-export const buryDead = async (tx: Tx, self: Self): Promise<string[]> => {
+export const releaseDeadReplicas = async (tx: Tx, self: Self): Promise<string[]> => {
   const dead = (await runningReplicas(tx)).filter((row) => isDead(self, row, tx.now)).map((row) => row.id)
   await markStopped(tx, dead)
   for (const table of queueTables) await voidLocks(tx, table, dead)

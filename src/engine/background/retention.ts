@@ -58,7 +58,7 @@ export const compactOld = async (
   stopped = () => false,
 ): Promise<{ instances: number; findings: number }> => {
   const now = await store.now()
-  const went = { instances: 0, findings: 0 }
+  const deleted = { instances: 0, findings: 0 }
   for (let after: Place = { at: 0, id: '' }; !stopped();) {
     const from = after
     const ended = await store.read((session) => readEnded(session, now - policy.leasesMs, page, from))
@@ -66,13 +66,13 @@ export const compactOld = async (
     if (!last) break
     after = last
     const ids = ended.map((one) => one.id)
-    went.instances += await store.write((tx) => compact(tx, ids))
+    deleted.instances += await store.write((tx) => compact(tx, ids))
     await giveWay()
   }
   while (!stopped() && (await store.write((tx) => compactReturned(tx, now - policy.leasesMs, page))) > 0) await giveWay()
   while (!stopped()) {
     const dropped = await store.write((tx) => dropResolvedFindings(tx, now - policy.findingsMs, page))
-    went.findings += dropped
+    deleted.findings += dropped
     if (dropped === 0) break
     await giveWay()
   }
@@ -83,7 +83,7 @@ export const compactOld = async (
   }
   while (!stopped() && (await store.write(tallyRemovals))) await giveWay()
   if (!stopped()) await store.write(dropSilentReplicas)
-  return went
+  return deleted
 }
 
 export const createRetention = (context: EngineContext, ttlMs: number, policy: RetainPolicy): Retention => {

@@ -43,9 +43,9 @@ export const applySeals = (store: Store, { lock, seals }: Batch, owner: string):
  * Seals what is committed, batch by batch.
  * @returns how many records it sealed
  */
-export const sealAll = async (store: Store, owner: string, goOn: () => boolean = () => true): Promise<number> => {
+export const sealAll = async (store: Store, owner: string, shouldContinue: () => boolean = () => true): Promise<number> => {
   let sealed = 0
-  while (goOn()) {
+  while (shouldContinue()) {
     const prepared = await prepareSeals(store, owner)
     if (prepared === null) break
     if (!(await applySeals(store, prepared, owner))) break

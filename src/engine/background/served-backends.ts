@@ -14,7 +14,7 @@ import { lockMs } from '../pipeline.ts'
 const refreshEveryMs = 2_000
 const probeEveryMs = 60_000
 
-export interface Served {
+export interface ServedBackends {
   /** As `project/name`. */
   skipped: () => readonly string[]
   /** Resolves when the accounts that were due have been read and the result is published. */
@@ -24,7 +24,7 @@ export interface Served {
   stop(): void
 }
 
-export const createServed = (context: EngineContext, settings: ReplicaSettings): Served => {
+export const createServedBackends = (context: EngineContext, settings: ReplicaSettings): ServedBackends => {
   const { store, replicaId, log } = context
   const probes = new Map<string, { config: string; nextAt: number; serves: boolean | undefined }>()
   let skipped: readonly string[] = []

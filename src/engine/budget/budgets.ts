@@ -71,8 +71,8 @@ interface Local {
   /** What the database's clock read then. */
   now: number
   /** Granted and not made yet; below 0: made on credit. */
-  left: PerDemand<number>
-  leftSince: PerDemand<number>
+  reserved: PerDemand<number>
+  reservedSince: PerDemand<number>
   /** Taken by steps that were let in, and not made yet. */
   taken: PerDemand<number>
   /** The database's time. */
@@ -87,8 +87,8 @@ const newLocal = (): Local => ({
   budget: {},
   readAt: Number.NEGATIVE_INFINITY,
   now: 0,
-  left: perDemand(() => 0),
-  leftSince: perDemand(() => 0),
+  reserved: perDemand(() => 0),
+  reservedSince: perDemand(() => 0),
   taken: perDemand(() => 0),
   waitsUntil: perDemand(() => 0),
   nextSlot: perDemand(() => 0),
@@ -127,14 +127,14 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
   const take = async (local: Local, account: Account, demand: Demand, most = Infinity): Promise<boolean> => {
     if (!isFresh(local)) keep(local, await store.read((session) => readBudget(session, account.provider, account.scope)), await store.now())
     if (!limits(local, account, demand)) return false
-    const kept = performance.now() - local.leftSince[demand] < keepMs
-    if (kept && local.left[demand] >= 1) {
-      local.left[demand]--
+    const kept = performance.now() - local.reservedSince[demand] < keepMs
+    if (kept && local.reserved[demand] >= 1) {
+      local.reserved[demand]--
       return true
     }
     const now = await store.now()
     if (local.waitsUntil[demand] > now) throw new WaitsForBudget(local.waitsUntil[demand])
-    const returned = local.left[demand]
+    const returned = local.reserved[demand]
     const limit = limitOf(account.provider)
     const answer = await store.write(async (tx) => {
       const before = await lockBudget(tx, account.provider, account.scope)
@@ -144,13 +144,13 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
       return { ...reserved, now: tx.now }
     })
     keep(local, answer.budget, answer.now)
-    local.left[demand] = answer.granted
-    local.leftSince[demand] = performance.now()
+    local.reserved[demand] = answer.granted
+    local.reservedSince[demand] = performance.now()
     if (answer.until !== null) {
       local.waitsUntil[demand] = answer.until
       throw new WaitsForBudget(answer.until + Math.floor(Math.random() * Math.min(spreadMs, answer.until - answer.now)))
     }
-    local.left[demand]--
+    local.reserved[demand]--
     return true
   }
 
@@ -204,7 +204,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
       const blocked = local.budget[classOf(demand)]?.blockedUntil ?? 0
       // By the database's clock as it was read, moved on by the monotonic one.
       if (blocked > local.now + (performance.now() - local.readAt)) throw new WaitsForBudget(blocked)
-      if (limits(local, account, demand)) local.left[demand]--
+      if (limits(local, account, demand)) local.reserved[demand]--
     },
     async pace(account, demand, isAdmitted = false) {
       const local = localOf(account)
@@ -219,7 +219,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
         return 0
       } catch (error) {
         if (!(error instanceof WaitsForBudget)) throw error
-        local.left[demand]--
+        local.reserved[demand]--
         return Math.max(0, error.until - (await store.now()))
       }
     },
@@ -247,7 +247,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
         })
         keep(local, answer.budget, answer.now)
         for (const demand of demands.filter((one) => report.throttled && classOf(one) === operation)) {
-          local.left[demand] = Math.min(0, local.left[demand])
+          local.reserved[demand] = Math.min(0, local.reserved[demand])
           local.taken[demand] = 0
         }
         const until = answer.budget[operation]?.blockedUntil ?? 0

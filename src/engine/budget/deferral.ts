@@ -13,12 +13,12 @@ export class WaitsForBudget extends Error {
 }
 
 /** Where a provider's failure becomes an answer: what only waits is no failure. */
-export const passWaits = (error: unknown): void => {
+export const rethrowIfDeferred = (error: unknown): void => {
   if (error instanceof WaitsForBudget) throw error
 }
 
 /** For `catch`: a failed call has no result, and a call that waits for the budget is rethrown. */
-export const undefinedUnlessWaiting = (error: unknown): undefined => {
-  passWaits(error)
+export const undefinedUnlessDeferred = (error: unknown): undefined => {
+  rethrowIfDeferred(error)
   return undefined
 }

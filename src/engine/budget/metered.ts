@@ -29,10 +29,10 @@ type Optional = 'inspect' | 'list' | 'mayList' | 'poll' | 'rearm' | 'grant' | 'r
 
 export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Provider => {
   const scopes = new Map<string, string>()
-  const behind = (config: Config, location?: string): Target => ({ scope: scopes.get(JSON.stringify(config)), location })
+  const targetOf = (config: Config, location?: string): Target => ({ scope: scopes.get(JSON.stringify(config)), location })
   const account = ({ scope, location }: Target): Account | null => (scope === undefined ? null : accountOf(provider, { scope, location }))
 
-  const hear = async (target: Target, operation: OperationClass, answer: unknown): Promise<number | null> => {
+  const recordRate = async (target: Target, operation: OperationClass, answer: unknown): Promise<number | null> => {
     const [known, { rate }] = [account(target), (answer ?? {}) as Rated]
     return known === null || rate === undefined ? null : budgets.heard(known, operation, rate)
   }
@@ -64,12 +64,12 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
     if (known !== null) budgets.charge(known, demandOf(operation, context))
     const record = (outcome: string, seconds: number): void => meter.called(provider.name, name, outcome, seconds)
     const answer = await measured(record, outcomeOf, () => work(charging(target, context)))
-    return { answer, until: await hear(target, operation, answer) }
+    return { answer, until: await recordRate(target, operation, answer) }
   }
   /** Returns the answer, even a throttled one. */
   const change = async <C extends CallContext, T>(...given: Parameters<typeof call<C, T>>): Promise<T> => (await call(...given)).answer
   /** A throttled read proves nothing, so its step waits for the budget. */
-  const ask = async <T extends Rated>(
+  const read = async <T extends Rated>(
     target: Target,
     name: string,
     context: CallContext,
@@ -84,7 +84,7 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
     list: NonNullable<Provider['list']>,
     ...[locations, config, context]: Parameters<typeof list>
   ): AsyncGenerator<ListingItem> {
-    const target = behind(config)
+    const target = targetOf(config)
     const known = provider.countsRequests ? null : account(target)
     if (known !== null) budgets.charge(known, 'read')
     const pages = list(locations, config, charging(target, context))[Symbol.asyncIterator]()
@@ -98,7 +98,7 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
       for (let one = await next(); one.done !== true; one = await next()) {
         const item = one.value
         yield item
-        if (item.type === 'coverage') await hear({ ...target, location: item.coverage.location }, 'read', item.coverage)
+        if (item.type === 'coverage') await recordRate({ ...target, location: item.coverage.location }, 'read', item.coverage)
         if (item.type === 'page' && known !== null) await pace(target, 'read', context.signal)
       }
     } finally {
@@ -109,20 +109,20 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
   const counted: Partial<Provider> = {
     /** Every step begins by checking the account, so this call needs no admission. */
     async scope(config, context) {
-      const answer = await provider.scope(config, charging(behind(config), context))
-      const until = await hear(behind(config), 'read', answer)
+      const answer = await provider.scope(config, charging(targetOf(config), context))
+      const until = await recordRate(targetOf(config), 'read', answer)
       if (answer.rate?.throttled === true && until !== null) throw new WaitsForBudget(until)
       if (answer.kind === 'known') scopes.set(JSON.stringify(config), answer.scope)
       return answer
     },
     create: (request, context) =>
-      change(behind(request.config, request.location), 'create', 'create', context, (inner) => provider.create(request, inner)),
+      change(targetOf(request.config, request.location), 'create', 'create', context, (inner) => provider.create(request, inner)),
     find: (ref, config, context, attempt) =>
-      ask(behind(config, attempt?.location), 'find', context, (inner) => provider.find(ref, config, inner, attempt)),
-    read: (resource, config, context) => ask(resource, 'read', context, (inner) => provider.read(resource, config, inner)),
+      read(targetOf(config, attempt?.location), 'find', context, (inner) => provider.find(ref, config, inner, attempt)),
+    read: (resource, config, context) => read(resource, 'read', context, (inner) => provider.read(resource, config, inner)),
     remove: (resource, config, context, precondition) =>
       change(resource, 'delete', 'remove', context, (inner) => provider.remove(resource, config, inner, precondition)),
-    doctor: (config, context) => change(behind(config), 'read', 'doctor', context, (inner) => provider.doctor(config, inner)),
+    doctor: (config, context) => change(targetOf(config), 'read', 'doctor', context, (inner) => provider.doctor(config, inner)),
   }
   /** Wraps a method that takes a resource, one more argument, the configuration and the context. */
   const updating =
@@ -133,13 +133,13 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
   /** These are wrapped on each access, and only if the provider has them. */
   const optional: { [Name in Optional]: (own: NonNullable<Provider[Name]>) => NonNullable<Provider[Name]> } = {
     inspect: (own) => (group, config, context) =>
-      ask(behind(config, group.location), 'inspect', context, (inner) => own(group, config, inner)),
+      read(targetOf(config, group.location), 'inspect', context, (inner) => own(group, config, inner)),
     list:
       (own) =>
       (...given) =>
         paced(own, ...given),
     mayList: (own) => (location, kind, config, context) =>
-      change(behind(config, location), 'read', 'mayList', context, (inner) => own(location, kind, config, inner)),
+      change(targetOf(config, location), 'read', 'mayList', context, (inner) => own(location, kind, config, inner)),
     poll: updating('poll'),
     rearm: updating('rearm'),
     grant: updating('grant'),

@@ -13,40 +13,40 @@ import { slugIsLive } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import { defaultProject } from '../admin/access/bootstrap.ts'
 import { auditOperator } from '../admin/audit/operator-audit.ts'
-import { choosePlace } from '../provision/choose-backend.ts'
+import { chooseBackend } from '../provision/choose-backend.ts'
 import { normalise, reserve } from '../leases/create.ts'
 import type { Place } from '../provision/placeholder.ts'
 import { bind } from '../provision/bound.ts'
 import { loadProvision } from '../provision/load.ts'
 import { ensureBackend, listDirect } from './backends.ts'
-import { ask, lookAtBox } from './box.ts'
-import { underClaim, type Door } from './session.ts'
+import { callProvider, readBox } from './box.ts'
+import { withClaim, type DirectRuntime } from './runtime.ts'
 import { claimFor, findRecord, isGone, loadRecord, recordedOf, type LeaseRecord } from './record.ts'
 
-type Stranger = Adoptable & { resource: ResourceIdentity }
+type UnrecordedBox = Adoptable & { resource: ResourceIdentity }
 interface Found {
   evidence: Omit<AdoptionEvidence, 'replaces'>
   /** Null: the database knows it, and only the claim is missing. */
-  stranger: Stranger | null
+  unrecorded: UnrecordedBox | null
 }
 
 const refusal = (leaseID: string, why: string): LeaseholdError => new LeaseholdError('claim_refused', `${leaseID} was not adopted: ${why}`)
 
-const fromRecord = async (door: Door, record: LeaseRecord): Promise<Found> => {
+const fromRecord = async (runtime: DirectRuntime, record: LeaseRecord): Promise<Found> => {
   const { leaseID, slug, provider, cloudID, cloudImmutableID } = recordedOf(record)
   if (isGone(record)) throw refusal(leaseID, 'deletion of its box was verified. Delete any remaining claim file')
-  const sight = await lookAtBox(door, record)
-  if ('why' in sight) throw refusal(leaseID, sight.why)
+  const observed = await readBox(runtime, record)
+  if ('why' in observed) throw refusal(leaseID, observed.why)
   const { backend, scope, location } = record.attempt
-  const labels = sight.kind === 'present' ? sight.labels : null
+  const labels = observed.kind === 'present' ? observed.labels : null
   return {
-    stranger: null,
+    unrecorded: null,
     evidence: { leaseID, slug, provider, backend, scope, location, cloudID, cloudImmutableID, madeBy: null, labels },
   }
 }
 
-const fromProvider = async (door: Door, leaseID: string, only: string | undefined): Promise<Found> => {
-  const listings = await listDirect(door, only)
+const fromProvider = async (runtime: DirectRuntime, leaseID: string, only: string | undefined): Promise<Found> => {
+  const listings = await listDirect(runtime, only)
   const [gap] = listings.flatMap((listing) => listing.gap ?? [])
   if (gap !== undefined) throw refusal(leaseID, `${gap}. Use --provider to check only one provider`)
   const [first, ...others] = listings.flatMap((listing) =>
@@ -66,52 +66,62 @@ const fromProvider = async (door: Door, leaseID: string, only: string | undefine
   } = first
   const { scope, location, kind, nativeId: cloudID, immutableId: cloudImmutableID } = resource
   if (kind !== provider.ownerKind) throw refusal(leaseID, `its ${provider.ownerKind} no longer exists; delete ${kind} ${cloudID} manually`)
-  const read = await ask(provider, `reading ${cloudID}`, (call) => provider.read(resource, config, call))
+  const read = await callProvider(provider, `reading ${cloudID}`, (call) => provider.read(resource, config, call))
   if (read.kind !== 'present' || !read.found.labels) throw refusal(leaseID, `${cloudID} was listed but cannot be read now`)
   const { labels } = read.found
   const lease = { leaseID, provider: provider.name }
-  const judged = judgeAdoption(read.found, labels, lease)
-  if (judged.kind === 'refused') throw refusal(leaseID, judged.why)
-  const evidence = { ...lease, slug: judged.slug, backend, scope, location, cloudID, cloudImmutableID, madeBy: judged.installation, labels }
-  return { evidence, stranger: { ...judged, resource } }
+  const verdict = judgeAdoption(read.found, labels, lease)
+  if (verdict.kind === 'refused') throw refusal(leaseID, verdict.why)
+  const evidence = {
+    ...lease,
+    slug: verdict.slug,
+    backend,
+    scope,
+    location,
+    cloudID,
+    cloudImmutableID,
+    madeBy: verdict.installation,
+    labels,
+  }
+  return { evidence, unrecorded: { ...verdict, resource } }
 }
 
-const gather = async (door: Door, leaseID: string, provider: string | undefined) => {
-  const read = door.claims.read(leaseID)
-  if (read.kind === 'bad') throw refusal(leaseID, `${door.claims.folder}/${leaseID}.json ${read.problem}; move the file elsewhere first`)
+const gather = async (runtime: DirectRuntime, leaseID: string, provider: string | undefined) => {
+  const read = runtime.claims.read(leaseID)
+  if (read.kind === 'bad') throw refusal(leaseID, `${runtime.claims.folder}/${leaseID}.json ${read.problem}; move the file elsewhere first`)
   const old = read.kind === 'claim' ? read.claim : null
   if (old && !isDirectClaim(old)) throw refusal(leaseID, `it belongs to the coordinator at ${old.coordinator}`)
-  const record = await findRecord(door, leaseID)
+  const record = await findRecord(runtime, leaseID)
   if (old && authorityOf(leaseID, read, record && recordedOf(record)).kind === 'claimed')
     throw refusal(leaseID, `it is already claimed from ${old.repoRoot}; use "leasehold run --id ${leaseID} --reclaim" to move the claim`)
-  const { evidence, stranger } = await (record ? fromRecord(door, record) : fromProvider(door, leaseID, provider ?? old?.provider))
-  return { old, stranger, evidence: { ...evidence, replaces: old?.revision ?? null } }
+  const { evidence, unrecorded } = await (record ? fromRecord(runtime, record) : fromProvider(runtime, leaseID, provider ?? old?.provider))
+  return { old, unrecorded, evidence: { ...evidence, replaces: old?.revision ?? null } }
 }
 
 /**
  * Changes nothing.
  * @throws LeaseholdError not_found, claim_refused
  */
-export const adoptionEvidence = async (door: Door, leaseID: string, provider: string | undefined): Promise<AdoptionEvidence> =>
-  (await gather(door, leaseID, provider)).evidence
+export const adoptionEvidence = async (runtime: DirectRuntime, leaseID: string, provider: string | undefined): Promise<AdoptionEvidence> =>
+  (await gather(runtime, leaseID, provider)).evidence
 
 /** The rows that a create would have left, with the box's own ref, token and clocks. */
 const insertAdopted = async (
   tx: Tx,
-  door: Door,
+  runtime: DirectRuntime,
   place: Place,
   { leaseID, labels }: AdoptionEvidence,
-  stranger: Stranger,
+  unrecorded: UnrecordedBox,
 ): Promise<void> => {
-  const { ref, slug, clocks, resource } = stranger
+  const { ref, slug, clocks, resource } = unrecorded
   if (await slugIsLive(tx, defaultProject, slug))
     throw refusal(leaseID, `another local lease has the slug "${slug}"; stop that lease first`)
   if (await tx.db.selectFrom('ledger').select('ref').where('ref', '=', ref).executeTakeFirst())
     throw refusal(leaseID, `its ref ${ref} belongs to another lease of this database`)
   const keep = decideDirect(labels, tx.now).reason === 'keep'
   const request = normalise(defaultProject, { slug, keep, ttlSeconds: clocks.ttlSeconds, idleTimeoutSeconds: clocks.idleSeconds })
-  const { row } = await reserve(door.context, tx, {
-    actor: door.actor,
+  const { row } = await reserve(runtime.context, tx, {
+    actor: runtime.actor,
     request,
     place,
     leaseId: leaseID as LeaseId,
@@ -121,8 +131,8 @@ const insertAdopted = async (
   })
   const work = await loadProvision(tx, row.instance_id, tx.now)
   if (!work?.attempt) throw new Error(`${leaseID} was reserved without an attempt`)
-  const identity = identityColumns({ ...resource, facts: { ...resource.facts, [adoptedFact]: stranger.installation } })
-  const bound = { ...identity, token: stranger.attemptToken, outcome: 'bound' as const }
+  const identity = identityColumns({ ...resource, facts: { ...resource.facts, [adoptedFact]: unrecorded.installation } })
+  const bound = { ...identity, token: unrecorded.attemptToken, outcome: 'bound' as const }
   await updateAttempt(tx, work.attempt.id, bound)
   await bind(tx, { ...work, attempt: { ...work.attempt, ...bound } }, true, true)
   const times = { created_at: clocks.createdAt, last_touched_at: clocks.lastTouchedAt, expires_at: expiresAt(clocks) }
@@ -134,21 +144,21 @@ const insertAdopted = async (
  * @param shown what the person agreed to
  * @throws LeaseholdError not_found, claim_refused
  */
-export const adoptDirect = (door: Door, shown: AdoptionEvidence): Promise<Claim> =>
-  underClaim(door, shown.leaseID, async (file) => {
-    const { context, actor } = door
-    const { old, stranger, evidence } = await gather(door, shown.leaseID, shown.provider)
+export const adoptDirect = (runtime: DirectRuntime, shown: AdoptionEvidence): Promise<Claim> =>
+  withClaim(runtime, shown.leaseID, async (file) => {
+    const { context, actor } = runtime
+    const { old, unrecorded, evidence } = await gather(runtime, shown.leaseID, shown.provider)
     if (!isDeepStrictEqual(evidence, shown))
       throw refusal(shown.leaseID, 'it changed after it was shown and may be in use; review it again')
-    if (stranger) await ensureBackend(door, shown.provider)
-    const place = stranger && (await choosePlace(context, actor, defaultProject, shown))
+    if (unrecorded) await ensureBackend(runtime, shown.provider)
+    const place = unrecorded && (await chooseBackend(context, actor, defaultProject, shown))
     await context.store.write(async (tx) => {
-      if (stranger && place) await insertAdopted(tx, door, place, shown, stranger)
+      if (unrecorded && place) await insertAdopted(tx, runtime, place, shown, unrecorded)
       // Labels may hold anything, and audit records are never deleted.
       const { labels: _labels, ...facts } = shown
       await auditOperator(tx, actor, { project: defaultProject, scope: shown.scope }, { action: 'claim.adopt', ...facts })
     })
-    const adopted = await loadRecord(door, shown.leaseID)
+    const adopted = await loadRecord(runtime, shown.leaseID)
     const unfinished = adopted.instance.state === 'pending' || adopted.instance.state === 'provisioning'
-    return file.write(old, claimFor(door, adopted, unfinished ? 'provisioning' : 'ready', await context.store.now()))
+    return file.write(old, claimFor(runtime, adopted, unfinished ? 'provisioning' : 'ready', await context.store.now()))
   })

@@ -9,19 +9,19 @@ import { listBackends, type BackendRow } from '../../store/backends.ts'
 import { addBackend, providerNamed, storedConfig } from '../admin/backends/backends.ts'
 import { missingProvider } from '../context.ts'
 import { listAll } from '../list-all.ts'
-import type { Door } from './session.ts'
+import type { DirectRuntime } from './runtime.ts'
 
-const backendsOf = async ({ context }: Door, provider: string | undefined): Promise<BackendRow[]> =>
+const backendsOf = async ({ context }: DirectRuntime, provider: string | undefined): Promise<BackendRow[]> =>
   (await context.store.read((session) => listBackends(session, null))).filter(
     (row) => row.deleted_at === null && (provider === undefined || row.provider === provider),
   )
 
 /** @throws LeaseholdError bad_request for an unknown provider, backend_unavailable */
-export const ensureBackend = async (door: Door, provider: string): Promise<void> => {
-  providerNamed(door.context, provider)
-  if ((await backendsOf(door, provider)).length > 0) return
+export const ensureBackend = async (runtime: DirectRuntime, provider: string): Promise<void> => {
+  providerNamed(runtime.context, provider)
+  if ((await backendsOf(runtime, provider)).length > 0) return
   try {
-    await addBackend(door.context, door.actor, { name: provider, provider, isDefault: false })
+    await addBackend(runtime.context, runtime.actor, { name: provider, provider, isDefault: false })
   } catch (error) {
     // Another command was faster.
     if (!(error instanceof LeaseholdError) || error.code !== 'already_exists') throw error
@@ -34,17 +34,17 @@ export type DirectPlace = Pick<BackendRow, 'name' | 'provider' | 'config'> & {
 }
 
 /** Why the backends that `placesOf` leaves out cannot be listed. */
-export const unloadedBackends = async (door: Door, only: string | undefined): Promise<string[]> =>
-  (await backendsOf(door, only)).flatMap(({ name, provider }) =>
-    door.context.providers.has(provider) ? [] : gapText(name, missingProvider(provider)),
+export const unloadedBackends = async (runtime: DirectRuntime, only: string | undefined): Promise<string[]> =>
+  (await backendsOf(runtime, only)).flatMap(({ name, provider }) =>
+    runtime.context.providers.has(provider) ? [] : gapText(name, missingProvider(provider)),
   )
 
 /** Every backend whose provider is loaded, or one provider's. A provider without one is looked at with its default configuration. */
-export const placesOf = async (door: Door, only: string | undefined): Promise<DirectPlace[]> => {
+export const placesOf = async (runtime: DirectRuntime, only: string | undefined): Promise<DirectPlace[]> => {
   // The default backend exists on every platform, but it can have boxes only on Linux.
-  const rows = (await backendsOf(door, only)).filter(({ provider }) => isLinux || provider !== 'process')
-  if (rows.length > 0 || only === undefined) return rows.filter(({ provider }) => door.context.providers.has(provider))
-  const provider = providerNamed(door.context, only)
+  const rows = (await backendsOf(runtime, only)).filter(({ provider }) => isLinux || provider !== 'process')
+  if (rows.length > 0 || only === undefined) return rows.filter(({ provider }) => runtime.context.providers.has(provider))
+  const provider = providerNamed(runtime.context, only)
   const place = { name: only, provider: only }
   try {
     return [{ ...place, config: JSON.stringify(await storedConfig(provider, {})) }]
@@ -89,8 +89,8 @@ const listOnce = async (backend: string, provider: Provider, config: Listing['co
 /** A box that another command is starting at that moment makes a listing partial. */
 const listTries = 3
 
-const list = async (door: Door, { name, problem, ...place }: DirectPlace): Promise<Listing> => {
-  const provider = providerNamed(door.context, place.provider)
+const list = async (runtime: DirectRuntime, { name, problem, ...place }: DirectPlace): Promise<Listing> => {
+  const provider = providerNamed(runtime.context, place.provider)
   const config = JSON.parse(place.config) as Listing['config']
   if (problem !== undefined) {
     const next = `Fix this and retry, or configure the backend with "leasehold backend add ${name} --provider ${provider.name}"`
@@ -106,9 +106,9 @@ const list = async (door: Door, { name, problem, ...place }: DirectPlace): Promi
  * The direct boxes of every backend, or of one provider's, whichever installation made them. Each box is in one listing only. Writes nothing.
  * @throws LeaseholdError bad_request for an unknown provider
  */
-export const listDirect = async (door: Door, only: string | undefined): Promise<Listing[]> => {
-  const places = await placesOf(door, only)
-  const listings = await Promise.all(places.map((place) => list(door, place)))
+export const listDirect = async (runtime: DirectRuntime, only: string | undefined): Promise<Listing[]> => {
+  const places = await placesOf(runtime, only)
+  const listings = await Promise.all(places.map((place) => list(runtime, place)))
   // Backends can share an account, and pages can repeat.
   const met = new Set<string>()
   const isNew = ({ head: { resource } }: ListedBox): boolean => {

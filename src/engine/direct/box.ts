@@ -13,64 +13,72 @@ import type { CallContext, FoundResource, Provider, RelabelOutcome, ResourceIden
 import { adoptedFrom, identityOf } from '../../store/attempts.ts'
 import { scopeOf } from '../admin/backends/backends.ts'
 import { providerOf } from '../context.ts'
-import type { Door } from './session.ts'
+import type { DirectRuntime } from './runtime.ts'
 import type { LeaseRecord } from './record.ts'
 import { consistencyWindowEnd } from '../consistency-window.ts'
 
 /** One call, within the provider's deadline. */
-export const ask = <T>(provider: Provider, what: string, call: (context: CallContext) => Promise<T>): Promise<T> =>
+export const callProvider = <T>(provider: Provider, what: string, call: (context: CallContext) => Promise<T>): Promise<T> =>
   withDeadline(what, provider.callDeadlineSeconds * 1000, new AbortController().signal, (signal) => call({ signal }))
 
-const present = async ({ context }: Door, { attempt }: LeaseRecord, resource: ResourceIdentity, found: FoundResource): Promise<Sight> => {
+const present = async (
+  { context }: DirectRuntime,
+  { attempt }: LeaseRecord,
+  resource: ResourceIdentity,
+  found: FoundResource,
+): Promise<Sight> => {
   const maker = adoptedFrom(attempt)
   const bound = { resource, ref: attempt.ref, installation: maker ?? context.installation.installation_id, attemptToken: attempt.token }
   const verdict = preflight(bound, found, found.existence === 'exists')
   if (verdict.kind === 'contradiction') return { kind: 'not_ours', why: verdict.why }
-  const forged = maker === null ? await context.keyring.whyNotOurs(found, attempt.mac_key) : null
+  const forged = maker === null ? await context.keyring.signatureProblem(found, attempt.mac_key) : null
   return forged === null ? { kind: 'present', labels: found.labels ?? null, guard: found.guard ?? null } : { kind: 'not_ours', why: forged }
 }
 
-const lookUp = async (door: Door, record: LeaseRecord, provider: Provider): Promise<Sight> => {
+const lookUp = async (runtime: DirectRuntime, record: LeaseRecord, provider: Provider): Promise<Sight> => {
   const { attempt, config } = record
-  const answer = await ask(provider, 'looking up the create attempt', (call) => provider.find(attempt.ref, config, call))
-  const verdict = judgeLookUp(answer.found ?? [], attempt.token, attempt.ref, door.context.installation.installation_id)
-  if (verdict.kind === 'one') return present(door, record, verdict.candidate.resource, verdict.candidate)
+  const answer = await callProvider(provider, 'looking up the create attempt', (call) => provider.find(attempt.ref, config, call))
+  const verdict = judgeLookUp(answer.found ?? [], attempt.token, attempt.ref, runtime.context.installation.installation_id)
+  if (verdict.kind === 'one') return present(runtime, record, verdict.candidate.resource, verdict.candidate)
   if (verdict.kind === 'contradiction') return { kind: 'not_ours', why: verdict.why }
   return answer.kind === 'incomplete' ? { kind: 'unreadable', why: redact(answer.why) } : { kind: 'unbound' }
 }
 
 /** Null: the credentials lead to the lease's own account. */
-export const outOfReach = async (door: Door, { lease, attempt, config }: LeaseRecord): Promise<Extract<Sight, { why: string }> | null> => {
-  const account = await scopeOf(providerOf(door.context, lease.provider), config)
+export const outOfReach = async (
+  runtime: DirectRuntime,
+  { lease, attempt, config }: LeaseRecord,
+): Promise<Extract<Sight, { why: string }> | null> => {
+  const account = await scopeOf(providerOf(runtime.context, lease.provider), config)
   if (account.kind === 'unknown') return { kind: 'unreadable', why: redact(account.error) }
   if (account.scope !== attempt.scope) return { kind: 'other_account', why: otherAccount(account.scope, attempt.scope) }
   return null
 }
 
-const look = async (door: Door, record: LeaseRecord): Promise<Sight> => {
+const observe = async (runtime: DirectRuntime, record: LeaseRecord): Promise<Sight> => {
   const { lease, instance, attempt, config } = record
-  const provider = providerOf(door.context, lease.provider)
-  const unreached = await outOfReach(door, record)
+  const provider = providerOf(runtime.context, lease.provider)
+  const unreached = await outOfReach(runtime, record)
   if (unreached !== null) return unreached
   const identity = attempt.outcome === 'open' ? null : identityOf(attempt)
-  if (identity === null) return lookUp(door, record, provider)
+  if (identity === null) return lookUp(runtime, record, provider)
   const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: instance.changed_at }, provider.visibilitySeconds)
-  const until = await consistencyWindowEnd(door.context.store, from)
-  const read = await ask(provider, `reading ${identity.nativeId}`, (call) => provider.read(identity, config, call))
-  if (read.kind === 'present') return present(door, record, identity, read.found)
+  const until = await consistencyWindowEnd(runtime.context.store, from)
+  const read = await callProvider(provider, `reading ${identity.nativeId}`, (call) => provider.read(identity, config, call))
+  if (read.kind === 'present') return present(runtime, record, identity, read.found)
   if (read.kind === 'replaced') return { kind: 'not_ours', why: read.why }
   if (read.kind === 'unknown') return { kind: 'unreadable', why: redact(read.error) }
   return until !== null ? { kind: 'absence_unproved', why: tooYoung(until) } : { kind: 'absent', proof: read.proof }
 }
 
 /** Writes nothing. The account is read first: not found in another one says nothing (case leases 19). */
-export const lookAtBox = (door: Door, record: LeaseRecord): Promise<Sight> =>
-  look(door, record).catch((error: unknown) => ({ kind: 'unreadable', why: errorText(error) }))
+export const readBox = (runtime: DirectRuntime, record: LeaseRecord): Promise<Sight> =>
+  observe(runtime, record).catch((error: unknown) => ({ kind: 'unreadable', why: errorText(error) }))
 
 export const boxEnded = (leaseID: string, why: string): LeaseholdError =>
   new LeaseholdError('lease_ended', `${leaseID} has ended: ${why}. "leasehold stop ${leaseID}" deletes its remaining resources`)
 
-export const notMoved = (leaseID: string, why: string): LeaseholdError =>
+export const labelsNotUpdated = (leaseID: string, why: string): LeaseholdError =>
   new LeaseholdError('backend_unavailable', `could not update the labels of ${leaseID}: ${redact(why)}. Run "leasehold doctor" for details`)
 
 /**
@@ -78,8 +86,8 @@ export const notMoved = (leaseID: string, why: string): LeaseholdError =>
  * @param nowMs the time that the guard counts on from; missing: the database's
  * @throws LeaseholdError lease_ended, backend_unavailable
  */
-export const moveLabels = async (
-  { context }: Door,
+export const updateLabels = async (
+  { context }: DirectRuntime,
   { lease, attempt, config }: LeaseRecord,
   to: MovingFacts,
   nowMs?: number,
@@ -87,13 +95,13 @@ export const moveLabels = async (
   const provider = providerOf(context, lease.provider)
   const identity = identityOf(attempt)
   const relabel = provider.relabel?.bind(provider)
-  if (identity === null || !relabel) throw notMoved(lease.id, 'it has no box with updatable labels')
+  if (identity === null || !relabel) throw labelsNotUpdated(lease.id, 'it has no box with updatable labels')
   const request = { labels: movingLabels(to), nowMs: nowMs ?? (await context.store.now()) }
-  const outcome = await ask(provider, `labelling ${identity.nativeId}`, (call) => relabel(identity, request, config, call)).catch(
+  const outcome = await callProvider(provider, `labelling ${identity.nativeId}`, (call) => relabel(identity, request, config, call)).catch(
     (error: unknown): RelabelOutcome => ({ kind: 'unknown', error: errorText(error) }),
   )
   if (outcome.kind === 'ended') throw boxEnded(lease.id, outcome.why)
-  if (outcome.kind !== 'moved') throw notMoved(lease.id, outcome.kind === 'unknown' ? outcome.error : outcome.why)
+  if (outcome.kind !== 'moved') throw labelsNotUpdated(lease.id, outcome.kind === 'unknown' ? outcome.error : outcome.why)
   const values = { last_touched_at: to.lastTouchedAt, expires_at: expiresAt(to), idle_seconds: to.idleSeconds, keep: Number(to.keep) }
   await context.store.write((tx) =>
     tx.db
@@ -105,7 +113,7 @@ export const moveLabels = async (
 }
 
 /** The warning for a box whose guard cannot end it. */
-export const guardWarning = (leaseID: string, sight: Sight): string | null =>
-  sight.kind === 'present' && sight.guard?.kind === 'unarmed'
-    ? `the guard of ${leaseID} is not armed: ${sight.guard.why}. It will not end itself when it expires: use "leasehold stop" or "leasehold cleanup"`
+export const guardWarning = (leaseID: string, observed: Sight): string | null =>
+  observed.kind === 'present' && observed.guard?.kind === 'unarmed'
+    ? `the guard of ${leaseID} is not armed: ${observed.guard.why}. It will not end itself when it expires: use "leasehold stop" or "leasehold cleanup"`
     : null

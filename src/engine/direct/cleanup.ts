@@ -22,11 +22,11 @@ import type { LockedClaim } from '../../store/claims.ts'
 import { retryGivenUp } from '../../store/removals.ts'
 import { progressOf } from '../remove/row.ts'
 import { listDirect, unloadedBackends, type ListedBox, type Listing } from './backends.ts'
-import { lookAtBox } from './box.ts'
-import { timeOf, type Door } from './session.ts'
+import { readBox } from './box.ts'
+import { timeOf, type DirectRuntime } from './runtime.ts'
 import { resume } from './run-steps.ts'
 import { finish, orderExpiry, orderRollback } from './end.ts'
-import { findRecord, heldBack, isGone, leaseOfRef, recordedOf, unfinishedLeases, type LeaseRecord } from './record.ts'
+import { findRecord, deletionBlock, isGone, leaseOfRef, recordedOf, unfinishedLeases, type LeaseRecord } from './record.ts'
 
 export interface CleanupInput {
   mode: 'report' | 'delete'
@@ -35,8 +35,8 @@ export interface CleanupInput {
   waitMs: number | ((provider: string) => number)
 }
 
-interface Pass extends CleanupInput {
-  door: Door
+interface CleanupRun extends CleanupInput {
+  runtime: DirectRuntime
   /** As they were before the listing. */
   claims: Map<string, Claim>
   listings: Listing[]
@@ -63,33 +63,39 @@ const isOf = ({ head }: ListedBox, { attempts }: LeaseRecord): boolean =>
     (one) => one.scope === head.resource.scope && (one.token === head.fixedAttemptToken || one.immutable_id === head.resource.immutableId),
   )
 
-const judge = async (
-  pass: Pass,
+const classify = async (
+  run: CleanupRun,
   record: LeaseRecord,
   known: Pick<CleanupFacts, 'claim' | 'nowMs' | 'liveRun'>,
 ): Promise<CleanupVerdict & Partial<CleanupRow>> => {
   if (isGone(record)) return verdictOf('gone')
-  const listed = pass.listings.flatMap(({ boxes }) => boxes.filter((box) => isOf(box, record)))
-  const own = pass.listings.find(({ backend }) => backend === record.lease.backend)
-  const sight = await lookAtBox(pass.door, record)
+  const listed = run.listings.flatMap(({ boxes }) => boxes.filter((box) => isOf(box, record)))
+  const own = run.listings.find(({ backend }) => backend === record.lease.backend)
+  const observed = await readBox(run.runtime, record)
   const members = listed.flatMap((box) => box.members)
   const verdict = decideCleanup({
     ...known,
-    sight,
+    sight: observed,
     removal: removalOf(record),
     listingGap: own ? own.gap : `backend ${record.lease.backend} was removed`,
-    heldBy: await heldBack(pass.door, record, members),
+    heldBy: await deletionBlock(run.runtime, record, members),
   })
-  return { ...verdict, guard: sight.kind === 'present' ? sight.guard : null }
+  return { ...verdict, guard: observed.kind === 'present' ? observed.guard : null }
 }
 
-const order = async (door: Door, record: LeaseRecord, claim: Claim | null, { reason, why }: CleanupVerdict, at: number): Promise<void> => {
+const order = async (
+  runtime: DirectRuntime,
+  record: LeaseRecord,
+  claim: Claim | null,
+  { reason, why }: CleanupVerdict,
+  at: number,
+): Promise<void> => {
   if (isGone(record)) return
-  if (claim === null || reason === 'create_interrupted') await orderRollback(door, record, why)
-  else if (reason !== 'removal_unfinished') await orderExpiry(door, record, { why, claimRevision: claim.revision, at })
+  if (claim === null || reason === 'create_interrupted') await orderRollback(runtime, record, why)
+  else if (reason !== 'removal_unfinished') await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at })
   // No sweep comes after a direct removal that was given up.
-  for (const row of record.removals) if (row.state === 'gave-up') await door.context.store.write((tx) => retryGivenUp(tx, row))
-  await resume(door, record)
+  for (const row of record.removals) if (row.state === 'gave-up') await runtime.context.store.write((tx) => retryGivenUp(tx, row))
+  await resume(runtime, record)
 }
 
 const outcomeOf = (record: LeaseRecord): Pick<CleanupRow, 'outcome' | 'error'> => {
@@ -101,52 +107,55 @@ const outcomeOf = (record: LeaseRecord): Pick<CleanupRow, 'outcome' | 'error'> =
 }
 
 /** Null: there is nothing to say of it any more. */
-const cleanLocked = async (pass: Pass, file: LockedClaim): Promise<(CleanupVerdict & Partial<CleanupRow>) | null> => {
-  const { door } = pass
+const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(CleanupVerdict & Partial<CleanupRow>) | null> => {
+  const { runtime } = run
   const read = file.read()
-  const record = await findRecord(door, file.leaseID)
+  const record = await findRecord(runtime, file.leaseID)
   if (read.kind === 'none' && (record === null || isGone(record))) return null
-  if (!isUnchanged(pass.claims.get(file.leaseID), read)) return verdictOf('claim_changed')
+  if (!isUnchanged(run.claims.get(file.leaseID), read)) return verdictOf('claim_changed')
   const authority = authorityOf(file.leaseID, read, record && recordedOf(record))
   const neverMade = read.kind === 'none' && record?.attempts.every((one) => one.called_at === null && one.native_id === null) === true
   if (authority.kind === 'refused' && !neverMade) return { ...verdictOf(authority.reason), why: authority.why }
   if (record === null) return null
   const claim = authority.kind === 'claimed' ? authority.claim : null
-  const now = surelyReached(await timeOf(door))
+  const now = surelyReached(await timeOf(runtime))
   const verdict =
-    claim === null ? verdictOf('never_made') : await judge(pass, record, { claim, nowMs: now, liveRun: await file.hasLiveRun() })
-  if (pass.mode === 'report' || !changesSomething(verdict)) return verdict
+    claim === null ? verdictOf('never_made') : await classify(run, record, { claim, nowMs: now, liveRun: await file.hasLiveRun() })
+  if (run.mode === 'report' || !changesSomething(verdict)) return verdict
   try {
-    await order(door, record, claim, verdict, now)
-    const waitMs = typeof pass.waitMs === 'number' ? pass.waitMs : pass.waitMs(record.lease.provider)
-    return { ...verdict, ...outcomeOf(await finish(door, file, claim, waitMs)) }
+    await order(runtime, record, claim, verdict, now)
+    const waitMs = typeof run.waitMs === 'number' ? run.waitMs : run.waitMs(record.lease.provider)
+    return { ...verdict, ...outcomeOf(await finish(runtime, file, claim, waitMs)) }
   } catch (error) {
     return { ...verdict, outcome: 'failed', error: errorText(error) }
   }
 }
 
-const cleanOne = async (pass: Pass, leaseID: string): Promise<CleanupRow[]> => {
-  const result = await pass.door.claims
-    .locked(leaseID, (file) => cleanLocked(pass, file), lockWaitMs)
+const cleanOne = async (run: CleanupRun, leaseID: string): Promise<CleanupRow[]> => {
+  const result = await run.runtime.claims
+    .locked(leaseID, (file) => cleanLocked(run, file), lockWaitMs)
     .catch((error: unknown) => (error instanceof ClaimLockTimeout ? verdictOf('busy') : verdictOf('unreadable', errorText(error))))
   if (result === null) return []
-  const record = await findRecord(pass.door, leaseID)
-  const { slug, provider, cloudID } = record ? recordedOf(record) : (pass.claims.get(leaseID) ?? blank)
+  const record = await findRecord(run.runtime, leaseID)
+  const { slug, provider, cloudID } = record ? recordedOf(record) : (run.claims.get(leaseID) ?? blank)
   return [{ ...blank, leaseID, slug, provider, cloudID, ...result }]
 }
 
 /** Boxes that no lease of this database made, whatever their labels say. */
-const strangers = async ({ door, listings, claims }: Pass, told: readonly CleanupRow[]): Promise<CleanupRow[]> => {
+const unrecordedBoxes = async ({ runtime, listings, claims }: CleanupRun, reported: readonly CleanupRow[]): Promise<CleanupRow[]> => {
   const rows: CleanupRow[] = []
   for (const { provider, boxes } of listings) {
     for (const box of boxes) {
       const { labels, tags, resource, guard = null } = box.head
       // A box that another command removed during the listing shows no labels, and is ours all the same.
-      const said =
-        labels?.['lease'] ?? (await leaseOfRef(door, tags.ref)) ?? told.find((row) => row.cloudID === resource.nativeId)?.leaseID ?? ''
-      const leaseID = isLeaseId(said) ? said : null
-      const record = await findRecord(door, said)
-      if (record === null ? claims.get(said)?.cloudImmutableID === resource.immutableId : isOf(box, record)) continue
+      const named =
+        labels?.['lease'] ??
+        (await leaseOfRef(runtime, tags.ref)) ??
+        reported.find((row) => row.cloudID === resource.nativeId)?.leaseID ??
+        ''
+      const leaseID = isLeaseId(named) ? named : null
+      const record = await findRecord(runtime, named)
+      if (record === null ? claims.get(named)?.cloudImmutableID === resource.immutableId : isOf(box, record)) continue
       const verdict =
         record === null
           ? verdictOf('unclaimed', leaseID === null ? 'its labels name no lease' : adoptAdvice(`${leaseID} --provider ${provider.name}`))
@@ -169,27 +178,27 @@ const strangers = async ({ door, listings, claims }: Pass, told: readonly Cleanu
  * One failure does not stop the rest (leases R99). In `report` mode no box, claim or lease is changed.
  * @throws LeaseholdError bad_request for an unknown provider
  */
-export const cleanupDirect = async (door: Door, input: CleanupInput): Promise<CleanupReport> => {
-  const files = door.claims.list()
+export const cleanupDirect = async (runtime: DirectRuntime, input: CleanupInput): Promise<CleanupReport> => {
+  const files = runtime.claims.list()
   const wanted = ({ provider }: { provider: string }): boolean => input.provider === undefined || provider === input.provider
   const claimed = files.claims.filter((claim) => isDirectClaim(claim) && wanted(claim)).map((claim) => claim.leaseID)
-  const recorded = (await unfinishedLeases(door)).filter(wanted).map((lease) => lease.id)
-  const listings = await listDirect(door, input.provider)
-  const pass: Pass = { ...input, door, listings, claims: new Map(files.claims.map((claim) => [claim.leaseID, claim])) }
+  const recorded = (await unfinishedLeases(runtime)).filter(wanted).map((lease) => lease.id)
+  const listings = await listDirect(runtime, input.provider)
+  const run: CleanupRun = { ...input, runtime, listings, claims: new Map(files.claims.map((claim) => [claim.leaseID, claim])) }
   const queue = new Set([...claimed, ...recorded]).values()
   const rows: CleanupRow[] = []
   const work = async (): Promise<void> => {
-    for (const leaseID of queue) rows.push(...(await cleanOne(pass, leaseID)))
+    for (const leaseID of queue) rows.push(...(await cleanOne(run, leaseID)))
   }
   await Promise.all(Array.from({ length: atOnce }, work))
   return {
     version: 1,
     dryRun: input.mode === 'report',
-    decisions: [...rows, ...(await strangers(pass, rows))].toSorted((a, b) => (a.leaseID ?? '').localeCompare(b.leaseID ?? '')),
+    decisions: [...rows, ...(await unrecordedBoxes(run, rows))].toSorted((a, b) => (a.leaseID ?? '').localeCompare(b.leaseID ?? '')),
     problems: [
-      ...clockProblems(await timeOf(door)),
+      ...clockProblems(await timeOf(runtime)),
       ...listings.flatMap(({ gap }) => gap ?? []),
-      ...(await unloadedBackends(door, input.provider)),
+      ...(await unloadedBackends(runtime, input.provider)),
       ...files.problems.map(({ file, problem }) => `${file} ${problem}`),
       ...(files.problemsOmitted > 0 ? [`${files.problemsOmitted} more claim files can't be used`] : []),
     ],

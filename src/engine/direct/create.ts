@@ -15,9 +15,9 @@ import { leaseFacts } from '../facts.ts'
 import { isRemote } from '../remote-access.ts'
 import { createLease, putLease, type Created, type CreateInput } from '../leases/create.ts'
 import { ensureBackend } from './backends.ts'
-import { boxEnded, guardWarning, lookAtBox, moveLabels, outOfReach } from './box.ts'
-import { underClaim, type Door } from './session.ts'
-import { drive, resume } from './run-steps.ts'
+import { boxEnded, guardWarning, readBox, updateLabels, outOfReach } from './box.ts'
+import { withClaim, type DirectRuntime } from './runtime.ts'
+import { runSteps, resume } from './run-steps.ts'
 import { finish, orderRollback } from './end.ts'
 import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
 
@@ -31,61 +31,67 @@ const rollbackWaitMs = 20_000
 const slowRollbackWaitMs = 300_000
 
 /** An id of the caller's own may have been used before. That gives no authority which its claim does not give. */
-const earlierClaim = async (door: Door, file: LockedClaim): Promise<Claim | null> => {
-  const record = await findRecord(door, file.leaseID)
+const earlierClaim = async (runtime: DirectRuntime, file: LockedClaim): Promise<Claim | null> => {
+  const record = await findRecord(runtime, file.leaseID)
   const read = file.read()
   if (read.kind === 'none' && (record === null || isGone(record))) return null
   if (record === null)
     throw new LeaseholdError('claim_refused', `nothing was created: ${file.path} ${read.kind === 'bad' ? read.problem : 'already exists'}`)
   const claim = requireClaim(file, record)
-  const use = claimUse(claim, door.repoRoot, 'use')
+  const use = claimUse(claim, runtime.repoRoot, 'use')
   if (use.kind === 'refused') throw new LeaseholdError('claim_refused', claimRefusal(file.leaseID, use.owner))
-  await resume(door, record)
+  await resume(runtime, record)
   return claim
 }
 
-const rollBack = async (door: Door, file: LockedClaim, claim: Claim | null, why: string, interrupted: boolean): Promise<never> => {
-  const record = await loadRecord(door, file.leaseID)
-  await orderRollback(door, record, why)
-  await resume(door, record)
-  const slow = isRemote(providerOf(door.context, record.lease.provider)) && !interrupted
-  const gone = isGone(await finish(door, file, claim, slow ? slowRollbackWaitMs : rollbackWaitMs))
-  const left = gone ? 'no resources remain' : 'resources may remain; "leasehold cleanup" deletes them'
-  throw new LeaseholdError('create_failed', `could not create ${file.leaseID}: ${why}; ${left}`)
+const rollBack = async (
+  runtime: DirectRuntime,
+  file: LockedClaim,
+  claim: Claim | null,
+  why: string,
+  interrupted: boolean,
+): Promise<never> => {
+  const record = await loadRecord(runtime, file.leaseID)
+  await orderRollback(runtime, record, why)
+  await resume(runtime, record)
+  const slow = isRemote(providerOf(runtime.context, record.lease.provider)) && !interrupted
+  const gone = isGone(await finish(runtime, file, claim, slow ? slowRollbackWaitMs : rollbackWaitMs))
+  const remaining = gone ? 'no resources remain' : 'resources may remain; "leasehold cleanup" deletes them'
+  throw new LeaseholdError('create_failed', `could not create ${file.leaseID}: ${why}; ${remaining}`)
 }
 
 /** Each attempt gets twice its create deadline, and then the time to boot. */
-const untilProvisioned = async (door: Door, first: LeaseRecord, signal: AbortSignal): Promise<LeaseRecord> => {
-  const { createDeadlineSeconds, bootDeadlineSeconds = defaultBootDeadlineSeconds } = providerOf(door.context, first.lease.provider)
+const untilProvisioned = async (runtime: DirectRuntime, first: LeaseRecord, signal: AbortSignal): Promise<LeaseRecord> => {
+  const { createDeadlineSeconds, bootDeadlineSeconds = defaultBootDeadlineSeconds } = providerOf(runtime.context, first.lease.provider)
   const stageOf = ({ lease, attempt }: LeaseRecord): string => `${lease.state} ${attempt.number} ${attempt.outcome}`
   let record = first
   for (let stage = ''; record.lease.state === 'provisioning' && stageOf(record) !== stage;) {
     stage = stageOf(record)
     const waitMs = 1000 * (2 * createDeadlineSeconds + (record.attempt.outcome === 'bound' ? bootDeadlineSeconds : 0))
-    record = await drive(door, first.lease.id, { waitMs, signal, until: (latest) => stageOf(latest) !== stage })
+    record = await runSteps(runtime, first.lease.id, { waitMs, signal, until: (latest) => stageOf(latest) !== stage })
   }
   return record
 }
 
-const provision = async (door: Door, file: LockedClaim, earlier: Claim | null, signal: AbortSignal): Promise<void> => {
-  const { store } = door.context
+const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Claim | null, signal: AbortSignal): Promise<void> => {
+  const { store } = runtime.context
   let claim = earlier
   try {
-    const reserved = await loadRecord(door, file.leaseID)
-    claim ??= file.write(null, claimFor(door, reserved, 'provisioning', await store.now()))
+    const reserved = await loadRecord(runtime, file.leaseID)
+    claim ??= file.write(null, claimFor(runtime, reserved, 'provisioning', await store.now()))
     // A coordinator would wait for the account to come back; a person is told at once.
-    const unreached = await outOfReach(door, reserved)
+    const unreached = await outOfReach(runtime, reserved)
     if (unreached !== null) throw new Error(unreached.why)
-    const record = await untilProvisioned(door, reserved, signal)
+    const record = await untilProvisioned(runtime, reserved, signal)
     // A box that is still booting may be replaced, and the claim would then disagree with the database.
     if (record.lease.state === 'active') claim = file.write(claim, { ...claim, ...recordedOf(record) })
     if (signal.aborted) throw new Error('the create was interrupted')
     if (record.lease.state !== 'active')
       throw new Error(record.lease.failure_error ?? record.attempt.error ?? 'the box was not ready in time')
-    await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'ready', lastTouchedAt: await store.now() })
-    file.write(claim, claimFor(door, record, 'ready', await store.now()))
+    await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'ready', lastTouchedAt: await store.now() })
+    file.write(claim, claimFor(runtime, record, 'ready', await store.now()))
   } catch (error) {
-    await rollBack(door, file, claim, errorText(error), signal.aborted)
+    await rollBack(runtime, file, claim, errorText(error), signal.aborted)
   }
 }
 
@@ -94,14 +100,19 @@ const provision = async (door: Door, file: LockedClaim, earlier: Claim | null, s
  * @param signal ends the create; what it made is taken back
  * @throws LeaseholdError create_failed, claim_refused, lease_ended, and those of `createLease`
  */
-export const createDirect = async (door: Door, input: CreateInput, signal: AbortSignal, newID = `lh_${hex(6)}`): Promise<DirectCreated> => {
-  const { context, actor } = door
+export const createDirect = async (
+  runtime: DirectRuntime,
+  input: CreateInput,
+  signal: AbortSignal,
+  newID = `lh_${hex(6)}`,
+): Promise<DirectCreated> => {
+  const { context, actor } = runtime
   if (input.fleet !== undefined)
     throw new LeaseholdError('bad_request', 'a fleet needs a coordinator to maintain its warm pool; omit --fleet, or run "leasehold serve"')
-  if (input.provider !== undefined && input.backend === undefined) await ensureBackend(door, input.provider)
+  if (input.provider !== undefined && input.backend === undefined) await ensureBackend(runtime, input.provider)
   const leaseID = input.leaseID ?? newID
-  return underClaim(door, leaseID, async (file) => {
-    const earlier = await earlierClaim(door, file)
+  return withClaim(runtime, leaseID, async (file) => {
+    const earlier = await earlierClaim(runtime, file)
     const reserve = (key: Pick<CreateInput, 'sshPublicKey'>): Promise<Created> =>
       input.leaseID === undefined
         ? createLease(context, actor, { ...input, ...key, leaseID, createAttemptID: `cat_${hex(16)}` })
@@ -110,12 +121,12 @@ export const createDirect = async (door: Door, input: CreateInput, signal: Abort
       if (!(error instanceof LeaseholdError && asksForSshKey(error.details))) throw error
       return reserve({ sshPublicKey: file.sshPublicKey() })
     })
-    if (earlier === null || !isReady(earlier)) await provision(door, file, earlier, signal)
-    const sight = await lookAtBox(door, await loadRecord(door, leaseID))
+    if (earlier === null || !isReady(earlier)) await provision(runtime, file, earlier, signal)
+    const observed = await readBox(runtime, await loadRecord(runtime, leaseID))
     // A repeated create finds the lease active in the database, whatever has become of its box.
-    if (earlier !== null && sight.kind === 'absent') throw boxEnded(leaseID, 'its box is gone')
-    if (earlier !== null && sight.kind === 'present' && sight.guard?.kind === 'ended') throw boxEnded(leaseID, sight.guard.why)
-    const unarmed = guardWarning(leaseID, sight)
-    return { lease: await viewDirect(door, leaseID), warnings: unarmed === null ? warnings : [...warnings, unarmed] }
+    if (earlier !== null && observed.kind === 'absent') throw boxEnded(leaseID, 'its box is gone')
+    if (earlier !== null && observed.kind === 'present' && observed.guard?.kind === 'ended') throw boxEnded(leaseID, observed.guard.why)
+    const unarmed = guardWarning(leaseID, observed)
+    return { lease: await viewDirect(runtime, leaseID), warnings: unarmed === null ? warnings : [...warnings, unarmed] }
   })
 }

@@ -7,7 +7,7 @@ import { defaultProject } from '../admin/access/bootstrap.ts'
 import { checkFreezes, checkInstallation, checkProvider, checkRemovals } from '../admin/health/doctor.ts'
 import { placesOf, type DirectPlace } from './backends.ts'
 import { cleanupDirect } from './cleanup.ts'
-import type { Door } from './session.ts'
+import type { DirectRuntime } from './runtime.ts'
 
 /** Whether `check` only repeats the cause of a sign-in error. A provider may move the error's last sentence into its remedy. */
 const repeats = (check: DoctorCheck, signIn: DoctorCheck): boolean => {
@@ -15,7 +15,7 @@ const repeats = (check: DoctorCheck, signIn: DoctorCheck): boolean => {
   return check.level === 'error' && signIn.level === 'error' && (one.includes(other) || other.includes(one))
 }
 
-const checkBackend = async ({ context }: Door, place: DirectPlace): Promise<DoctorCheck[]> => {
+const checkBackend = async ({ context }: DirectRuntime, place: DirectPlace): Promise<DoctorCheck[]> => {
   const name = `${place.provider}: credentials`
   const backend = `backend ${defaultProject}/${place.name}`
   const account = await scopeOf(providerNamed(context, place.provider), JSON.parse(place.config) as Record<string, unknown>)
@@ -36,10 +36,10 @@ const checkBackend = async ({ context }: Door, place: DirectPlace): Promise<Doct
  * @param provider only this one, even if it was never used from here
  * @throws LeaseholdError bad_request for an unknown provider
  */
-export const doctorDirect = async (door: Door, provider: string | undefined): Promise<DoctorCheck[]> => {
-  const { context, actor } = door
-  const backends = await Promise.all((await placesOf(door, provider)).map((place) => checkBackend(door, place)))
-  const report = await cleanupDirect(door, { mode: 'report', provider, waitMs: 0 })
+export const doctorDirect = async (runtime: DirectRuntime, provider: string | undefined): Promise<DoctorCheck[]> => {
+  const { context, actor } = runtime
+  const backends = await Promise.all((await placesOf(runtime, provider)).map((place) => checkBackend(runtime, place)))
+  const report = await cleanupDirect(runtime, { mode: 'report', provider, waitMs: 0 })
   const records = await context.store.read(async (session) => {
     const installation = await checkInstallation(session, actor)
     // Nothing retries a direct removal in the background.

@@ -11,14 +11,14 @@ import { releaseLease } from '../leases/release.ts'
 import { openRemovals } from '../remove/open.ts'
 import { failLease } from '../provision/end.ts'
 import { loadProvision } from '../provision/load.ts'
-import { lookAtBox, moveLabels } from './box.ts'
-import { underClaim, type Door } from './session.ts'
-import { drive, resume } from './run-steps.ts'
+import { readBox, updateLabels } from './box.ts'
+import { withClaim, type DirectRuntime } from './runtime.ts'
+import { runSteps, resume } from './run-steps.ts'
 import { isGone, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
 
 /** Works on what was ordered. Without a proof the claim stays. */
-export const finish = async (door: Door, file: LockedClaim, claim: Claim | null, waitMs: number): Promise<LeaseRecord> => {
-  const record = await drive(door, file.leaseID, { waitMs })
+export const finish = async (runtime: DirectRuntime, file: LockedClaim, claim: Claim | null, waitMs: number): Promise<LeaseRecord> => {
+  const record = await runSteps(runtime, file.leaseID, { waitMs })
   if (claim !== null && isGone(record)) file.remove(claim)
   return record
 }
@@ -27,7 +27,7 @@ export const finish = async (door: Door, file: LockedClaim, claim: Claim | null,
  * An expiry that was ordered before and did not go through now stands on this order, but evidence that the audit already holds is never rewritten.
  * @param direct missing: its holder asks, so its labels no longer protect it
  */
-const reorder = async ({ context, actor }: Door, { removals }: LeaseRecord, direct?: DirectEvidence): Promise<void> => {
+const reorder = async ({ context, actor }: DirectRuntime, { removals }: LeaseRecord, direct?: DirectEvidence): Promise<void> => {
   const evidence = evidenceOf({ actor: actor.name, ...(direct ? { direct } : {}) })
   for (const { id } of removals.filter((row) => row.cause === 'expired')) {
     await context.store.write(async ({ db }) => {
@@ -39,14 +39,16 @@ const reorder = async ({ context, actor }: Door, { removals }: LeaseRecord, dire
 }
 
 /** Its clock gave it up, or its box is gone. */
-export const orderExpiry = async (door: Door, record: LeaseRecord, direct: DirectEvidence): Promise<void> => {
+export const orderExpiry = async (runtime: DirectRuntime, record: LeaseRecord, direct: DirectEvidence): Promise<void> => {
   const { instance, lease, attempt } = record
-  await reorder(door, record, direct)
-  await door.context.store.write((tx) => openRemovals(tx, [{ instance, lease, attempt, cause: 'expired', actor: door.actor.name, direct }]))
+  await reorder(runtime, record, direct)
+  await runtime.context.store.write((tx) =>
+    openRemovals(tx, [{ instance, lease, attempt, cause: 'expired', actor: runtime.actor.name, direct }]),
+  )
 }
 
 /** Nobody was given the box: the lease fails, and whatever its create made is looked up and taken back (decisions 3). */
-export const orderRollback = ({ context, actor }: Door, { instance, lease, attempt }: LeaseRecord, why: string): Promise<void> =>
+export const orderRollback = ({ context, actor }: DirectRuntime, { instance, lease, attempt }: LeaseRecord, why: string): Promise<void> =>
   context.store.write(async (tx) => {
     const work = await loadProvision(tx, instance.id, tx.now)
     if (work) await failLease(tx, work, 'create_interrupted', why)
@@ -60,55 +62,55 @@ export interface DirectRelease {
   reclaim?: boolean
 }
 
-const isKept = async (door: Door, record: LeaseRecord): Promise<boolean> => {
-  const sight = await lookAtBox(door, record)
-  if (sight.kind !== 'present' || sight.labels === null) return record.lease.keep === 1
-  return decideDirect(sight.labels, await door.context.store.now()).reason === 'keep'
+const isKept = async (runtime: DirectRuntime, record: LeaseRecord): Promise<boolean> => {
+  const observed = await readBox(runtime, record)
+  if (observed.kind !== 'present' || observed.labels === null) return record.lease.keep === 1
+  return decideDirect(observed.labels, await runtime.context.store.now()).reason === 'keep'
 }
 
-const claimedHere = async (door: Door, file: LockedClaim, claim: Claim, intent: 'use' | 'reclaim'): Promise<Claim> => {
-  const use = claimUse(claim, door.repoRoot, intent)
+const claimedHere = async (runtime: DirectRuntime, file: LockedClaim, claim: Claim, intent: 'use' | 'reclaim'): Promise<Claim> => {
+  const use = claimUse(claim, runtime.repoRoot, intent)
   if (use.kind === 'refused')
     throw new LeaseholdError(
       'claim_refused',
       `lease ${claim.leaseID} is claimed by ${use.owner}. Stop it from there, or run "leasehold stop ${claim.leaseID} --reclaim"`,
     )
   if (use.kind === 'ours') return claim
-  return file.write(claim, { ...claim, repoRoot: door.repoRoot, claimedAt: claimTime(await door.context.store.now()) })
+  return file.write(claim, { ...claim, repoRoot: runtime.repoRoot, claimedAt: claimTime(await runtime.context.store.now()) })
 }
 
 /**
  * leases R92. Does at once all that needs no waiting; `continueDirect` does the rest.
  * @throws LeaseholdError not_found, claim_refused, lease_not_ready, and those of `releaseLease`
  */
-export const releaseDirect = (door: Door, leaseID: string, input: DirectRelease): Promise<LeaseView> =>
-  underClaim(door, leaseID, async (file) => {
-    const record = await loadRecord(door, leaseID)
-    if (isGone(record) && file.read().kind === 'none') return viewDirect(door, leaseID)
-    const claim = await claimedHere(door, file, requireClaim(file, record), input.reclaim === true ? 'reclaim' : 'use')
-    const remove = input.delete ?? !(await isKept(door, record))
+export const releaseDirect = (runtime: DirectRuntime, leaseID: string, input: DirectRelease): Promise<LeaseView> =>
+  withClaim(runtime, leaseID, async (file) => {
+    const record = await loadRecord(runtime, leaseID)
+    if (isGone(record) && file.read().kind === 'none') return viewDirect(runtime, leaseID)
+    const claim = await claimedHere(runtime, file, requireClaim(file, record), input.reclaim === true ? 'reclaim' : 'use')
+    const remove = input.delete ?? !(await isKept(runtime, record))
     if ((await file.hasLiveRun()) && remove && input.delete === undefined && record.instance.state === 'busy')
       throw new LeaseholdError(
         'claim_refused',
         `another run is still using ${leaseID}. The box expires once it is idle; "leasehold stop ${leaseID}" deletes it now`,
       )
-    if (remove) await reorder(door, record)
+    if (remove) await reorder(runtime, record)
     else if (!isReady(claim))
       throw new LeaseholdError(
         'lease_not_ready',
         `${leaseID} never became ready, so it can't be kept; "leasehold stop ${leaseID}" deletes it`,
       )
     else if (record.lease.state === 'active' && record.instance.state === 'busy')
-      await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'released', keep: true })
-    await resume(door, record)
-    await releaseLease(door.context, door.actor, leaseID, { delete: remove })
-    await finish(door, file, claim, 0)
-    return viewDirect(door, leaseID)
+      await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'released', keep: true })
+    await resume(runtime, record)
+    await releaseLease(runtime.context, runtime.actor, leaseID, { delete: remove })
+    await finish(runtime, file, claim, 0)
+    return viewDirect(runtime, leaseID)
   })
 
 /** Takes the steps that have come due of a removal that this command ordered. */
-export const continueDirect = (door: Door, leaseID: string): Promise<void> =>
-  underClaim(door, leaseID, async (file) => {
-    const record = await loadRecord(door, leaseID)
-    if (!isGone(record)) await finish(door, file, requireClaim(file, record), 0)
+export const continueDirect = (runtime: DirectRuntime, leaseID: string): Promise<void> =>
+  withClaim(runtime, leaseID, async (file) => {
+    const record = await loadRecord(runtime, leaseID)
+    if (!isGone(record)) await finish(runtime, file, requireClaim(file, record), 0)
   })

@@ -7,12 +7,12 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { isRemote } from '../remote-access.ts'
-import { boxEnded, guardWarning, lookAtBox, moveLabels, notMoved } from './box.ts'
-import { timeOf, underClaim, type Door } from './session.ts'
+import { boxEnded, guardWarning, readBox, updateLabels, labelsNotUpdated } from './box.ts'
+import { timeOf, withClaim, type DirectRuntime } from './runtime.ts'
 import { finish, orderExpiry } from './end.ts'
-import { heldBack, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
+import { deletionBlock, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
 
-export interface DirectTouch extends Touch {
+export interface DirectHeartbeat extends Touch {
   expectedProvider?: string
   /** It is to be used from this repository. Missing: a heartbeat, which may come from anywhere. */
   intent?: 'use' | 'reclaim'
@@ -30,9 +30,9 @@ const requireUsable = ({ lease, instance }: LeaseRecord, expectedProvider = leas
  * @returns the lease; its `accessWarning` tells of a guard that is not armed
  * @throws LeaseholdError not_found, claim_refused, provider_mismatch, lease_not_ready, lease_ended, lease_expired, cleanup_in_progress, backend_unavailable
  */
-export const touchDirect = (door: Door, leaseID: string, input: DirectTouch): Promise<LeaseView> =>
-  underClaim(door, leaseID, async (file) => {
-    const record = await loadRecord(door, leaseID)
+export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: DirectHeartbeat): Promise<LeaseView> =>
+  withClaim(runtime, leaseID, async (file) => {
+    const record = await loadRecord(runtime, leaseID)
     requireUsable(record, input.expectedProvider)
     const claim = requireClaim(file, record)
     if (!isReady(claim))
@@ -40,29 +40,30 @@ export const touchDirect = (door: Door, leaseID: string, input: DirectTouch): Pr
         'lease_not_ready',
         `the creation of ${leaseID} was interrupted; run "leasehold stop ${leaseID}" to delete it`,
       )
-    const use = input.intent === undefined ? null : claimUse(claim, door.repoRoot, input.intent)
+    const use = input.intent === undefined ? null : claimUse(claim, runtime.repoRoot, input.intent)
     if (use?.kind === 'refused') throw new LeaseholdError('claim_refused', claimRefusal(leaseID, use.owner))
-    const sight = await lookAtBox(door, record)
-    if (sight.kind === 'absent') throw boxEnded(leaseID, 'its box no longer exists')
-    if (sight.kind !== 'present' || sight.labels === null) throw notMoved(leaseID, 'why' in sight ? sight.why : 'the labels cannot be read')
-    const time = await timeOf(door)
+    const observed = await readBox(runtime, record)
+    if (observed.kind === 'absent') throw boxEnded(leaseID, 'its box no longer exists')
+    if (observed.kind !== 'present' || observed.labels === null)
+      throw labelsNotUpdated(leaseID, 'why' in observed ? observed.why : 'the labels cannot be read')
+    const time = await timeOf(runtime)
     const now = time.recorded
     // One run's end does not make the box idle while another goes on.
     const touch: Touch = input.state === 'ready' && (await file.hasLiveRun()) ? { ...input, state: 'running' } : input
-    const decision = decideTouch(leaseFacts(record.lease), sight.labels, touch, time)
+    const decision = decideTouch(leaseFacts(record.lease), observed.labels, touch, time)
     const why = decision.kind === 'too-late' ? decision.why : 'its TTL has expired'
-    if (decision.kind === 'expire' && (await heldBack(door, record)) === null) {
-      await moveLabels(door, record, { ...leaseFacts(record.lease), state: 'expired', keep: false, lastTouchedAt: now })
-      await orderExpiry(door, record, { why, claimRevision: claim.revision, at: now })
-      await finish(door, file, claim, 0)
+    if (decision.kind === 'expire' && (await deletionBlock(runtime, record)) === null) {
+      await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'expired', keep: false, lastTouchedAt: now })
+      await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at: now })
+      await finish(runtime, file, claim, 0)
     }
     if (decision.kind !== 'move') throw new LeaseholdError('lease_expired', `cannot renew ${leaseID}: ${why}; create a new lease`)
-    await moveLabels(door, record, decision.to, decision.to.lastTouchedAt)
-    const place = use?.kind === 'move' ? { repoRoot: door.repoRoot, claimedAt: claimTime(now) } : {}
+    await updateLabels(runtime, record, decision.to, decision.to.lastTouchedAt)
+    const place = use?.kind === 'move' ? { repoRoot: runtime.repoRoot, claimedAt: claimTime(now) } : {}
     file.write(claim, { ...claim, ...place, lastUsedAt: claimTime(now), idleTimeoutSeconds: decision.to.idleSeconds })
     // Other boxes have no address to refresh, and the touch has just shown that they run.
-    if (isRemote(providerOf(door.context, record.lease.provider)) || record.lease.access_warning !== null)
-      await door.refreshAccess(record.lease, record.attempt)
-    const view = await viewDirect(door, leaseID)
-    return { ...view, accessWarning: guardWarning(leaseID, sight) ?? view.accessWarning }
+    if (isRemote(providerOf(runtime.context, record.lease.provider)) || record.lease.access_warning !== null)
+      await runtime.refreshAccess(record.lease, record.attempt)
+    const view = await viewDirect(runtime, leaseID)
+    return { ...view, accessWarning: guardWarning(leaseID, observed) ?? view.accessWarning }
   })

@@ -14,7 +14,7 @@ import { leaseById, type LeaseRow } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { getLease } from '../leases/find.ts'
-import type { Door } from './session.ts'
+import type { DirectRuntime } from './runtime.ts'
 
 export interface LeaseRecord {
   lease: LeaseRow
@@ -27,7 +27,7 @@ export interface LeaseRecord {
   config: Record<string, unknown>
 }
 
-export const findRecord = ({ context }: Door, leaseID: string): Promise<LeaseRecord | null> =>
+export const findRecord = ({ context }: DirectRuntime, leaseID: string): Promise<LeaseRecord | null> =>
   context.store.read(async (session) => {
     const lease = await leaseById(session, leaseID)
     if (!lease) return null
@@ -41,7 +41,7 @@ export const findRecord = ({ context }: Door, leaseID: string): Promise<LeaseRec
   })
 
 /** The lease that this database issued the ref for; null: none. */
-export const leaseOfRef = async ({ context }: Door, ref: string | null): Promise<string | null> => {
+export const leaseOfRef = async ({ context }: DirectRuntime, ref: string | null): Promise<string | null> => {
   if (ref === null || !isRef(ref)) return null
   const row = await context.store.read(({ db }) =>
     db
@@ -58,8 +58,8 @@ const notFound = (key: string): LeaseholdError =>
   new LeaseholdError('not_found', `no direct lease "${key}" exists on this machine; "leasehold cleanup --dry-run" shows all direct boxes`)
 
 /** @throws LeaseholdError not_found */
-export const loadRecord = async (door: Door, leaseID: string): Promise<LeaseRecord> => {
-  const record = await findRecord(door, leaseID)
+export const loadRecord = async (runtime: DirectRuntime, leaseID: string): Promise<LeaseRecord> => {
+  const record = await findRecord(runtime, leaseID)
   if (record === null) throw notFound(leaseID)
   return record
 }
@@ -80,9 +80,14 @@ export const recordedOf = ({ lease, attempt }: LeaseRecord): Recorded => ({
 })
 
 /** A new claim from this repository, with the exact identity and the route to it (leases R113). */
-export const claimFor = (door: Door, record: LeaseRecord, state: 'provisioning' | 'ready', nowMs: number): Omit<Claim, 'revision'> => ({
+export const claimFor = (
+  runtime: DirectRuntime,
+  record: LeaseRecord,
+  state: 'provisioning' | 'ready',
+  nowMs: number,
+): Omit<Claim, 'revision'> => ({
   ...recordedOf(record),
-  repoRoot: door.repoRoot,
+  repoRoot: runtime.repoRoot,
   claimedAt: claimTime(nowMs),
   lastUsedAt: claimTime(nowMs),
   idleTimeoutSeconds: record.lease.idle_seconds,
@@ -101,17 +106,17 @@ export const requireClaim = (file: LockedClaim, record: LeaseRecord): Claim => {
  * leases R116. Claims are asked first: a direct box can outlive its expiry, and keeps its slug for as long.
  * @throws LeaseholdError not_found, bad_request for a slug that several claims have
  */
-export const resolveDirect = async (door: Door, key: string): Promise<string> => {
+export const resolveDirect = async (runtime: DirectRuntime, key: string): Promise<string> => {
   if (isLeaseId(key)) return key
-  const claimed = door.claims.list().claims.filter((claim) => isDirectClaim(claim) && claim.slug === key)
+  const claimed = runtime.claims.list().claims.filter((claim) => isDirectClaim(claim) && claim.slug === key)
   if (claimed.length > 1) throw new LeaseholdError('bad_request', sharedSlug(key, claimed))
-  const id = claimed[0]?.leaseID ?? (await unfinishedLeases(door)).find((lease) => lease.slug === key)?.id
+  const id = claimed[0]?.leaseID ?? (await unfinishedLeases(runtime)).find((lease) => lease.slug === key)?.id
   if (id === undefined) throw notFound(key)
   return id
 }
 
 /** Leases that may still have a box, newest first. */
-export const unfinishedLeases = ({ context }: Door): Promise<Pick<LeaseRow, 'id' | 'slug' | 'provider'>[]> =>
+export const unfinishedLeases = ({ context }: DirectRuntime): Promise<Pick<LeaseRow, 'id' | 'slug' | 'provider'>[]> =>
   context.store.read(({ db }) =>
     db
       .selectFrom('leases')
@@ -123,24 +128,24 @@ export const unfinishedLeases = ({ context }: Door): Promise<Pick<LeaseRow, 'id'
   )
 
 /** leases R112: a lease is not ready before its claim is. */
-export const asClaimed = (door: Door, lease: LeaseView): LeaseView => {
+export const asClaimed = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
   if (lease.state !== 'active') return lease
-  const read = door.claims.read(lease.id)
+  const read = runtime.claims.read(lease.id)
   return read.kind === 'claim' && !isReady(read.claim) ? { ...lease, state: 'provisioning' } : lease
 }
 
 /** @throws LeaseholdError not_found */
-export const viewDirect = async (door: Door, leaseID: string): Promise<LeaseView> => {
-  await loadRecord(door, leaseID)
-  return asClaimed(door, await getLease(door.context, door.actor, leaseID))
+export const viewDirect = async (runtime: DirectRuntime, leaseID: string): Promise<LeaseView> => {
+  await loadRecord(runtime, leaseID)
+  return asClaimed(runtime, await getLease(runtime.context, runtime.actor, leaseID))
 }
 
 /**
  * The hold, freeze or stop that its removal would meet; null: none.
  * @param members the rest of its group, as `provider/location/native-id`
  */
-export const heldBack = async (
-  { context }: Door,
+export const deletionBlock = async (
+  { context }: DirectRuntime,
   { lease, instance, attempt }: LeaseRecord,
   members: readonly string[] = [],
 ): Promise<string | null> => {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { extendLocks, lockRow, deferForRateLimit, wakeRow } from '../../store/due.ts'
 import { WaitsForBudget } from '../budget/deferral.ts'
 import { lockMs, renewMs, type RowLock } from '../pipeline.ts'
-import { buryDeadCommands, type Door } from './session.ts'
+import { releaseDeadCommands, type DirectRuntime } from './runtime.ts'
 import { loadRecord, type LeaseRecord } from './record.ts'
 
 interface Due {
@@ -20,15 +20,15 @@ const dueOf = (table: Due['table'], row: { id: string; due_at: number | null; lo
 const dueRows = ({ instance, removals }: LeaseRecord): Due[] =>
   [...dueOf('instances', instance), ...removals.flatMap((row) => dueOf('removals', row))].toSorted((a, b) => a.at - b.at)
 
-const step = async (door: Door, { table, id }: Due, interrupt?: AbortSignal): Promise<void> => {
-  const { store, replicaId } = door.context
+const step = async (runtime: DirectRuntime, { table, id }: Due, interrupt?: AbortSignal): Promise<void> => {
+  const { store, replicaId } = runtime.context
   const locked = await store.write((tx) => lockRow(tx, table, id, replicaId, lockMs))
   if (!locked) return
   // The claim's lock is the kernel's and does not run out, so this one can't be lost. It is renewed for those who read the row.
   const lock: RowLock = { ...locked, signal: new AbortController().signal, interrupt }
   const renewal = setInterval(() => void store.write((tx) => extendLocks(tx, table, [lock], replicaId, lockMs)).catch(() => {}), renewMs)
   try {
-    await (table === 'instances' ? door.provision : door.remove).process(lock)
+    await (table === 'instances' ? runtime.provision : runtime.remove).process(lock)
   } catch (error) {
     if (!(error instanceof WaitsForBudget)) throw error
     await store.write((tx) => deferForRateLimit(tx, table, lock, error.until))
@@ -37,7 +37,7 @@ const step = async (door: Door, { table, id }: Due, interrupt?: AbortSignal): Pr
   }
 }
 
-export interface Driving {
+export interface RunOptions {
   /** How long to wait for steps that are not due yet, such as the next look for a proof. */
   waitMs: number
   /** Ends the work between two steps. A call in flight is finished and recorded. */
@@ -50,23 +50,23 @@ export interface Driving {
 const overtimeMs = 600_000
 
 /** @returns the record once nothing more is due in time */
-export const drive = async (door: Door, leaseID: string, { waitMs, signal, until }: Driving): Promise<LeaseRecord> => {
+export const runSteps = async (runtime: DirectRuntime, leaseID: string, { waitMs, signal, until }: RunOptions): Promise<LeaseRecord> => {
   const end = performance.now() + waitMs
   for (;;) {
-    const record = await loadRecord(door, leaseID)
+    const record = await loadRecord(runtime, leaseID)
     const [next] = dueRows(record)
     if (until?.(record) === true || !next || signal?.aborted === true || performance.now() > end + overtimeMs) return record
-    const pauseMs = next.at - (await door.context.store.now())
-    if (pauseMs <= 0) await step(door, next, signal)
+    const pauseMs = next.at - (await runtime.context.store.now())
+    if (pauseMs <= 0) await step(runtime, next, signal)
     else if (performance.now() + pauseMs > end) return record
     else await sleep(pauseMs, undefined, { signal }).catch(() => {})
   }
 }
 
 /** Somebody asks again: what was put off until later is due now. */
-export const resume = async (door: Door, record: LeaseRecord): Promise<void> => {
-  await buryDeadCommands(door)
-  await door.context.store.write(async (tx) => {
+export const resume = async (runtime: DirectRuntime, record: LeaseRecord): Promise<void> => {
+  await releaseDeadCommands(runtime)
+  await runtime.context.store.write(async (tx) => {
     for (const { table, id } of dueRows(record)) await wakeRow(tx, table, id)
   })
 }

@@ -85,7 +85,7 @@ const concludeGivenUp = (removal: RemovalRow, stops: readonly HeldBack[], mode: 
 })
 
 /** The progress of a partly deleted group. The count includes members that Leasehold did not delete. */
-const standsText = (removal: RemovalRow): string => {
+const progressText = (removal: RemovalRow): string => {
   const gone = progressOf(removal).length
   if (gone === 0) return ''
   return ` partway: ${gone} of ${identitiesOf(removal).length} resources are gone; remaining: ${leftTexts(removal, undefined).join(', ')}`
@@ -130,7 +130,7 @@ export const concludeRemoval = (removal: RemovalRow, stops: readonly HeldBack[],
     return {
       ...base,
       verdict: 'held',
-      text: `Deletion was requested, but is blocked${standsText(removal)}.`,
+      text: `Deletion was requested, but is blocked${progressText(removal)}.`,
       heldBack,
       change: `lifting the block, which resumes deletion immediately${withdraw ? `; or leasehold admin removals close ${removal.id}` : ''}`,
       outlook: blockedRemoval(removal, stops, forbidden.length > 0 ? reportOnly(mode) : null),

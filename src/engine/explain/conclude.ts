@@ -16,7 +16,7 @@ import { absentText, endOfLife } from './owner-tree.ts'
 import type { Conclusion } from './types.ts'
 
 /** After a fork its end is the other installation's matter, and no word of this database is a ground to touch it (decisions 6). */
-export const concludeLeft = (leftTo: string): Conclusion => ({
+export const concludeForked = (leftTo: string): Conclusion => ({
   verdict: 'foreign',
   reason: 'foreign.former-installation',
   text: verdictReasons['foreign.former-installation'].text,

@@ -6,12 +6,12 @@ import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import { listSweeps, sweepById, type SweepRow } from '../../store/sweeps.ts'
 import type { EngineContext } from '../context.ts'
-import type { Certificate } from '../sweep/report.ts'
+import type { SweepReport } from '../sweep/report.ts'
 import type { Owner } from './owner.ts'
 import { node } from './types.ts'
 
-const certificateOf = (row: SweepRow | undefined): Certificate | null =>
-  row === undefined || row.certificate === null ? null : (JSON.parse(row.certificate) as Certificate)
+const reportOf = (row: SweepRow | undefined): SweepReport | null =>
+  row === undefined || row.certificate === null ? null : (JSON.parse(row.certificate) as SweepReport)
 
 const newestOf = async (session: Session, project: string | null, backend: string | null): Promise<SweepRow | undefined> => {
   if (project === null || backend === null) return undefined
@@ -20,18 +20,18 @@ const newestOf = async (session: Session, project: string | null, backend: strin
 }
 
 /** Of a listing that had cells, each says by itself what it could not see. */
-const raisedError = (certificate: Certificate): string | null => (certificate.cells.length === 0 ? certificate.error : null)
+const raisedError = (report: SweepReport): string | null => (report.cells.length === 0 ? report.error : null)
 
-type Cell = Certificate['cells'][number]
-const isWhole = (cell: Cell): boolean => cell.state === 'complete'
+type Cell = SweepReport['cells'][number]
+const isComplete = (cell: Cell): boolean => cell.state === 'complete'
 
 const whyText = (cell: Cell): string => (cell.state === 'denied' ? `permission ${cell.why} is missing` : (cell.why ?? 'no reason given'))
 
 /** What could not be listed; where everything was, one line that says so. */
-const coverageNodes = (certificate: Certificate, location: string | null): ExplanationNode[] => {
-  const at = certificate.endedAt
-  const cells = certificate.cells.filter((cell) => location === null || cell.location === location)
-  const missing = cells.filter((cell) => !isWhole(cell))
+const coverageNodes = (report: SweepReport, location: string | null): ExplanationNode[] => {
+  const at = report.endedAt
+  const cells = report.cells.filter((cell) => location === null || cell.location === location)
+  const missing = cells.filter((cell) => !isComplete(cell))
   const place = location ?? 'the account'
   const nodes = missing.map((cell) =>
     node(
@@ -42,8 +42,7 @@ const coverageNodes = (certificate: Certificate, location: string | null): Expla
   )
   if (missing.length === 0 && cells.length > 0)
     nodes.push(node('coverage', at, `Complete listing of ${place}: ${cells.map((cell) => cell.kind).join(', ')}`))
-  if (certificate.guard !== 'passed' && certificate.guard !== 'none')
-    nodes.push(node('coverage', at, `Inventory check: ${certificate.guard}`))
+  if (report.guard !== 'passed' && report.guard !== 'none') nodes.push(node('coverage', at, `Inventory check: ${report.guard}`))
   return nodes
 }
 
@@ -51,14 +50,14 @@ const coverageNodes = (certificate: Certificate, location: string | null): Expla
 export const inventoryNodes = async (session: Session, row: FindingRow): Promise<ExplanationNode[]> => {
   if (row.sweep_id === null) return []
   const location = row.target_type === 'resource' ? (row.target_id.split('/')[1] ?? null) : null
-  const judged = await sweepById(session, row.sweep_id)
-  const sealed = certificateOf(judged)
+  const sweep = await sweepById(session, row.sweep_id)
+  const report = reportOf(sweep)
   const newest = await newestOf(session, row.project, row.backend)
-  const later = newest !== undefined && newest.id !== row.sweep_id ? certificateOf(newest) : null
+  const later = newest !== undefined && newest.id !== row.sweep_id ? reportOf(newest) : null
   const nodes: ExplanationNode[] = []
-  if (sealed)
+  if (report)
     nodes.push(
-      node('sweep', sealed.startedAt, `Last classified by sweep ${row.sweep_id} (${sealed.outcome})`, coverageNodes(sealed, location)),
+      node('sweep', report.startedAt, `Last classified by sweep ${row.sweep_id} (${report.outcome})`, coverageNodes(report, location)),
     )
   if (later && newest && row.state === 'open')
     nodes.push(
@@ -86,16 +85,16 @@ export const ownerSeenNode = async (session: Session, context: EngineContext, ow
   if (instance === null || !['provisioning', 'idle', 'busy'].includes(instance.state)) return null
   if (owner.findings.some((row) => row.code === 'not-seen' || row.code === 'missing')) return null
   const newest = await newestOf(session, instance.project, instance.backend)
-  const sealed = certificateOf(newest)
-  if (newest === undefined || sealed === null) return node('sweep', readAt, 'No sweep of the backend has finished yet')
-  const about = (fact: string): ExplanationNode => node('sweep', sealed.startedAt, `Sweep ${newest.id} ${fact}`)
-  if (raisedError(sealed) !== null) return about(`failed: ${sealed.error}`)
+  const report = reportOf(newest)
+  if (newest === undefined || report === null) return node('sweep', readAt, 'No sweep of the backend has finished yet')
+  const about = (fact: string): ExplanationNode => node('sweep', report.startedAt, `Sweep ${newest.id} ${fact}`)
+  if (raisedError(report) !== null) return about(`failed: ${report.error}`)
   const provider = context.providers.get(instance.provider)
   const visibleAt = instance.changed_at + marginMs(provider ?? {})
-  if (visibleAt > sealed.startedAt) return about('started before the resource was guaranteed to be visible')
-  const cell = sealed.cells.find((one) => one.location === instance.location && one.kind === provider?.ownerKind)
+  if (visibleAt > report.startedAt) return about('started before the resource was guaranteed to be visible')
+  const cell = report.cells.find((one) => one.location === instance.location && one.kind === provider?.ownerKind)
   if (cell === undefined) return about(`did not list ${instance.location}`)
-  if (sealed.guard.startsWith('tripped')) return about(`cannot verify missing resources: ${sealed.guard}`)
-  if (!isWhole(cell)) return about(`could not list ${cell.kind} in ${cell.location} completely: ${whyText(cell)}`)
+  if (report.guard.startsWith('tripped')) return about(`cannot verify missing resources: ${report.guard}`)
+  if (!isComplete(cell)) return about(`could not list ${cell.kind} in ${cell.location} completely: ${whyText(cell)}`)
   return about('listed the location completely and found the resource')
 }

@@ -9,17 +9,17 @@ import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { concludeRemoval, deleted, obstacles } from './conclude-removal.ts'
-import { explainStanding, providerOfTarget, standingOf, subjectsOf } from './verdicts.ts'
+import { explainStatus, providerOfTarget, statusesOf, subjectsOf } from './verdicts.ts'
 import { withMembers } from './member.ts'
 import { loadOwner, type Owner } from './owner.ts'
 import { ownerNodes } from './owner-tree.ts'
-import type { ShownMember } from '../member-snapshot.ts'
+import type { MemberSnapshot } from '../member-snapshot.ts'
 import { inventoryNodes, settingsNode } from './coverage.ts'
-import { conclusionNode, node, type Conclusion, type Told } from './types.ts'
+import { conclusionNode, node, type Conclusion, type Explained } from './types.ts'
 
 /** Of a resource that a sweep met. */
-const membersOf = (row: FindingRow): ShownMember[] =>
-  ((JSON.parse(row.evidence) as { members?: ShownMember[] }).members ?? []).filter((one) => one.kind !== undefined)
+const membersOf = (row: FindingRow): MemberSnapshot[] =>
+  ((JSON.parse(row.evidence) as { members?: MemberSnapshot[] }).members ?? []).filter((one) => one.kind !== undefined)
 
 /** The verdict that a finding without a sweep's judgement stands for, and what ends it. */
 const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
@@ -79,13 +79,13 @@ const evidenceNodes = (row: FindingRow): ExplanationNode[] =>
   Object.entries(JSON.parse(row.evidence) as Record<string, unknown>)
     .filter(([key]) => !['verdict', 'judgedAt', 'members', 'token', 'why', 'error'].includes(key))
     .map(([key, value]) => {
-      const said = (text: string): ExplanationNode => node('finding', row.last_seen_at, text)
-      if (!Array.isArray(value)) return said(`${key}: ${textOf(value)}`)
+      const factNode = (text: string): ExplanationNode => node('finding', row.last_seen_at, text)
+      if (!Array.isArray(value)) return factNode(`${key}: ${textOf(value)}`)
       return node(
         'finding',
         row.last_seen_at,
         `${key}: ${value.length}`,
-        value.map((one) => said(textOf(one))),
+        value.map((one) => factNode(textOf(one))),
       )
     })
 
@@ -149,7 +149,10 @@ const withReview = (row: FindingRow, outlook: Outlook | undefined): Outlook | un
     : { result: outlook ? `${outlook.result} ${dismissal}` : dismissal, next: outlook?.next ?? [] }
 }
 
-const told = (row: FindingRow, rest: Pick<Told, 'tree' | 'heldBack' | 'change' | 'outlook' | 'verdict' | 'reason'>): Told => ({
+const explanationOf = (
+  row: FindingRow,
+  rest: Pick<Explained, 'tree' | 'heldBack' | 'change' | 'outlook' | 'verdict' | 'reason'>,
+): Explained => ({
   ...rest,
   outlook: withReview(row, rest.outlook),
   type: row.target_type === 'resource' ? 'resource' : 'finding',
@@ -169,15 +172,15 @@ const outlookOf = (row: FindingRow): Outlook | undefined => {
     : undefined
 }
 
-const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: readonly HeldBack[]): Told => {
+const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: readonly HeldBack[]): Explained => {
   const { verdict, change } = meanings[row.code as FindingCode] ?? { verdict: 'unknown', change: 'resolving the finding' }
   const text = `${row.message} (${findingCodes[row.code as FindingCode] ?? row.code})`
   const tree = conclusionNode({ verdict, reason: null, text }, row.last_seen_at, [...evidenceNodes(row), absenceNode(row), ...rest])
   const limits = row.code === 'plan-waiting' ? [{ what: 'the per-sweep and daily deletion limits', until: null }] : []
-  return told(row, { tree, heldBack: [...stops, ...limits], change, outlook: outlookOf(row), verdict, reason: null })
+  return explanationOf(row, { tree, heldBack: [...stops, ...limits], change, outlook: outlookOf(row), verdict, reason: null })
 }
 
-export const explainFinding = async (session: Session, context: EngineContext, row: FindingRow, now: number): Promise<Told> => {
+export const explainFinding = async (session: Session, context: EngineContext, row: FindingRow, now: number): Promise<Explained> => {
   const owner = row.ref === null ? undefined : await loadOwner(session, row.ref, now)
   const mine = owner?.project === row.project ? owner : undefined
   const rest = mine ? ownerNodes({ ...mine, findings: mine.findings.filter((one) => one.id !== row.id) }) : []
@@ -186,7 +189,7 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   if (row.state === 'resolved') {
     const end = concludeResolved(row, mine, stops, context.sweepSettings(provider).mode.value)
     const tree = conclusionNode(end, row.resolved_at ?? row.last_seen_at, [sightings(row), ...rest])
-    return told(row, { ...end, tree })
+    return explanationOf(row, { ...end, tree })
   }
   const attempts = mine?.attempts ?? []
   const around = [
@@ -195,17 +198,17 @@ export const explainFinding = async (session: Session, context: EngineContext, r
     ...(provider === '' ? [] : [settingsNode(provider, context.sweepSettings(provider), now)]),
     ...rest,
   ]
-  const [standing] = await standingOf(session, context, await subjectsOf(session, [row]), now)
-  if (!standing) return fromRow(row, around, stops)
-  const explained = explainStanding(standing, subjectText(row), now, stops)
-  const { removal, verdict } = standing
-  const judged = withMembers(explained.tree, membersOf(row), attempts)
+  const [status] = await statusesOf(session, context, await subjectsOf(session, [row]), now)
+  if (!status) return fromRow(row, around, stops)
+  const explained = explainStatus(status, subjectText(row), now, stops)
+  const { removal, verdict } = status
+  const verdictTree = withMembers(explained.tree, membersOf(row), attempts)
   if (removal !== null) {
-    const under = concludeRemoval(removal, stops, context.sweepSettings(provider).mode.value)
-    const tree = conclusionNode(under, now, [judged, ...around])
-    return told(row, { ...under, tree })
+    const conclusion = concludeRemoval(removal, stops, context.sweepSettings(provider).mode.value)
+    const tree = conclusionNode(conclusion, now, [verdictTree, ...around])
+    return explanationOf(row, { ...conclusion, tree })
   }
   const kept = verdict.reason === 'protected.keep' && mine?.lease?.keep === 1 ? ` Lease ${mine.lease.id} was created with --keep.` : ''
-  const tree = { ...judged, fact: `${judged.fact}${kept}`, children: [...judged.children, ...around] }
-  return told(row, { ...explained, tree, verdict: verdict.kind, reason: verdict.reason })
+  const tree = { ...verdictTree, fact: `${verdictTree.fact}${kept}`, children: [...verdictTree.children, ...around] }
+  return explanationOf(row, { ...explained, tree, verdict: verdict.kind, reason: verdict.reason })
 }

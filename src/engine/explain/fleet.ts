@@ -6,19 +6,19 @@ import { endedMembers, livingMembers, type FleetRow } from '../../store/fleets.t
 import type { InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
-import { readObstaclesOfBoxes, setAside } from '../fleet/blocked.ts'
+import { readObstaclesOfBoxes, blockedBoxes } from '../fleet/blocked.ts'
 import { fleetFacts, memberFacts } from '../fleet/index.ts'
 import { leaseNode } from './owner-tree.ts'
-import { conclusionNode, node, type Told } from './types.ts'
+import { conclusionNode, node, type Explained } from './types.ts'
 
 const recentMs = 1_800_000
 
-const memberNode = (row: InstanceRow, ttlSeconds: number, aside: string | undefined, retained: boolean, now: number) => {
-  const ready = aside === undefined && isReady({ state: row.state, deadAt: row.dead_at, checkedAt: row.checked_at }, ttlSeconds, now)
+const memberNode = (row: InstanceRow, ttlSeconds: number, blocked: string | undefined, retained: boolean, now: number) => {
+  const ready = blocked === undefined && isReady({ state: row.state, deadAt: row.dead_at, checkedAt: row.checked_at }, ttlSeconds, now)
   const state = row.wiping_since === null ? row.state : 'being wiped'
-  const whose = row.lease_id === null ? '' : `, of lease ${row.lease_id}`
-  return node('instance', row.changed_at, `instance ${row.id} (${row.name}) is ${state}${ready ? ' and ready' : ''}${whose}`, [
-    aside === undefined ? null : node('instance', row.changed_at, `Set aside, so neither leased nor counted: ${aside}`),
+  const leaseText = row.lease_id === null ? '' : `, of lease ${row.lease_id}`
+  return node('instance', row.changed_at, `instance ${row.id} (${row.name}) is ${state}${ready ? ' and ready' : ''}${leaseText}`, [
+    blocked === undefined ? null : node('instance', row.changed_at, `Set aside, so neither leased nor counted: ${blocked}`),
     retained ? node('instance', row.changed_at, `Retained until "leasehold stop ${row.lease_id}"`) : null,
     // The clock of a retained box is moved without a word in this row.
     row.dead_at === null || retained ? null : node('instance', row.dead_at, 'Box expires unless renewed'),
@@ -26,7 +26,7 @@ const memberNode = (row: InstanceRow, ttlSeconds: number, aside: string | undefi
   ])
 }
 
-const wordsOf = (row: FleetRow, missing: number): { verdict: string; text: string; change: string } => {
+const summaryOf = (row: FleetRow, missing: number): { verdict: string; text: string; change: string } => {
   if (row.deleted_at !== null)
     return {
       verdict: 'ended',
@@ -55,12 +55,12 @@ const wordsOf = (row: FleetRow, missing: number): { verdict: string; text: strin
   }
 }
 
-export const explainFleet = async (session: Session, row: FleetRow, now: number): Promise<Told> => {
+export const explainFleet = async (session: Session, row: FleetRow, now: number): Promise<Explained> => {
   const members = await livingMembers(session, row)
   const ended = await endedMembers(session, row, now - recentMs)
-  const aside = await setAside(session, members, await readObstaclesOfBoxes(session, now))
-  const all = [...members, ...ended].map((member) => memberFacts(member, aside))
-  const words = wordsOf(row, decideFleet(fleetFacts(row), all, now).create)
+  const blocked = await blockedBoxes(session, members, await readObstaclesOfBoxes(session, now))
+  const all = [...members, ...ended].map((member) => memberFacts(member, blocked))
+  const summary = summaryOf(row, decideFleet(fleetFacts(row), all, now).create)
   const leases = await rowsIn(
     session,
     'leases',
@@ -70,35 +70,35 @@ export const explainFleet = async (session: Session, row: FleetRow, now: number)
   const retained = new Set<string | null>(
     leases.filter((lease) => lease.state === 'released' && lease.release_deletes === 0).map(({ id }) => id),
   )
-  const young = youngEnds(fleetFacts(row), all, now)
+  const earlyFailures = youngEnds(fleetFacts(row), all, now)
   return {
     type: 'fleet',
     project: row.project,
     subject: `fleet ${row.id}`,
-    verdict: words.verdict,
+    verdict: summary.verdict,
     reason: null,
-    heldBack: [...new Set(aside.values())].map((what) => ({ what, until: null })),
-    change: words.change,
-    tree: conclusionNode({ ...words, reason: null }, now, [
+    heldBack: [...new Set(blocked.values())].map((what) => ({ what, until: null })),
+    change: summary.change,
+    tree: conclusionNode({ ...summary, reason: null }, now, [
       node(
         'instance',
         row.changed_at,
         `Target size ${row.size} on backend ${row.backend}; each box must support a TTL of ${row.ttl_seconds} s`,
       ),
-      young.length === 0
+      earlyFailures.length === 0
         ? null
         : node(
             'instance',
-            Math.max(...young.map((one) => one.changedAt)),
-            `Boxes that failed early without serving a lease: ${young.length} (latest)`,
+            Math.max(...earlyFailures.map((one) => one.changedAt)),
+            `Boxes that failed early without serving a lease: ${earlyFailures.length} (latest)`,
           ),
-      ...members.map((member) => memberNode(member, row.ttl_seconds, aside.get(member.id), retained.has(member.lease_id), now)),
+      ...members.map((member) => memberNode(member, row.ttl_seconds, blocked.get(member.id), retained.has(member.lease_id), now)),
     ]),
   }
 }
 
 /** Whose box it is now is not its former holder's business. */
-export const explainReturned = (lease: LeaseRow): Told => {
+export const explainReturned = (lease: LeaseRow): Explained => {
   const text = `The box was wiped and returned to fleet ${lease.fleet ?? ''}. No data of the lease remains.`
   return {
     type: 'lease',

@@ -11,19 +11,19 @@ import type { Session } from '../../store/store.ts'
 import { isOperator, requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { iso, isoOrNull } from '../leases/views.ts'
-import { concludeAttempt, concludeLeft, concludeOwner } from './conclude.ts'
+import { concludeAttempt, concludeForked, concludeOwner } from './conclude.ts'
 import { concludeRemoval, obstacles } from './conclude-removal.ts'
 import { explainFleet, explainReturned } from './fleet.ts'
 import { explainFinding } from './finding.ts'
-import { lookFor } from './live-read.ts'
-import { leftNode, showsRecorded, withLeft, withUnswept } from './leftovers.ts'
+import { readLive } from './live-read.ts'
+import { leftoverNode, showsRecorded, withLeftovers, withUnswept } from './leftovers.ts'
 import { loadOwner, type Owner } from './owner.ts'
 import { ownerNodes } from './owner-tree.ts'
 import { resolveEndedSlug, resolveKey, type Named } from './resolve.ts'
 import { explainProject, explainScope } from './project-scope.ts'
 import { ownerSeenNode } from './coverage.ts'
 import { explainBackend, explainEvent, explainHold, explainSweep } from './records.ts'
-import { conclusionNode, node, type Conclusion, type Told } from './types.ts'
+import { conclusionNode, node, type Conclusion, type Explained } from './types.ts'
 
 const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
   fact: one.fact,
@@ -33,22 +33,22 @@ const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
 })
 
 /** The short answer travels in the tree, as the last children of its root: one node of source `result`, and one `next` for each step. */
-const withOutlook = ({ tree, outlook }: Told, now: number): ExplanationNode =>
+const withOutlook = ({ tree, outlook }: Explained, now: number): ExplanationNode =>
   outlook === undefined
     ? tree
     : { ...tree, children: [...tree.children, node('result', now, outlook.result), ...outlook.next.map((one) => node('next', now, one))] }
 
-const view = (key: string, told: Told, now: number): ExplanationView => ({
+const view = (key: string, explained: Explained, now: number): ExplanationView => ({
   key,
-  type: told.type,
-  subject: told.subject,
-  project: told.project,
-  verdict: told.verdict,
-  reason: told.reason,
+  type: explained.type,
+  subject: explained.subject,
+  project: explained.project,
+  verdict: explained.verdict,
+  reason: explained.reason,
   at: iso(now),
-  tree: nodeView(withOutlook(told, now)),
-  heldBack: told.heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) })),
-  change: told.change,
+  tree: nodeView(withOutlook(explained, now)),
+  heldBack: explained.heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) })),
+  change: explained.change,
 })
 
 /** The findings that decide about something whose instance is not active. A copy of what is gone is told beside it, and by its own key. */
@@ -64,7 +64,7 @@ const decisive = (owner: Owner) => {
 type OfOwner = Extract<Named, { kind: 'owner' }>
 
 const conclude = (named: OfOwner, owner: Owner, context: EngineContext, now: number): Conclusion => {
-  if (owner.leftTo !== null) return concludeLeft(owner.leftTo)
+  if (owner.leftTo !== null) return concludeForked(owner.leftTo)
   const provider = owner.instance?.provider ?? owner.lease?.provider ?? ''
   const mode = context.sweepSettings(provider).mode.value
   const stops = obstacles(owner.holds, owner.freezes, owner.stops)
@@ -77,17 +77,17 @@ const conclude = (named: OfOwner, owner: Owner, context: EngineContext, now: num
   return concluded.verdict === 'gone' ? withUnswept(concluded, owner, mode, stops) : concluded
 }
 
-const explainOwner = async (session: Session, context: EngineContext, named: OfOwner, now: number): Promise<Told | undefined> => {
+const explainOwner = async (session: Session, context: EngineContext, named: OfOwner, now: number): Promise<Explained | undefined> => {
   const owner = await loadOwner(session, named.ref, now)
   if (!owner) return undefined
   const finding = named.removalId === undefined && owner.leftTo === null ? decisive(owner) : undefined
   const ofAttempt = named.attemptId === undefined || finding?.attempt_id === named.attemptId
   const concluded = conclude(named, owner, context, now)
   if (finding && ofAttempt) {
-    const told = await explainFinding(session, context, finding, now)
-    if (concluded.verdict !== 'gone' || showsRecorded(finding, owner)) return { ...told, type: named.type, subject: named.subject }
-    const gone = withLeft(concluded, owner, finding, told)
-    const tree = conclusionNode(gone, now, [leftNode(finding, told), ...ownerNodes(owner)])
+    const explained = await explainFinding(session, context, finding, now)
+    if (concluded.verdict !== 'gone' || showsRecorded(finding, owner)) return { ...explained, type: named.type, subject: named.subject }
+    const gone = withLeftovers(concluded, owner, finding, explained)
+    const tree = conclusionNode(gone, now, [leftoverNode(finding, explained), ...ownerNodes(owner)])
     return { ...gone, tree, type: named.type, subject: named.subject, project: owner.project }
   }
   const seen = await ownerSeenNode(session, context, owner)
@@ -100,7 +100,13 @@ const explainOwner = async (session: Session, context: EngineContext, named: OfO
   }
 }
 
-const tell = async (session: Session, context: EngineContext, actor: Actor, named: Named, now: number): Promise<Told | undefined> => {
+const explainNamed = async (
+  session: Session,
+  context: EngineContext,
+  actor: Actor,
+  named: Named,
+  now: number,
+): Promise<Explained | undefined> => {
   switch (named.kind) {
     case 'owner':
       return explainOwner(session, context, named, now)
@@ -130,8 +136,8 @@ const tell = async (session: Session, context: EngineContext, actor: Actor, name
 const notFound = (key: string, why: string): LeaseholdError =>
   new LeaseholdError('not_found', `"${key}" was not found, or this token cannot read it${why === '' ? '' : `: ${why}`}`)
 
-const visible = (actor: Actor, told: Pick<Told, 'project'>): boolean =>
-  told.project === null ? actor.project === null : seesProject(actor, told.project)
+const visible = (actor: Actor, explained: Pick<Explained, 'project'>): boolean =>
+  explained.project === null ? actor.project === null : seesProject(actor, explained.project)
 
 /**
  * @param key any id, a slug, a ref, `provider/location/native-id`, `project/backend` or `project/fleet`, a project, a scope, or a native id that only one resource has
@@ -140,26 +146,26 @@ const visible = (actor: Actor, told: Pick<Told, 'project'>): boolean =>
 export const explainKey = async (context: EngineContext, actor: Actor, key: string, signal: AbortSignal): Promise<ExplanationView> => {
   requireFull(actor)
   const now = await context.store.now()
-  const told = await context.store.read(async (session) => {
+  const explained = await context.store.read(async (session) => {
     const named = await resolveKey(session, actor, key, now)
-    return tell(session, context, actor, named.kind === 'nothing' ? await resolveEndedSlug(session, actor, key) : named, now)
+    return explainNamed(session, context, actor, named.kind === 'nothing' ? await resolveEndedSlug(session, actor, key) : named, now)
   })
-  if (told) {
-    if (!visible(actor, told)) throw notFound(key, '')
-    return view(key, told, now)
+  if (explained) {
+    if (!visible(actor, explained)) throw notFound(key, '')
+    return view(key, explained, now)
   }
-  const look = await lookFor(context, actor, key, signal)
-  if (look.kind === 'unknown') {
+  const lookup = await readLive(context, actor, key, signal)
+  if (lookup.kind === 'unknown') {
     const bare =
       /^(?![a-z]{2}_)[^/:]+$/.test(key) && isOperator(actor) ? 'to look up an unrecorded resource, use provider/location/native-id' : ''
-    throw notFound(key, look.why === '' ? bare : look.why)
+    throw notFound(key, lookup.why === '' ? bare : lookup.why)
   }
-  if (look.kind === 'judged') return view(key, look.told, await context.store.now())
-  const owned: OfOwner = { kind: 'owner', type: 'resource', ref: look.ref, subject: `resource ${key}` }
+  if (lookup.kind === 'judged') return view(key, lookup.explained, await context.store.now())
+  const owned: OfOwner = { kind: 'owner', type: 'resource', ref: lookup.ref, subject: `resource ${key}` }
   const tracked = await context.store.read((session) => explainOwner(session, context, owned, now))
   if (!tracked || !visible(actor, tracked)) throw notFound(key, '')
   // Not the resource that the attempt recorded, which our rows would have told of, but one of its group.
   const attached = { verdict: 'tracked', reason: 'tracked.attached', text: verdictReasons['tracked.attached'].text }
-  const tree = conclusionNode(attached, now, [look.seen, ...tracked.tree.children])
+  const tree = conclusionNode(attached, now, [lookup.seen, ...tracked.tree.children])
   return view(key, { ...tracked, ...attached, tree }, await context.store.now())
 }

@@ -3,11 +3,11 @@ import { enableDeleteMode, step, whileBlocked, type HeldBack, type Outlook } fro
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import { goneOf, identitiesOf } from '../remove/row.ts'
-import { membersOf, type ShownMember } from '../member-snapshot.ts'
+import { membersOf, type MemberSnapshot } from '../member-snapshot.ts'
 import { keyOfAttempt, type Owner } from './owner.ts'
-import { node, type Conclusion, type Told } from './types.ts'
+import { node, type Conclusion, type Explained } from './types.ts'
 
-const nameOf = ({ kind, nativeId }: Partial<Pick<ShownMember, 'kind' | 'nativeId'>>): string => `${kind} ${nativeId}`
+const nameOf = ({ kind, nativeId }: Partial<Pick<MemberSnapshot, 'kind' | 'nativeId'>>): string => `${kind} ${nativeId}`
 
 const remain = (names: readonly string[]): string => `The machine is gone, but resources remain: ${names.join(', ')}.`
 
@@ -15,7 +15,7 @@ const providerOf = (owner: Owner): string => owner.instance?.provider ?? owner.l
 
 /** Does the finding show what an attempt itself recorded, or only something that was made with it? */
 export const showsRecorded = (finding: FindingRow, owner: Owner): boolean => {
-  const members = (JSON.parse(finding.evidence) as { members?: ShownMember[] }).members ?? []
+  const members = (JSON.parse(finding.evidence) as { members?: MemberSnapshot[] }).members ?? []
   return owner.attempts.some(
     (attempt) =>
       keyOfAttempt(providerOf(owner), attempt) === finding.target_id ||
@@ -36,19 +36,19 @@ const proofText = (owner: Owner): string => {
 }
 
 /** @param left the explanation of `finding`, one of the leftovers that a sweep found */
-export const withLeft = (gone: Conclusion, owner: Owner, finding: FindingRow, left: Told): Conclusion => {
+export const withLeftovers = (gone: Conclusion, owner: Owner, finding: FindingRow, leftover: Explained): Conclusion => {
   const names = owner.findings
     .filter((row) => row.code === 'orphan' || row.code === 'protected')
     .flatMap(membersOf)
     .map(nameOf)
   return {
     ...gone,
-    text: `The instance has ended.${proofText(owner)} A resource created with it remains: ${finding.target_id} (${left.verdict}).`,
-    heldBack: left.heldBack.map(({ what, until }) => ({ what: `leftover resource: ${what}`, until })),
-    change: `for the leftover (leasehold explain ${finding.target_id}): ${left.change}`,
+    text: `The instance has ended.${proofText(owner)} A resource created with it remains: ${finding.target_id} (${leftover.verdict}).`,
+    heldBack: leftover.heldBack.map(({ what, until }) => ({ what: `leftover resource: ${what}`, until })),
+    change: `for the leftover (leasehold explain ${finding.target_id}): ${leftover.change}`,
     outlook: {
-      result: `${remain(names.length > 0 ? names : [finding.target_id])} ${finding.target_id}: ${left.outlook?.result ?? left.verdict}`,
-      next: [...(left.outlook?.next ?? []), step(`explain ${finding.target_id}`, 'check the leftover resource')],
+      result: `${remain(names.length > 0 ? names : [finding.target_id])} ${finding.target_id}: ${leftover.outlook?.result ?? leftover.verdict}`,
+      next: [...(leftover.outlook?.next ?? []), step(`explain ${finding.target_id}`, 'check the leftover resource')],
     },
   }
 }
@@ -85,5 +85,5 @@ export const withUnswept = (gone: Conclusion, owner: Owner, mode: SweepMode, sto
   }
 }
 
-export const leftNode = (finding: FindingRow, left: Told) =>
-  node('finding', finding.last_seen_at, `Leftover resource: ${finding.target_id} (${finding.target_name})`, [left.tree])
+export const leftoverNode = (finding: FindingRow, leftover: Explained) =>
+  node('finding', finding.last_seen_at, `Leftover resource: ${finding.target_id} (${finding.target_name})`, [leftover.tree])

@@ -14,19 +14,19 @@ import { listBackends } from '../../store/backends.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { isOperator, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { judgeAll, seal, type Judged } from '../sweep/classify.ts'
+import { classifyAll, seal, type Classified } from '../sweep/classify.ts'
 import { listScope } from '../sweep/listing.ts'
 import { policyOf, unenrolledWork, type SweepWork } from '../sweep/load.ts'
-import { shownMember } from '../member-snapshot.ts'
+import { memberSnapshot } from '../member-snapshot.ts'
 import { withMembers, type Tokens } from './member.ts'
 import { settingsNode } from './coverage.ts'
-import { conclusionNode, node, type Told } from './types.ts'
+import { conclusionNode, node, type Explained } from './types.ts'
 
-const lookDeadlineMs = 45_000
+const deadlineMs = 45_000
 
-export type Look =
+export type LiveRead =
   /** `ref`: what its tags name; null: none. `token`: what was fixed at the creation of something that carries no ref. */
-  | { kind: 'judged'; told: Told; ref: string | null; token?: string | null }
+  | { kind: 'judged'; explained: Explained; ref: string | null; token?: string | null }
   /** An active instance is bound to it, or to what it is attached to. */
   | { kind: 'tracked'; ref: string; seen: ExplanationNode }
   /** Nothing is known; why, for the one who asked. */
@@ -54,8 +54,8 @@ const watched = (work: SweepWork, key: Key, seen: (one: ListedResource) => void)
 const placeNode = (work: SweepWork, now: number): ExplanationNode =>
   node('listing', now, `Listed the location through backend ${work.backend.project}/${work.backend.name} (read-only)`)
 
-const toldOf = (work: SweepWork, judged: Judged, attempts: Tokens, key: string, now: number): Told => {
-  const { verdict } = judged
+const explainClassified = (work: SweepWork, classified: Classified, attempts: Tokens, key: string, now: number): Explained => {
+  const { verdict } = classified
   const { mode, graceMs } = work.settings
   const explained = explain({
     subject: `resource ${key}`,
@@ -69,15 +69,15 @@ const toldOf = (work: SweepWork, judged: Judged, attempts: Tokens, key: string, 
     stoppedBy: null,
     now,
   })
-  const judgedTree = withMembers(explained.tree, judged.group.members.map(shownMember), attempts)
+  const verdictTree = withMembers(explained.tree, classified.group.members.map(memberSnapshot), attempts)
   const tree = {
-    ...judgedTree,
-    children: [...judgedTree.children, settingsNode(work.backend.provider, work.settings, now), placeNode(work, now)],
+    ...verdictTree,
+    children: [...verdictTree.children, settingsNode(work.backend.provider, work.settings, now), placeNode(work, now)],
   }
   return { ...explained, tree, type: 'resource', project: work.backend.project, verdict: verdict.kind, reason: verdict.reason }
 }
 
-const toldContradiction = (work: SweepWork, key: string, why: string, now: number): Told => {
+const explainContradiction = (work: SweepWork, key: string, why: string, now: number): Explained => {
   const base = { verdict: 'contradiction', reason: null }
   const tree = conclusionNode({ ...base, text: why }, now, [placeNode(work, now)])
   const change = 'a manual review of ownership; nothing is deleted before that'
@@ -103,13 +103,13 @@ const exactRead = async (work: SweepWork, key: Key, scope: ScopeId, signal: Abor
   return null
 }
 
-const toldStranger = (
+const explainUnlisted = (
   work: SweepWork,
   { resource, providerState, tags }: FoundResource,
   key: string,
   incomplete: boolean,
   now: number,
-): Told => {
+): Explained => {
   const text =
     tags.ref === null
       ? 'Unmanaged: the resource has no Leasehold ref tag.'
@@ -141,7 +141,7 @@ const toldStranger = (
   }
 }
 
-const lookThrough = async (context: EngineContext, actor: Actor, given: SweepWork, key: Key, signal: AbortSignal): Promise<Look> => {
+const readThrough = async (context: EngineContext, actor: Actor, given: SweepWork, key: Key, signal: AbortSignal): Promise<LiveRead> => {
   const name = resourceKey(key.provider, key.location, key.nativeId)
   const found: ListedResource[] = []
   const work = watched(given, key, (one) => found.push(one))
@@ -155,16 +155,16 @@ const lookThrough = async (context: EngineContext, actor: Actor, given: SweepWor
   const unreadable = [...listing.unreadable.values()].reduce((sum, ids) => sum + ids.length, 0)
   const hadTags = [...listing.resources.values()].reduce((sum, count) => sum + count, 0)
   const inventory = seal(work, listing, { expected: 0, seen: 0, explained: 0, hadTags, unreadable, letPassBy: null })
-  const judged = (await judgeAll(context, listing, inventory, policy)).find(({ group }) =>
+  const classified = (await classifyAll(context, listing, inventory, policy)).find(({ group }) =>
     group.members.some((member) => member.resource.location === key.location && member.resource.nativeId === key.nativeId),
   )
   // Whose it is, is nothing for those of one project.
-  if (judged?.verdict.reason === 'held.other-project' && actor.project !== null)
+  if (classified?.verdict.reason === 'held.other-project' && actor.project !== null)
     return { kind: 'unknown', why: 'it belongs to another project of this installation' }
-  if (judged) {
-    const { ref } = judged.group
+  if (classified) {
+    const { ref } = classified.group
     const attempts = ref === null ? [] : await context.store.read((session) => rowsIn(session, 'attempts', 'ref', [ref]))
-    return { kind: 'judged', told: toldOf(work, judged, attempts, name, await context.store.now()), ref }
+    return { kind: 'judged', explained: explainClassified(work, classified, attempts, name, await context.store.now()), ref }
   }
   const [seen] = found
   if (seen && seen.tags.ref !== null) {
@@ -174,16 +174,17 @@ const lookThrough = async (context: EngineContext, actor: Actor, given: SweepWor
     return { kind: 'tracked', ref: seen.tags.ref, seen: node('listing', listing.startedAt, fact, [placeNode(work, listing.endedAt)]) }
   }
   const contradiction = listing.contradictions.find((one) => one.location === key.location && one.nativeId === key.nativeId)
-  if (contradiction) return { kind: 'judged', told: toldContradiction(work, name, contradiction.why, await context.store.now()), ref: null }
+  if (contradiction)
+    return { kind: 'judged', explained: explainContradiction(work, name, contradiction.why, await context.store.now()), ref: null }
   const incomplete = cellsNot(inventory, 'complete').length > 0
-  const stranger = await exactRead(work, key, account.scope, signal)
+  const unlisted = await exactRead(work, key, account.scope, signal)
   // What carries a ref may be another project's.
-  if (stranger !== null && (stranger.tags.ref === null || actor.project === null))
+  if (unlisted !== null && (unlisted.tags.ref === null || actor.project === null))
     return {
       kind: 'judged',
-      told: toldStranger(work, stranger, name, incomplete, await context.store.now()),
-      ref: stranger.tags.ref,
-      token: stranger.fixedAttemptToken,
+      explained: explainUnlisted(work, unlisted, name, incomplete, await context.store.now()),
+      ref: unlisted.tags.ref,
+      token: unlisted.fixedAttemptToken,
     }
   return {
     kind: 'unknown',
@@ -194,17 +195,17 @@ const lookThrough = async (context: EngineContext, actor: Actor, given: SweepWor
 }
 
 /** Only operators make the provider work. @param key `provider/location/native-id` */
-export const lookFor = async (context: EngineContext, actor: Actor, key: string, signal: AbortSignal): Promise<Look> => {
+export const readLive = async (context: EngineContext, actor: Actor, key: string, signal: AbortSignal): Promise<LiveRead> => {
   const [, provider, location, nativeId] = /^([^/\s]+)\/([^/\s]+)\/(\S+)$/.exec(key) ?? []
   if (provider === undefined || location === undefined || nativeId === undefined || !isOperator(actor)) return { kind: 'unknown', why: '' }
   const backends = (await context.store.read((session) => listBackends(session, actor.project))).filter((one) => one.provider === provider)
-  let last: Look = { kind: 'unknown', why: '' }
+  let last: LiveRead = { kind: 'unknown', why: '' }
   for (const backend of backends) {
     const work = unenrolledWork(context, backend)
     if (!work) continue
     try {
-      last = await withDeadline('the lookup', lookDeadlineMs, signal, (inner) =>
-        lookThrough(context, actor, work, { provider, location, nativeId }, inner),
+      last = await withDeadline('the lookup', deadlineMs, signal, (inner) =>
+        readThrough(context, actor, work, { provider, location, nativeId }, inner),
       )
     } catch (error) {
       last = { kind: 'unknown', why: `the lookup through backend "${backend.name}" failed: ${errorText(error)}` }

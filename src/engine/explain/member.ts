@@ -1,7 +1,7 @@
 /** A resource as a listing showed it, with what a verdict on it rests on: from a finding's evidence, or from a look just now. */
 import type { ExplanationNode } from '../../model/explain.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
-import type { ShownMember } from '../member-snapshot.ts'
+import type { MemberSnapshot } from '../member-snapshot.ts'
 import { node } from './types.ts'
 
 /** Attempts whose tokens may be named. */
@@ -15,27 +15,27 @@ const attemptOf = (token: string, attempts: Tokens): string => {
 const fixedText = (token: string | null, attempts: Tokens): string =>
   token === null ? 'No immutable attribute identifies a create attempt' : `Immutable attribute: the token of ${attemptOf(token, attempts)}`
 
-const tagText = ({ installation, attempt }: NonNullable<ShownMember['tags']>, attempts: Tokens): string =>
+const tagText = ({ installation, attempt }: NonNullable<MemberSnapshot['tags']>, attempts: Tokens): string =>
   `Tags (can be copied) name ${installation === null ? 'no installation' : `installation ${installation}`} and ${attempt === null ? 'no attempt' : `the token of ${attemptOf(attempt, attempts)}`}`
 
 /** @param seenAt when the listing began that showed it */
-const memberNode = (one: ShownMember, seenAt: number, attempts: Tokens): ExplanationNode => {
+const memberNode = (one: MemberSnapshot, seenAt: number, attempts: Tokens): ExplanationNode => {
   const { createdAt, fixedAttemptToken: token, tags, attachedTo } = one
-  const said = (fact: string): ExplanationNode => node('listing', seenAt, fact)
+  const factNode = (fact: string): ExplanationNode => node('listing', seenAt, fact)
   return node('listing', seenAt, `${one.kind} ${one.nativeId}${one.state === undefined ? '' : ` is ${one.state}`}`, [
     createdAt === undefined || createdAt === null
       ? createdAt === null
-        ? said('The provider reports no creation time')
+        ? factNode('The provider reports no creation time')
         : null
       : node('listing', createdAt, 'Created, according to the provider'),
-    token === undefined ? null : said(fixedText(token, attempts)),
-    tags === undefined ? null : said(tagText(tags, attempts)),
-    attachedTo === undefined ? null : said(attachedTo.length === 0 ? 'No attachments' : `Attached to ${attachedTo.join(', ')}`),
+    token === undefined ? null : factNode(fixedText(token, attempts)),
+    tags === undefined ? null : factNode(tagText(tags, attempts)),
+    attachedTo === undefined ? null : factNode(attachedTo.length === 0 ? 'No attachments' : `Attached to ${attachedTo.join(', ')}`),
   ])
 }
 
 /** Puts them under the first fact of the listing, which names them. */
-export const withMembers = (tree: ExplanationNode, members: readonly ShownMember[], attempts: Tokens): ExplanationNode => {
+export const withMembers = (tree: ExplanationNode, members: readonly MemberSnapshot[], attempts: Tokens): ExplanationNode => {
   const at = tree.children.findIndex((child) => child.source === 'listing')
   const listed = tree.children[at]
   if (!listed || members.length === 0) return tree

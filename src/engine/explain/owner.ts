@@ -8,7 +8,7 @@ import { rowsIn } from '../../store/bulk.ts'
 import { compactedByRef, type CompactedRow } from '../../store/compacted.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { EventRow } from '../../store/event-rows.ts'
-import { everyScope, listFreezes, standingHolds, type FreezeRow, type HoldRow } from '../../store/holds.ts'
+import { everyScope, listFreezes, activeHolds, type FreezeRow, type HoldRow } from '../../store/holds.ts'
 import { findInstance, type InstanceRow } from '../../store/instances.ts'
 import { leftByFork, readInstallation } from '../../store/installation.ts'
 import { leaseById, type LeaseRow } from '../../store/leases.ts'
@@ -126,7 +126,7 @@ export const loadOwner = async (session: Session, ref: string, now: number): Pro
     audit,
     events: await attemptEvents(session, ledger.owner_id),
     findings: await openFindings(session, ref, [ledger.owner_id, ...(lease ? [lease.id] : []), ...keys]),
-    holds: matching(await standingHolds(session, now), owner, [...keys, ...members], scopes),
+    holds: matching(await activeHolds(session, now), owner, [...keys, ...members], scopes),
     freezes: (await listFreezes(session)).filter((row) => row.scope === everyScope || scopes.includes(row.scope)),
     stops: (await listStops(session)).filter(
       ({ scope, since_at: since }) => (scope === everyScope || scopes.includes(scope)) && !isIssuedAfter({ since }, ledger.issued_at),

@@ -5,7 +5,7 @@ import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { BackendRow } from '../../store/backends.ts'
 import { listCircuits } from '../../store/circuits.ts'
-import { everyScope, listFreezes, standingHolds, type FreezeRow, type HoldRow } from '../../store/holds.ts'
+import { everyScope, listFreezes, activeHolds, type FreezeRow, type HoldRow } from '../../store/holds.ts'
 import type { ProjectRow } from '../../store/projects.ts'
 import { listSweeps } from '../../store/sweeps.ts'
 import type { Session } from '../../store/store.ts'
@@ -14,7 +14,7 @@ import type { EngineContext } from '../context.ts'
 import { isoOrNull } from '../leases/views.ts'
 import { obstacles } from './conclude-removal.ts'
 import { freezeNode, holdNode } from './owner-tree.ts'
-import { conclusionNode, node, type Told } from './types.ts'
+import { conclusionNode, node, type Explained } from './types.ts'
 
 interface Place {
   backends: readonly BackendRow[]
@@ -90,10 +90,10 @@ const stopsChange = (heldBack: readonly HeldBack[], otherwise: string): string =
   heldBack.length === 0 ? otherwise : 'lifting the hold or freeze, which resumes deletions immediately'
 
 /** Is anything of it taken back, and what stops that? */
-export const explainProject = async (session: Session, context: EngineContext, row: ProjectRow, now: number): Promise<Told> => {
+export const explainProject = async (session: Session, context: EngineContext, row: ProjectRow, now: number): Promise<Explained> => {
   const backends = await session.db.selectFrom('backends').selectAll().where('project', '=', row.name).orderBy('name').execute()
   const scopes: readonly (string | null)[] = backends.map((one) => one.scope)
-  const holds = (await standingHolds(session, now)).filter((hold) => hold.target_type === 'project' && hold.target_id === row.name)
+  const holds = (await activeHolds(session, now)).filter((hold) => hold.target_type === 'project' && hold.target_id === row.name)
   const freezes = (await listFreezes(session)).filter((freeze) => freeze.scope === everyScope || scopes.includes(freeze.scope))
   const heldBack = obstacles(holds, freezes)
   const draining = row.deleted_at !== null
@@ -123,7 +123,7 @@ export const explainScope = async (
   actor: Actor,
   scope: string,
   now: number,
-): Promise<Told | undefined> => {
+): Promise<Explained | undefined> => {
   const backends = await session.db
     .selectFrom('backends')
     .selectAll()
@@ -142,7 +142,7 @@ export const explainScope = async (
     .executeTakeFirst()
   const first = backends.length === 0 ? used?.opened_at : Math.min(...backends.map((row) => row.created_at))
   if (first === undefined) return undefined
-  const holds = (await standingHolds(session, now)).filter((hold) => hold.target_type === 'scope' && hold.target_id === scope)
+  const holds = (await activeHolds(session, now)).filter((hold) => hold.target_type === 'scope' && hold.target_id === scope)
   const freezes = (await listFreezes(session)).filter((freeze) => freeze.scope === everyScope || freeze.scope === scope)
   const circuits = (await listCircuits(session)).filter((row) => row.scope === scope)
   const stops = obstacles(holds, freezes)

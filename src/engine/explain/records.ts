@@ -12,10 +12,10 @@ import type { HoldRow } from '../../store/holds.ts'
 import { listSweeps, type SweepRow } from '../../store/sweeps.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import type { Certificate } from '../sweep/report.ts'
+import type { SweepReport } from '../sweep/report.ts'
 import { isoOrNull } from '../leases/views.ts'
 import { findingNode, freezeNode, holdNode } from './owner-tree.ts'
-import { conclusionNode, node, type Told } from './types.ts'
+import { conclusionNode, node, type Explained } from './types.ts'
 
 const outcomes: Record<string, string> = {
   clean: 'The listing was complete, and everything found was handled or reported.',
@@ -26,7 +26,7 @@ const outcomes: Record<string, string> = {
 const textOfReason = (code: string): string =>
   Object.hasOwn(verdictReasons, code) ? verdictReasons[code as keyof typeof verdictReasons].text : ''
 
-const planNode = (plan: NonNullable<Certificate['plan']>, at: number): ExplanationNode =>
+const planNode = (plan: NonNullable<SweepReport['plan']>, at: number): ExplanationNode =>
   node(
     'plan',
     at,
@@ -36,20 +36,20 @@ const planNode = (plan: NonNullable<Certificate['plan']>, at: number): Explanati
     [...plan.removals.map((target) => node('plan', at, target)), plan.whatToDo == null ? null : node('plan', at, plan.whatToDo)],
   )
 
-const certificateNodes = (certificate: Certificate): ExplanationNode[] => {
-  const at = certificate.endedAt
-  const { counts } = certificate
+const reportNodes = (report: SweepReport): ExplanationNode[] => {
+  const at = report.endedAt
+  const { counts } = report
   const nodes = [
-    node('gate', certificate.startedAt, `Triggered by: ${triggersText(certificate.reasons) || 'nothing'}`),
-    node('mode', certificate.startedAt, `Sweep mode was ${certificate.mode}`),
-    certificate.error === null ? null : node('listing', at, `error: ${certificate.error}`),
-    certificate.cells.length === 0
+    node('gate', report.startedAt, `Triggered by: ${triggersText(report.reasons) || 'nothing'}`),
+    node('mode', report.startedAt, `Sweep mode was ${report.mode}`),
+    report.error === null ? null : node('listing', at, `error: ${report.error}`),
+    report.cells.length === 0
       ? null
       : node(
           'coverage',
           at,
-          `${counted(counts.listed, 'resource')} listed; inventory check: ${certificate.guard}`,
-          certificate.cells.map((cell) =>
+          `${counted(counts.listed, 'resource')} listed; inventory check: ${report.guard}`,
+          report.cells.map((cell) =>
             node(
               'coverage',
               at,
@@ -62,8 +62,8 @@ const certificateNodes = (certificate: Certificate): ExplanationNode[] => {
       at,
       `Found ${counts.seen} of ${counted(counts.expected, 'active box', 'active boxes')} expected; the account has ${counted(counts.oursInScope, 'managed group')}`,
     ),
-    ...Object.entries(certificate.verdicts).map(([reason, count]) => node('verdict', at, `${count} × ${reason}: ${textOfReason(reason)}`)),
-    certificate.plan === null ? null : planNode(certificate.plan, at),
+    ...Object.entries(report.verdicts).map(([reason, count]) => node('verdict', at, `${count} × ${reason}: ${textOfReason(reason)}`)),
+    report.plan === null ? null : planNode(report.plan, at),
   ]
   return nodes.filter((one) => one !== null)
 }
@@ -72,22 +72,22 @@ const cleanupOf = (session: Session, project: string, backend: string) =>
   session.db.selectFrom('cleanups').selectAll().where('id', '=', `${project}/${backend}`).executeTakeFirst()
 
 /** @param leftAloneUntil the end of its account's circuit: a row that is due earlier waits for it */
-const nextSweep = async (session: Session, project: string, backend: string, leftAloneUntil: number | null): Promise<string> => {
+const nextSweep = async (session: Session, project: string, backend: string, pausedUntil: number | null): Promise<string> => {
   const row = await cleanupOf(session, project, backend)
   if (!row || row.due_at === null) return 'a new sweep: leasehold sweep'
   return row.lock_owner === null
-    ? `the next sweep, due at ${stamp(Math.max(row.due_at, leftAloneUntil ?? 0))}, or leasehold sweep`
+    ? `the next sweep, due at ${stamp(Math.max(row.due_at, pausedUntil ?? 0))}, or leasehold sweep`
     : 'the sweep in progress'
 }
 
-const leftAloneUntil = async (session: Session, project: string, name: string, now: number): Promise<number | null> => {
+const pausedUntil = async (session: Session, project: string, name: string, now: number): Promise<number | null> => {
   const backend = await findBackend(session, project, name)
   const circuit = backend?.scope == null ? undefined : await circuitOf(session, backend.provider, backend.scope)
   return circuitOpenUntil(circuit && { openUntil: circuit.open_until }, now)
 }
 
-export const explainSweep = async (session: Session, row: SweepRow, now: number): Promise<Told> => {
-  const certificate = row.certificate === null ? null : (JSON.parse(row.certificate) as Certificate)
+export const explainSweep = async (session: Session, row: SweepRow, now: number): Promise<Explained> => {
+  const report = row.certificate === null ? null : (JSON.parse(row.certificate) as SweepReport)
   const verdict = row.outcome ?? 'inFlight'
   const at = row.finished_at ?? row.started_at
   return {
@@ -99,14 +99,14 @@ export const explainSweep = async (session: Session, row: SweepRow, now: number)
     tree: conclusionNode(
       { verdict, reason: null, text: outcomes[verdict] ?? 'The sweep is in progress.' },
       at,
-      certificate === null ? [] : certificateNodes(certificate),
+      report === null ? [] : reportNodes(report),
     ),
-    heldBack: (certificate?.why ?? []).map((what) => ({ what, until: null })),
-    change: `nothing: sweep reports are immutable; a new report comes from ${await nextSweep(session, row.project, row.backend, await leftAloneUntil(session, row.project, row.backend, now))}`,
+    heldBack: (report?.why ?? []).map((what) => ({ what, until: null })),
+    change: `nothing: sweep reports are immutable; a new report comes from ${await nextSweep(session, row.project, row.backend, await pausedUntil(session, row.project, row.backend, now))}`,
   }
 }
 
-export const explainHold = (row: HoldRow, now: number): Told => {
+export const explainHold = (row: HoldRow, now: number): Explained => {
   const over = row.removed_at !== null ? row.removed_at : row.until_at !== null && row.until_at <= now ? row.until_at : null
   const verdict = over === null ? 'held' : 'ended'
   const text = over === null ? `The hold protects ${row.target_type} ${row.target_id} from deletion.` : 'The hold is no longer active.'
@@ -145,7 +145,7 @@ export interface EventFacts {
   targets: readonly { type: string; id: string; name: string }[]
 }
 
-export const explainEvent = (event: EventFacts): Told => ({
+export const explainEvent = (event: EventFacts): Explained => ({
   type: 'event',
   project: event.project,
   subject: `event ${event.id}`,
@@ -164,7 +164,7 @@ export const explainEvent = (event: EventFacts): Told => ({
 })
 
 /** Why a backend is, or is not, swept. */
-export const explainBackend = async (session: Session, context: EngineContext, row: BackendRow, now: number): Promise<Told> => {
+export const explainBackend = async (session: Session, context: EngineContext, row: BackendRow, now: number): Promise<Explained> => {
   const id = `${row.project}/${row.name}`
   const settings = context.sweepSettings(row.provider)
   const cleanup = await cleanupOf(session, row.project, row.name)

@@ -2,7 +2,7 @@
 import type { Outlook } from '../../model/explain-outlook.ts'
 import type { Explanation, ExplanationNode, HeldBack } from '../../model/explain.ts'
 
-export interface Told extends Explanation {
+export interface Explained extends Explanation {
   /** What the key turned out to name. */
   type: string
   project: string | null

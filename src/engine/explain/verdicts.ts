@@ -15,16 +15,16 @@ import type { Session } from '../../store/store.ts'
 import type { AttemptId } from '../../model/ids.ts'
 import type { EngineContext } from '../context.ts'
 import { readObstacles } from '../../store/obstacles.ts'
-import type { Certificate } from '../sweep/report.ts'
+import type { SweepReport } from '../sweep/report.ts'
 import { quarantineOf } from '../sweep/findings.ts'
 
-export interface Judgement {
+export interface StoredVerdict {
   verdict: Verdict
   judgedAt: number
 }
 
 /** Null: no sweep judged it, or in words that this binary does not know. */
-export const judgementOf = (row: FindingRow): Judgement | null => {
+export const storedVerdictOf = (row: FindingRow): StoredVerdict | null => {
   const evidence = JSON.parse(row.evidence) as { verdict?: Omit<Verdict, 'reason'> & { reason?: string }; judgedAt?: number }
   const { verdict, judgedAt } = evidence
   if (verdict?.reason === undefined || !Object.hasOwn(verdictReasons, verdict.reason)) return null
@@ -35,7 +35,7 @@ export const judgementOf = (row: FindingRow): Judgement | null => {
 export const providerOfTarget = (target: string): string => target.slice(0, Math.max(0, target.indexOf('/')))
 
 /** What the plan of a certificate means for one of its orphans. Null: it is in none, or is being taken back by it. */
-const planFor = (plan: Certificate['plan'] | undefined, target: string, eligible: boolean): PlanDecision | null => {
+const planFor = (plan: SweepReport['plan'] | undefined, target: string, eligible: boolean): PlanDecision | null => {
   if (plan == null || !eligible) return null
   const id = plan.id ?? ''
   const why = plan.why ?? ''
@@ -44,7 +44,7 @@ const planFor = (plan: Certificate['plan'] | undefined, target: string, eligible
   return plan.removals.includes(target) ? null : { kind: 'begin', id, entries: [], later: [entry], why }
 }
 
-export interface Standing extends Judgement {
+export interface OrphanStatus extends StoredVerdict {
   target: string
   name: string
   findingId: string | null
@@ -56,7 +56,7 @@ export interface Standing extends Judgement {
   removal: RemovalRow | null
 }
 
-export interface Subject extends Judgement {
+export interface Subject extends StoredVerdict {
   target: string
   name: string
   findingId: string | null
@@ -65,16 +65,16 @@ export interface Subject extends Judgement {
   scope: string | null
   quarantine: Quarantine | null
   /** The plan of the sweep that judged it. */
-  plan: Certificate['plan'] | undefined
+  plan: SweepReport['plan'] | undefined
 }
 
 /** Adds what currently blocks each subject: holds, freezes, stops, plans and its own removal. */
-export const standingOf = async (
+export const statusesOf = async (
   session: Session,
   context: EngineContext,
   subjects: readonly Subject[],
   now: number,
-): Promise<Standing[]> => {
+): Promise<OrphanStatus[]> => {
   if (subjects.length === 0) return []
   const attemptIds = subjects.flatMap((one) => (one.attemptId === null ? [] : [one.attemptId as AttemptId]))
   const attempts = new Map((await rowsIn(session, 'attempts', 'id', attemptIds)).map((row) => [row.id as string, row]))
@@ -124,15 +124,15 @@ export const standingOf = async (
 export const subjectsOf = async (session: Session, rows: readonly FindingRow[]): Promise<Subject[]> => {
   const ids = [...new Set(rows.flatMap((row) => (row.sweep_id === null ? [] : [row.sweep_id])))]
   const plans = new Map(
-    (await rowsIn(session, 'sweeps', 'id', ids)).map((row) => [row.id, (JSON.parse(row.certificate ?? '{}') as Partial<Certificate>).plan]),
+    (await rowsIn(session, 'sweeps', 'id', ids)).map((row) => [row.id, (JSON.parse(row.certificate ?? '{}') as Partial<SweepReport>).plan]),
   )
   return rows.flatMap((row): Subject[] => {
-    const judgement = judgementOf(row)
-    if (judgement === null) return []
+    const stored = storedVerdictOf(row)
+    if (stored === null) return []
     const { target_id: target, target_name: name, id: findingId, attempt_id: attemptId, project, scope } = row
     return [
       {
-        ...judgement,
+        ...stored,
         target,
         name,
         findingId,
@@ -146,8 +146,8 @@ export const subjectsOf = async (session: Session, rows: readonly FindingRow[]):
   })
 }
 
-export const explainStanding = (
-  one: Standing,
+export const explainStatus = (
+  one: OrphanStatus,
   subject: string,
   now: number,
   stops: readonly HeldBack[] = [],

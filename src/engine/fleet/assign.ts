@@ -8,7 +8,7 @@ import { fleetById, fleetId, idleMembers, takeReady, type FleetRow } from '../..
 import type { InstanceRow } from '../../store/instances.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { isClear, readObstaclesOfBoxes, setAside } from './blocked.ts'
+import { isClear, readObstaclesOfBoxes, blockedBoxes } from './blocked.ts'
 
 /** @throws LeaseholdError not_found, also for one that is deleted */
 export const requireFleet = async (context: EngineContext, project: string, name: string): Promise<FleetRow> => {
@@ -19,32 +19,32 @@ export const requireFleet = async (context: EngineContext, project: string, name
   return fleet
 }
 
-export interface Taken {
+export interface Assignment {
   ready: { instance: InstanceRow; cloudId: string } | undefined
   /** For whoever asked, where none was given out although one waits. */
   warning: string | null
 }
 
-const asideText = (name: string, aside: ReadonlyMap<string, string>): string | null => {
-  const [why] = aside.values()
+const blockedText = (name: string, blocked: ReadonlyMap<string, string>): string | null => {
+  const [why] = blocked.values()
   if (why === undefined) return null
-  return `fleet "${name}" has ${counted(aside.size, 'box', 'boxes')} that ${aside.size === 1 ? 'is' : 'are'} excluded from leasing (${why}), so a new box is created for this lease`
+  return `fleet "${name}" has ${counted(blocked.size, 'box', 'boxes')} that ${blocked.size === 1 ? 'is' : 'are'} excluded from leasing (${why}), so a new box is created for this lease`
 }
 
 /**
  * At once, without a call to the provider: what its clock says is moved behind it. None ready: undefined, and one is made for the lease alone.
  * @param ttlSeconds of the lease: a box with less life left is not given out
  */
-export const takeFromFleet = async (tx: Tx, project: string, name: string, leaseId: LeaseId, ttlSeconds: number): Promise<Taken> => {
+export const takeFromFleet = async (tx: Tx, project: string, name: string, leaseId: LeaseId, ttlSeconds: number): Promise<Assignment> => {
   const fleet = { project, name }
   const obstacles = await readObstaclesOfBoxes(tx, tx.now)
-  const aside = isClear(obstacles) ? new Map<string, string>() : await setAside(tx, await idleMembers(tx, fleet), obstacles)
+  const blocked = isClear(obstacles) ? new Map<string, string>() : await blockedBoxes(tx, await idleMembers(tx, fleet), obstacles)
   const instance = await takeReady(tx, fleet, leaseId, {
     liveUntil: tx.now + ttlSeconds * 1000,
     seenSince: tx.now - looksCountMs,
-    except: [...aside.keys()],
+    except: [...blocked.keys()],
   })
-  if (!instance) return { ready: undefined, warning: asideText(name, await setAside(tx, await idleMembers(tx, fleet), obstacles)) }
+  if (!instance) return { ready: undefined, warning: blockedText(name, await blockedBoxes(tx, await idleMembers(tx, fleet), obstacles)) }
   const attempt = instance.attempt_id === null ? undefined : await attemptById(tx, instance.attempt_id)
   return { ready: { instance, cloudId: attempt?.native_id ?? instance.ref }, warning: null }
 }

@@ -25,7 +25,7 @@ export const readObstaclesOfBoxes = async (session: Session, now: number): Promi
 export const isClear = ({ stops, holds }: BoxObstacles): boolean => stops.length + holds.length === 0
 
 /** Why, by the id of the instance; only what waits or is being wiped can be in it. */
-export const setAside = async (
+export const blockedBoxes = async (
   session: Session,
   rows: readonly InstanceRow[],
   { stops, holds }: BoxObstacles,

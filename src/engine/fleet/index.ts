@@ -15,12 +15,12 @@ import { lockInstances, machineOf, type InstanceRow } from '../../store/instance
 import { findProject } from '../../store/projects.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { choosePlace } from '../provision/choose-backend.ts'
+import { chooseBackend } from '../provision/choose-backend.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { RowLock, PipelineSpec } from '../pipeline.ts'
 import { insertPlaceholder, type Place } from '../provision/placeholder.ts'
 import { event, fleetTarget, reportFinding } from '../record.ts'
-import { readObstaclesOfBoxes, setAside } from './blocked.ts'
+import { readObstaclesOfBoxes, blockedBoxes } from './blocked.ts'
 
 const recentMs = 1_800_000
 const unreachedMs = 60_000
@@ -35,7 +35,7 @@ export const fleetFacts = (row: FleetRow): FleetFacts => ({
 })
 
 /** @param aside what is set aside, by its id */
-export const memberFacts = (row: InstanceRow, aside: ReadonlyMap<string, string>): MemberFacts => ({
+export const memberFacts = (row: InstanceRow, blocked: ReadonlyMap<string, string>): MemberFacts => ({
   id: row.id,
   state: row.state,
   taken: row.lease_id !== null,
@@ -45,7 +45,7 @@ export const memberFacts = (row: InstanceRow, aside: ReadonlyMap<string, string>
   deadAt: row.dead_at,
   checkedAt: row.checked_at,
   served: row.served,
-  aside: aside.has(row.id),
+  aside: blocked.has(row.id),
 })
 
 /** Who took one meanwhile keeps it: only what is nobody's under its lock goes. */
@@ -95,8 +95,8 @@ const create = async (tx: Tx, fleet: FleetRow, place: Place, count: number): Pro
 
 const membersOf = async (tx: Tx, fleet: FleetRow): Promise<MemberFacts[]> => {
   const living = await livingMembers(tx, fleet)
-  const aside = await setAside(tx, living, await readObstaclesOfBoxes(tx, tx.now))
-  return [...living, ...(await endedMembers(tx, fleet, tx.now - recentMs))].map((row) => memberFacts(row, aside))
+  const blocked = await blockedBoxes(tx, living, await readObstaclesOfBoxes(tx, tx.now))
+  return [...living, ...(await endedMembers(tx, fleet, tx.now - recentMs))].map((row) => memberFacts(row, blocked))
 }
 
 /** @param place null: nobody can say where they would be made */
@@ -127,7 +127,7 @@ export const fleetPipeline = (context: EngineContext): PipelineSpec => ({
     const place =
       !fleet || fleet.deleted_at !== null
         ? null
-        : await choosePlace(context, { project: null }, fleet.project, { backend: fleet.backend, machine: machineOf(fleet) }).catch(
+        : await chooseBackend(context, { project: null }, fleet.project, { backend: fleet.backend, machine: machineOf(fleet) }).catch(
             (error: unknown) => {
               if (!(error instanceof LeaseholdError)) throw error
               context.log.warn({ fleet: lock.id, error: errorText(error) }, 'cannot create fleet boxes')

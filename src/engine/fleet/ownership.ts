@@ -7,12 +7,12 @@ import type { RowLock } from '../pipeline.ts'
 import { reload, type ProvisionWork } from '../provision/load.ts'
 import { reportFinding, resolveAbout } from '../record.ts'
 
-const lookAgainMs = 60_000
+const recheckMs = 60_000
 
 const keyOf = ({ instance }: ProvisionWork, identity: ResourceIdentity): string =>
   resourceKey(instance.provider, identity.location, identity.nativeId)
 
-export const disown = (
+export const reportOwnershipConflict = (
   context: EngineContext,
   lock: RowLock,
   work: ProvisionWork,
@@ -25,7 +25,7 @@ export const disown = (
     const { instance, fleet } = fresh
     await tx.db
       .updateTable('instances')
-      .set({ ...unlocked(tx.now + lookAgainMs), checked_at: null })
+      .set({ ...unlocked(tx.now + recheckMs), checked_at: null })
       .where('id', '=', instance.id)
       .execute()
     const key = keyOf(fresh, identity)
@@ -40,7 +40,7 @@ export const disown = (
   })
 
 /** It is again, or still, what was made. */
-export const ownAgain = (context: EngineContext, work: ProvisionWork, identity: ResourceIdentity): Promise<void> =>
+export const resolveOwnershipConflict = (context: EngineContext, work: ProvisionWork, identity: ResourceIdentity): Promise<void> =>
   work.instance.checked_at === null
     ? context.store.write((tx) => resolveAbout(tx, 'resource', [keyOf(work, identity)], 'contradiction'))
     : Promise.resolve()

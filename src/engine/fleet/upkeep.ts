@@ -10,17 +10,17 @@ import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityOf, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
 import type { InstanceRow } from '../../store/instances.ts'
-import { heldSeconds } from '../backstop.ts'
-import { passWaits } from '../budget/deferral.ts'
+import { holdBackstopSeconds } from '../backstop.ts'
+import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { RowLock } from '../pipeline.ts'
 import { needsPostponing } from '../provision/postpone-backstop.ts'
-import { clockOf, lifetimeMs, reload, type ProvisionWork } from '../provision/load.ts'
+import { backstopOf, lifetimeMs, reload, type ProvisionWork } from '../provision/load.ts'
 import { backstopSeconds, rearm } from '../rearm.ts'
-import { disown, ownAgain } from './ownership.ts'
-import { lookAt } from './verify.ts'
-import { settle } from '../provision/reschedule.ts'
+import { reportOwnershipConflict, resolveOwnershipConflict } from './ownership.ts'
+import { verifyBox } from './verify.ts'
+import { reschedule } from '../provision/reschedule.ts'
 import { recountFleet } from './wake.ts'
 import { wipeBox } from './wipe.ts'
 
@@ -43,7 +43,7 @@ const died = async (context: EngineContext, lock: RowLock, work: ProvisionWork):
     return true
   })
   // Given out or given up while it was looked at: no lock is left on it.
-  if (!ended) return settle(context, lock, work, { dueIn: 0 })
+  if (!ended) return reschedule(context, lock, work, { dueIn: 0 })
   context.signals.wake('remove')
 }
 
@@ -56,14 +56,14 @@ const tendIdle = async (
   identity: ResourceIdentity,
 ): Promise<void> => {
   const now = await context.store.now()
-  const look = await lookAt(context, work, attempt, provider, identity, lock.signal)
-  if (look.kind === 'ended') return died(context, lock, work)
-  if (look.kind === 'contradiction') return disown(context, lock, work, identity, look.why)
+  const check = await verifyBox(context, work, attempt, provider, identity, lock.signal)
+  if (check.kind === 'ended') return died(context, lock, work)
+  if (check.kind === 'contradiction') return reportOwnershipConflict(context, lock, work, identity, check.why)
   // Not given out once the last good look is too old, and not touched.
-  if (look.kind === 'unknown') return settle(context, lock, work, { dueIn: retryMs })
-  await ownAgain(context, work, identity)
-  const moved = await rearm(context, clockOf(lock, work, provider, identity), retainSeconds)
-  return settle(context, lock, work, { dueIn: upkeepMs, checked_at: now, ...(moved === 'moved' ? { dead_at: now + idleLifeMs } : {}) })
+  if (check.kind === 'unknown') return reschedule(context, lock, work, { dueIn: retryMs })
+  await resolveOwnershipConflict(context, work, identity)
+  const moved = await rearm(context, backstopOf(lock, work, provider, identity), retainSeconds)
+  return reschedule(context, lock, work, { dueIn: upkeepMs, checked_at: now, ...(moved === 'moved' ? { dead_at: now + idleLifeMs } : {}) })
 }
 
 /** Authorizes the holder's SSH key. @returns false if it must be retried */
@@ -85,7 +85,7 @@ const grant = async (
     )
     return outcome?.rate?.throttled !== true
   } catch (error) {
-    passWaits(error)
+    rethrowIfDeferred(error)
     context.log.warn({ box: identity.nativeId, error: errorText(error) }, "could not authorize the holder's SSH key")
     return false
   }
@@ -100,17 +100,17 @@ const arm = async (
   identity: ResourceIdentity,
 ): Promise<void> => {
   const { lease } = work
-  if (lease?.state !== 'active') return settle(context, lock, work, { dueIn: null })
-  if (!(await grant(context, lock, work, provider, identity))) return settle(context, lock, work, { dueIn: grantRetryMs })
-  if (provider.rearm === undefined) return settle(context, lock, work, { dueIn: null })
+  if (lease?.state !== 'active') return reschedule(context, lock, work, { dueIn: null })
+  if (!(await grant(context, lock, work, provider, identity))) return reschedule(context, lock, work, { dueIn: grantRetryMs })
+  if (provider.rearm === undefined) return reschedule(context, lock, work, { dueIn: null })
   const now = await context.store.now()
-  const leftMs = lifetimeMs(lease, now)
+  const remainingMs = lifetimeMs(lease, now)
   // The lease has expired, so its removal follows.
-  if (leftMs <= 0) return settle(context, lock, work, { dueIn: null })
+  if (remainingMs <= 0) return reschedule(context, lock, work, { dueIn: null })
   const postponed = await needsPostponing(context, work, provider)
-  const seconds = postponed ? heldSeconds(provider) : Math.max(1, Math.ceil(leftMs / 1000)) + backstopSeconds(provider)
-  const moved = await rearm(context, clockOf(lock, work, provider, identity), seconds)
-  return settle(context, lock, work, moved === 'moved' ? { dueIn: null, dead_at: now + seconds * 1000 } : { dueIn: retryMs })
+  const seconds = postponed ? holdBackstopSeconds(provider) : Math.max(1, Math.ceil(remainingMs / 1000)) + backstopSeconds(provider)
+  const moved = await rearm(context, backstopOf(lock, work, provider, identity), seconds)
+  return reschedule(context, lock, work, moved === 'moved' ? { dueIn: null, dead_at: now + seconds * 1000 } : { dueIn: retryMs })
 }
 
 export const tendFleetBox = async (context: EngineContext, lock: RowLock, work: ProvisionWork, provider: Provider): Promise<void> => {
@@ -118,7 +118,7 @@ export const tendFleetBox = async (context: EngineContext, lock: RowLock, work: 
   const attempt =
     instance.attempt_id === null ? undefined : await context.store.read((session) => attemptById(session, instance.attempt_id as string))
   const identity = attempt ? identityOf(attempt) : null
-  if (!attempt || !identity) return settle(context, lock, work, { dueIn: null })
+  if (!attempt || !identity) return reschedule(context, lock, work, { dueIn: null })
   if (instance.state === 'idle') await tendIdle(context, lock, work, provider, attempt, identity)
   else if (instance.wiping_since !== null) await wipeBox(context, lock, work, provider, attempt, identity)
   else return arm(context, lock, work, provider, identity)

@@ -6,12 +6,12 @@ import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
 import { preflight } from '../../model/removal/index.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
-import { passWaits } from '../budget/deferral.ts'
+import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import type { ProvisionWork } from '../provision/load.ts'
 import { consistencyWindowEnd } from '../consistency-window.ts'
 
-export type Look =
+export type BoxCheck =
   | { kind: 'ours'; found: FoundResource }
   /** It has ended, or is about to. */
   | { kind: 'ended'; why: string }
@@ -19,14 +19,14 @@ export type Look =
   | { kind: 'contradiction'; why: string }
   | { kind: 'unknown'; error: string }
 
-export const lookAt = async (
+export const verifyBox = async (
   { keyring, installation, store, budgets }: Pick<EngineContext, 'keyring' | 'installation' | 'store' | 'budgets'>,
   { config }: Pick<ProvisionWork, 'config'>,
   attempt: AttemptRow,
   provider: Provider,
   resource: ResourceIdentity,
   signal: AbortSignal,
-): Promise<Look> => {
+): Promise<BoxCheck> => {
   await admit({ budgets }, provider, resource, 'read')
   const until = await consistencyWindowEnd(
     store,
@@ -49,12 +49,12 @@ export const lookAt = async (
         const verdict = preflight(bound, found, found.existence === 'exists')
         if (verdict.kind === 'contradiction') return verdict
         if (found.existence !== 'exists') return { kind: 'ended', why: `it is ${found.providerState}` }
-        const why = await keyring.whyNotOurs(found, attempt.mac_key)
+        const why = await keyring.signatureProblem(found, attempt.mac_key)
         return why === null ? { kind: 'ours', found } : { kind: 'contradiction', why }
       }
     }
   } catch (error) {
-    passWaits(error)
+    rethrowIfDeferred(error)
     return { kind: 'unknown', error: errorText(error) }
   }
 }

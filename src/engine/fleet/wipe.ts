@@ -14,16 +14,16 @@ import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
-import { passWaits } from '../budget/deferral.ts'
+import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../remove/open.ts'
 import { isLockValid, type RowLock } from '../pipeline.ts'
-import { clockOf, reload, type ProvisionWork } from '../provision/load.ts'
-import { rearm, type BoxClock } from '../rearm.ts'
+import { backstopOf, reload, type ProvisionWork } from '../provision/load.ts'
+import { rearm, type Backstop } from '../rearm.ts'
 import { event, fleetTarget, instanceTarget, leaseTarget, systemActor } from '../record.ts'
-import { disown, ownAgain } from './ownership.ts'
-import { lookAt } from './verify.ts'
-import { settle } from '../provision/reschedule.ts'
+import { reportOwnershipConflict, resolveOwnershipConflict } from './ownership.ts'
+import { verifyBox } from './verify.ts'
+import { reschedule } from '../provision/reschedule.ts'
 
 const rereadMs = 30_000
 
@@ -101,7 +101,7 @@ const prove = async (provider: Provider, wipe: Wipe, work: ProvisionWork, identi
     lock.signal,
     (signal) => wipe.leftovers(identity, work.config, { signal }),
   ).catch((error: unknown): LeftoverOutcome => {
-    passWaits(error)
+    rethrowIfDeferred(error)
     return { kind: 'incomplete', why: errorText(error) }
   })
   if (seen.kind === 'incomplete') return { kind: 'failed', why: `its remaining contents could not be listed: ${seen.why}` }
@@ -114,7 +114,7 @@ const prove = async (provider: Provider, wipe: Wipe, work: ProvisionWork, identi
  * What is recorded of a clock that can be moved counts no more: the answer to its last move may be lost, its holder may have set it, and the wipe may have
  * started it anew. So the box has the life that it is given here, or none that anybody gets it for.
  */
-const renewLife = async (context: EngineContext, clock: BoxClock, recorded: number | null): Promise<Life> => {
+const renewLife = async (context: EngineContext, clock: Backstop, recorded: number | null): Promise<Life> => {
   const now = await context.store.now()
   const moved = await rearm(context, clock)
   if (moved === 'moved') return { deadAt: now + idleLifeMs, dueAt: now + upkeepMs }
@@ -177,27 +177,27 @@ export const wipeBox = async (
     await apply(context, lock, work, identity, { kind: 'failed', why: `provider ${provider.name} does not support wiping` })
     return context.signals.wake('remove')
   }
-  const look = await lookAt(context, work, attempt, provider, identity, lock.signal)
-  if (look.kind === 'contradiction') return disown(context, lock, work, identity, look.why)
+  const check = await verifyBox(context, work, attempt, provider, identity, lock.signal)
+  if (check.kind === 'contradiction') return reportOwnershipConflict(context, lock, work, identity, check.why)
   // A failed read says nothing of the box: nobody gets it meanwhile, and it is read again.
-  if (look.kind === 'unknown') return settle(context, lock, work, { dueIn: rereadMs })
-  if (look.kind === 'ended') {
-    await apply(context, lock, work, identity, { kind: 'failed', why: look.why })
+  if (check.kind === 'unknown') return reschedule(context, lock, work, { dueIn: rereadMs })
+  if (check.kind === 'ended') {
+    await apply(context, lock, work, identity, { kind: 'failed', why: check.why })
     return context.signals.wake('remove')
   }
-  await ownAgain(context, work, identity)
-  const clock = clockOf(lock, work, provider, identity)
-  const intent = await context.store.write((tx) => writeIntent(tx, lock, work, identity, look.found))
+  await resolveOwnershipConflict(context, work, identity)
+  const clock = backstopOf(lock, work, provider, identity)
+  const intent = await context.store.write((tx) => writeIntent(tx, lock, work, identity, check.found))
   if (intent.kind === 'held') {
     // What is held stays, and its own clock must not end it meanwhile.
     await rearm(context, clock)
-    return settle(context, lock, work, { dueIn: heldRecheckMs })
+    return reschedule(context, lock, work, { dueIn: heldRecheckMs })
   }
   if (intent.kind === 'lost' || !isLockValid(lock)) return
   const answer = await clear(provider, wipe, work, identity, lock)
   await context.store.write((tx) => recordAnswer(tx, work, intent.id, answer))
   // Only now: its intent has an outcome also where the account's rate let no call through.
-  passWaits(answer.error)
+  rethrowIfDeferred(answer.error)
   const verdict: Verdict = answer.kind === 'wiped' ? await prove(provider, wipe, work, identity, lock) : answer
   // A lost lock or our own end says nothing of the box: whoever has the row next begins again.
   if (!isLockValid(lock)) return

@@ -14,9 +14,9 @@ import { removalsOfAttempt } from '../../store/removals.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { projectFor, requireAdmin, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
-import { lookAt } from '../fleet/verify.ts'
+import { verifyBox } from '../fleet/verify.ts'
 import { requireKnown } from '../validate-filters.ts'
-import { choosePlace } from '../provision/choose-backend.ts'
+import { chooseBackend } from '../provision/choose-backend.ts'
 import { insertPlaceholder } from '../provision/placeholder.ts'
 import { event, instanceTarget } from '../record.ts'
 import { evidenceOf } from '../remove/ended.ts'
@@ -63,7 +63,7 @@ export interface HostInput {
 /** Records the host; the provision pipeline allocates it. @throws LeaseholdError forbidden, bad_request, backend_unavailable */
 export const allocateHost = async (context: EngineContext, actor: Actor, { type, zone, ...where }: HostInput): Promise<HostView> => {
   requireAdmin(actor)
-  const place = await choosePlace(context, actor, projectFor(actor, where.project), where)
+  const place = await chooseBackend(context, actor, projectFor(actor, where.project), where)
   const { backend } = place
   const { hosts } = providerOf(context, backend.provider)
   const located = hosts?.locate(type, zone, JSON.parse(backend.config) as Config) ?? { refused: 'its provider has no dedicated hosts' }
@@ -128,10 +128,17 @@ export const releaseHost = async (context: EngineContext, actor: Actor, id: stri
   if (instance.state === 'idle' && identity) {
     const backend = await context.store.read((session) => findBackend(session, instance.project, instance.backend))
     const config = JSON.parse(backend?.config ?? '{}') as Config
-    const look = await lookAt(context, { config }, attempt, providerOf(context, instance.provider), identity, new AbortController().signal)
-    if (look.kind === 'unknown') refuse('backend_unavailable', `it could not be read: ${look.error}`)
-    if (look.kind === 'contradiction') refuse('in_use', `its ownership is not verified: ${look.why}`)
-    if (look.kind === 'ours' && look.found.inUse) refuse('in_use', `${look.found.inUse}; retry when it is available`)
+    const check = await verifyBox(
+      context,
+      { config },
+      attempt,
+      providerOf(context, instance.provider),
+      identity,
+      new AbortController().signal,
+    )
+    if (check.kind === 'unknown') refuse('backend_unavailable', `it could not be read: ${check.error}`)
+    if (check.kind === 'contradiction') refuse('in_use', `its ownership is not verified: ${check.why}`)
+    if (check.kind === 'ours' && check.found.inUse) refuse('in_use', `${check.found.inUse}; retry when it is available`)
   }
   const view = await context.store.write(async (tx) => {
     const host = await lockedHost(tx, instance.id)

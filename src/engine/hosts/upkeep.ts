@@ -9,7 +9,7 @@ import { hostRecord, type HostRecord } from '../../store/hosts.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { lookAt } from '../fleet/verify.ts'
+import { verifyBox } from '../fleet/verify.ts'
 import type { RowLock } from '../pipeline.ts'
 import { reload, type ProvisionWork } from '../provision/load.ts'
 import { openRemovals } from '../remove/open.ts'
@@ -37,19 +37,19 @@ export const tendHost = async (context: EngineContext, lock: RowLock, work: Prov
   const { attempt } = work
   const identity = attempt ? identityOf(attempt) : null
   if (!attempt || !identity) return
-  const look = await lookAt(context, work, attempt, provider, identity, lock.signal)
+  const check = await verifyBox(context, work, attempt, provider, identity, lock.signal)
   await context.store.write(async (tx) => {
     const fresh = await reload(tx, lock, work)
     if (!fresh) return
-    const isIdle = look.kind === 'ours' && (look.found.inUse ?? null) === null
-    const idleSince = idleSinceAfter(isIdle ? 'empty' : look.kind === 'unknown' ? 'failed' : 'other', fresh.instance.idle_since, tx.now)
+    const isIdle = check.kind === 'ours' && (check.found.inUse ?? null) === null
+    const idleSince = idleSinceAfter(isIdle ? 'empty' : check.kind === 'unknown' ? 'failed' : 'other', fresh.instance.idle_since, tx.now)
     const instance = { ...fresh.instance, idle_since: idleSince }
     const at = isIdle ? await releaseAt(context, tx, await hostRecord(tx, instance), tx.now) : null
-    const cause = look.kind === 'ended' ? 'host-vanished' : typeof at === 'number' && at <= tx.now ? 'host-idle' : null
-    const goesOn = instance.state === 'idle' && cause === null
+    const cause = check.kind === 'ended' ? 'host-vanished' : typeof at === 'number' && at <= tx.now ? 'host-idle' : null
+    const stays = instance.state === 'idle' && cause === null
     await tx.db
       .updateTable('instances')
-      .set({ ...unlocked(goesOn ? tx.now + upkeepMs : null), idle_since: idleSince })
+      .set({ ...unlocked(stays ? tx.now + upkeepMs : null), idle_since: idleSince })
       .where('id', '=', instance.id)
       .execute()
     if (instance.state === 'idle' && cause !== null) await openRemovals(tx, [{ instance, lease: null, attempt, cause }])

@@ -7,18 +7,18 @@ import { comparePlaces, describePlace, lostInFailover, remember, survivedFailove
 import { appendEvents } from '../../store/events.ts'
 import { lockInstallation, updateInstallation, type InstallationRow } from '../../store/installation.ts'
 import { readMark, writeMark, type Mark } from '../../store/restore-marker.ts'
-import { readPlace } from '../../store/location.ts'
+import { readLocation } from '../../store/location.ts'
 import { addStop, everywhere, listStops, renewStops } from '../../store/stops.ts'
 import type { Store, Tx } from '../../store/store.ts'
 import type { Log } from '../context.ts'
 import { event, reportFinding } from '../record.ts'
 
-const lookEveryMs = 10_000
+const checkEveryMs = 10_000
 
-export interface Whereabouts {
+export interface LocationCheck {
   /** Counts the epoch up and looks; then looks again and again, if `watch`. */
   start(): Promise<void>
-  look(): Promise<void>
+  check(): Promise<void>
   stop(): Promise<void>
   /** Resolves once another installation's id stands in the database: this process has to begin anew. */
   readonly forked: Promise<void>
@@ -34,9 +34,9 @@ export const installationTarget = (id: string) => ({ type: 'installation', id, n
 const stopEverything = async (tx: Tx, row: InstallationRow, why: string, found: Place, rewritten: boolean): Promise<boolean> => {
   const evidence = { place: JSON.parse(row.place ?? 'null') as Place | null, found }
   const stop = { scope: everywhere, code: 'elsewhere', why, evidence: JSON.stringify(evidence), epoch: null } as const
-  const standing = (await listStops(tx)).find(({ scope }) => scope === everywhere)
-  if (standing) {
-    const before = (JSON.parse(standing.evidence) as { found?: Place }).found
+  const existing = (await listStops(tx)).find(({ scope }) => scope === everywhere)
+  if (existing) {
+    const before = (JSON.parse(existing.evidence) as { found?: Place }).found
     if (rewritten || before === undefined || comparePlaces(before, found).kind === 'elsewhere') await renewStops(tx, stop.evidence)
     return false
   }
@@ -54,7 +54,7 @@ const acceptFailover = async (tx: Tx, row: InstallationRow, timelines: { from: n
 }
 
 /** What stands beside the file is newer than the file, or another database's. */
-const judgeMark = (row: InstallationRow, mark: Mark | null): string | null => {
+const markerProblem = (row: InstallationRow, mark: Mark | null): string | null => {
   // A database that was never started before has no past to be behind of: what lies there is another's, of long ago.
   if (mark === null || row.place === null) return null
   const former = JSON.parse(row.former) as string[]
@@ -64,25 +64,25 @@ const judgeMark = (row: InstallationRow, mark: Mark | null): string | null => {
 }
 
 /** @param synchronousFailover accept a PostgreSQL failover that kept this process's last commit */
-export const createWhereabouts = (
+export const createLocationCheck = (
   store: Store,
   installation: string,
   log: Log,
   watch: boolean,
   synchronousFailover = false,
-): Whereabouts => {
+): LocationCheck => {
   const forked = Promise.withResolvers<void>()
   let timer: NodeJS.Timeout | undefined
-  let looking: Promise<void> | undefined
+  let checking: Promise<void> | undefined
   let last: LastCommit | null = null
 
-  const lookOnce = async (begin: boolean): Promise<void> => {
-    const { place, beside } = await store.read(async (session) => ({ place: await readPlace(session), beside: await readMark(session) }))
-    const { mark, told } = await store.write(async (tx) => {
+  const checkOnce = async (begin: boolean): Promise<void> => {
+    const { place, marker } = await store.read(async (session) => ({ place: await readLocation(session), marker: await readMark(session) }))
+    const { mark, toLog } = await store.write(async (tx) => {
       const row = await lockInstallation(tx)
       if (row.installation_id !== installation) {
         forked.resolve()
-        return { mark: null, told: null }
+        return { mark: null, toLog: null }
       }
       const isStopped = async (): Promise<boolean> => (await listStops(tx)).some((one) => one.code === 'elsewhere')
       const then = row.place === null ? null : (JSON.parse(row.place) as Place)
@@ -91,17 +91,17 @@ export const createWhereabouts = (
       if (failover) await acceptFailover(tx, row, failover)
       const verdict = then === null || failover ? { kind: 'same' as const } : comparePlaces(then, place)
       const lost = then !== null && verdict.kind !== 'elsewhere' && !failover && lostInFailover(then, last)
-      const rewritten = lost ? 'a PostgreSQL failover lost a commit of this coordinator' : judgeMark(row, begin ? beside : null)
+      const rewritten = lost ? 'a PostgreSQL failover lost a commit of this coordinator' : markerProblem(row, begin ? marker : null)
       const why = verdict.kind === 'elsewhere' ? verdict.why : rewritten
       const fresh = why !== null && (await stopEverything(tx, row, why, place, rewritten !== null))
       const values = { mark: row.mark + 1, ...(begin ? { epoch: row.epoch + 1 } : {}) }
       // Details such as the device number are kept up to date. During a stop, only an operator changes the location.
       const here = { ...remember(then, place), ...(failover ? { failoverMark: row.mark } : {}) }
       await updateInstallation(tx, (await isStopped()) ? values : { ...values, place: JSON.stringify(here) })
-      return { mark: { installation: row.installation_id, mark: values.mark }, told: fresh || begin ? why : null }
+      return { mark: { installation: row.installation_id, mark: values.mark }, toLog: fresh || begin ? why : null }
     })
-    if (told !== null)
-      log.error({ why: told, place: describePlace(place) }, 'removals of existing resources are stopped: this database may be a copy')
+    if (toLog !== null)
+      log.error({ why: toLog, place: describePlace(place) }, 'removals of existing resources are stopped: this database may be a copy')
     if (mark === null) return
     last = { timeline: place.kind === 'server' ? place.timeline : null, mark: mark.mark }
     try {
@@ -111,30 +111,30 @@ export const createWhereabouts = (
       log.warn({ error: errorText(error) }, 'could not write the mark file beside the database')
     }
   }
-  const look = (begin = false): Promise<void> => {
-    looking ??= lookOnce(begin).finally(() => {
-      looking = undefined
+  const check = (begin = false): Promise<void> => {
+    checking ??= checkOnce(begin).finally(() => {
+      checking = undefined
     })
-    return looking
+    return checking
   }
 
   return {
     forked: forked.promise,
     async start() {
-      await look(true)
+      await check(true)
       if (watch)
         timer = setInterval(
           () =>
-            void look().catch((error: unknown) => log.error({ error: errorText(error) }, 'could not check the location of the database')),
-          lookEveryMs,
+            void check().catch((error: unknown) => log.error({ error: errorText(error) }, 'could not check the location of the database')),
+          checkEveryMs,
         )
     },
-    look: () => look(),
+    check: () => check(),
     async stop() {
       clearInterval(timer)
-      await looking?.catch(() => {})
+      await checking?.catch(() => {})
       // What was written since the last look is newer than the mark says.
-      await look().catch(() => {})
+      await check().catch(() => {})
     },
   }
 }

@@ -26,7 +26,7 @@ const remembered = 150_000
 export const storedAccess = (attempt: AttemptRow): Access | undefined =>
   (JSON.parse(attempt.access ?? 'null') as Access | null) ?? undefined
 
-const ask = async (
+const requestAccess = async (
   context: EngineContext,
   lease: LeaseRow,
   identity: ResourceIdentity,
@@ -74,8 +74,8 @@ export const refreshAccess = async (
 ): Promise<Access | undefined> => {
   const identity = identityOf(attempt)
   const current = storedAccess(attempt)
-  const held = how === 'renew' && current?.kind === 'exec' ? { ...current, expiresAt: new Date(0).toISOString() } : current
-  const answer = identity && !isSkipped(context, lease) && (await ask(context, lease, identity, held))
+  const toRefresh = how === 'renew' && current?.kind === 'exec' ? { ...current, expiresAt: new Date(0).toISOString() } : current
+  const answer = identity && !isSkipped(context, lease) && (await requestAccess(context, lease, identity, toRefresh))
   if (!answer) return current
   const renewed = answer.address && remoteAccess(context, lease.provider, attempt, answer.address)
   const access = renewed ? JSON.stringify(renewed) : attempt.access
@@ -89,7 +89,7 @@ export type AccessRefresh = (lease: LeaseRow, attempt: AttemptRow | undefined) =
 
 /** @returns a function that queues `refreshAccess` for a heartbeat. The queue yields to heartbeats, so a burst of them is answered first. */
 export const createAccessRefresh = (context: EngineContext): AccessRefresh => {
-  const lastAsked = new Map<string, number>()
+  const lastRefreshed = new Map<string, number>()
   const queue = new Map<string, [LeaseRow, AttemptRow]>()
   const running = new Set<Promise<unknown>>()
   let isDraining = false
@@ -99,9 +99,9 @@ export const createAccessRefresh = (context: EngineContext): AccessRefresh => {
     const giveWay = yieldToBursts(burstMs)
     for (const [id, [lease, attempt]] of queue) {
       queue.delete(id)
-      lastAsked.delete(id)
-      lastAsked.set(id, performance.now())
-      if (lastAsked.size > remembered) lastAsked.delete(lastAsked.keys().next().value as string)
+      lastRefreshed.delete(id)
+      lastRefreshed.set(id, performance.now())
+      if (lastRefreshed.size > remembered) lastRefreshed.delete(lastRefreshed.keys().next().value as string)
       const refresh: Promise<unknown> = refreshAccess(context, lease, attempt)
         .catch((error: unknown) => context.log.debug({ lease: id, error: errorText(error) }, 'failed to record an access warning'))
         .finally(() => running.delete(refresh))
@@ -114,7 +114,7 @@ export const createAccessRefresh = (context: EngineContext): AccessRefresh => {
   }
 
   return (lease, attempt) => {
-    const isRecent = performance.now() - (lastAsked.get(lease.id) ?? -Infinity) < everyMs
+    const isRecent = performance.now() - (lastRefreshed.get(lease.id) ?? -Infinity) < everyMs
     if (isRecent || lease.state !== 'active' || !attempt || queue.size >= remembered) return undefined
     if (!queue.has(lease.id) && context.providers.get(lease.provider)?.refreshAccess === undefined) return undefined
     queue.set(lease.id, [lease, attempt])

@@ -11,9 +11,9 @@ import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { findInstance, lockInstances } from '../../store/instances.ts'
 import { checkBy } from '../../store/lease-checks.ts'
 import { lockLeases, type LeaseRow } from '../../store/leases.ts'
-import { passWaits, WaitsForBudget } from '../budget/deferral.ts'
+import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
 import { providerOf, type EngineContext } from '../context.ts'
-import { leftBy } from '../sweep/exact-reads.ts'
+import { readLeftovers } from '../sweep/exact-reads.ts'
 import { applyLost } from './lost.ts'
 
 const concurrentReads = 8
@@ -30,20 +30,20 @@ const readMachine = async (
   identity: ResourceIdentity,
   signal: AbortSignal,
 ): Promise<{ read: MachineRead; reason: string | null }> => {
-  const ask = <T>(call: (context: CallContext) => Promise<T>): Promise<T> =>
+  const callProvider = <T>(call: (context: CallContext) => Promise<T>): Promise<T> =>
     withDeadline(`checking ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) => call({ signal: inner }))
   try {
-    const answer = await ask((call) => provider.read(identity, config, call))
+    const answer = await callProvider((call) => provider.read(identity, config, call))
     // A machine that its provider is reclaiming does not come back.
     if (answer.kind === 'present' && answer.found.existence === 'going' && answer.found.endReason !== undefined)
       return { read: 'terminated', reason: redact(answer.found.endReason) }
     if (answer.kind !== 'absent') return { read: answer.kind === 'present' ? 'present' : 'unknown', reason: null }
-    const account = await ask((call) => provider.scope(config, call))
+    const account = await callProvider((call) => provider.scope(config, call))
     if (account.kind !== 'known' || account.scope !== identity.scope) return { read: 'unknown', reason: null }
     const reason = answer.terminated?.reason ?? null
     return { read: answer.terminated ? 'terminated' : 'not-found', reason: reason === null ? null : redact(reason) }
   } catch (error) {
-    passWaits(error)
+    rethrowIfDeferred(error)
     return { read: 'unknown', reason: null }
   }
 }
@@ -64,7 +64,7 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
   const decision = decideCheck(read, { askedAt, countsFrom, notFoundSince: known.not_found_since, visibilitySeconds })
   if (decision === 'unchanged' || (decision === 'present' && known.not_found_since === null)) return
   const stops = decision === 'lost' && backendPolicy(config) === 'stop'
-  const left = stops ? await leftBy(checked, { ref, attemptToken: attempt.token, identity }, signal) : null
+  const leftovers = stops ? await readLeftovers(checked, { ref, attemptToken: attempt.token, identity }, signal) : null
   const lost = await store.write(async (tx) => {
     const [lease] = await lockLeases(tx, [leaseId])
     const [instance] = await lockInstances(tx, [known.id])
@@ -72,7 +72,11 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
     const isSame = instance?.state === 'busy' && instance.lease_id === leaseId && instance.not_found_since === known.not_found_since
     if (lease?.state !== 'active' || !isSame) return false
     if (decision === 'lost') {
-      await applyLost(tx, { lease, instance, attempt, reason }, left && { left, mode: context.sweepSettings(provider.name).mode.value })
+      await applyLost(
+        tx,
+        { lease, instance, attempt, reason },
+        leftovers && { left: leftovers, mode: context.sweepSettings(provider.name).mode.value },
+      )
       return true
     }
     const since = decision === 'present' ? null : (instance.not_found_since ?? tx.now)

@@ -8,7 +8,7 @@ import { errorText } from '../../lib/redact.ts'
 import { giveWay } from '../../lib/turns.ts'
 import type { BackendRow } from '../../store/backends.ts'
 import { backendsToCheck, claimCheck, leasedMachines, type LeasedMachine } from '../../store/lease-checks.ts'
-import { passWaits, WaitsForBudget } from '../budget/deferral.ts'
+import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { createReach } from '../reachability.ts'
 import { checkMachines, type Checked } from './check-machine.ts'
@@ -26,7 +26,7 @@ const listMachines = async ({ provider, config }: Checked, location: string, sig
       if (item.type !== 'page' || item.kind !== provider.ownerKind) continue
       for (const { resource, existence } of item.resources) if (existence !== 'gone') listed.add(resource.immutableId)
     }
-  }).catch(passWaits)
+  }).catch(rethrowIfDeferred)
   return listed
 }
 

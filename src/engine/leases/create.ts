@@ -21,11 +21,11 @@ import { requireFleet, takeFromFleet } from '../fleet/assign.ts'
 import { wakeFleet } from '../fleet/wake.ts'
 import { leaseToken } from '../lease-token.ts'
 import { mayManageLease, ownerOf, projectFor, requireFull, type Actor } from '../actor.ts'
-import { requireLiving } from '../validate-filters.ts'
+import { requireActiveProject } from '../validate-filters.ts'
 import { event, instanceTarget, leaseTarget } from '../record.ts'
 import { leaseViews } from './views.ts'
 import { insertPlaceholder, type Place } from '../provision/placeholder.ts'
-import { choosePlace, requireAllowed } from '../provision/choose-backend.ts'
+import { chooseBackend, requireAllowed } from '../provision/choose-backend.ts'
 
 export interface CreateInput {
   leaseID?: string
@@ -225,7 +225,7 @@ const replayOf = async (
 const lockLivingProject = async (tx: Tx, actor: Actor, project: string, alone: boolean): Promise<CapColumns | undefined> => {
   const query = tx.db.selectFrom('projects').selectAll().where('name', '=', project)
   const row = await (tx.dialect === 'sqlite' ? query : alone ? query.forUpdate() : query.forShare()).executeTakeFirst()
-  if (!row || row.deleted_at !== null) await requireLiving(tx, actor, project)
+  if (!row || row.deleted_at !== null) await requireActiveProject(tx, actor, project)
   return row
 }
 
@@ -269,7 +269,7 @@ const placeFor = async (context: EngineContext, actor: Actor, request: Normalise
   if (fleet !== null && Object.keys(request.machine).length > 0)
     bad(`machine: fleet "${fleet.name}" determines its machines; omit the machine options or the fleet`)
   const where = fleet === null ? { machine: request.machine } : { backend: fleet.backend, machine: machineOf(fleet) }
-  return choosePlace(context, actor, request.project, { ...input, ...where })
+  return chooseBackend(context, actor, request.project, { ...input, ...where })
 }
 
 const create = async (context: EngineContext, actor: Actor, input: CreateInput, fixed: boolean): Promise<Created> => {

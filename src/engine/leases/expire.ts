@@ -50,8 +50,8 @@ const nextDue = (decision: DueDecision, lease: LeaseRow, now: number): number | 
       return now + settlePollMs
     case 'retained': {
       // Until its clock is moved it ends with its lease's ttl: a call that fails, or a crash before it, can't wait for an hour.
-      const leftMs = hardEnd(leaseFacts(lease)) - now
-      if (leftMs > 0) return now + Math.min(rearmAgainMs, Math.max(rearmSoonestMs, Math.floor(leftMs / 2)))
+      const remainingMs = hardEnd(leaseFacts(lease)) - now
+      if (remainingMs > 0) return now + Math.min(rearmAgainMs, Math.max(rearmSoonestMs, Math.floor(remainingMs / 2)))
       return decision.overdue || lease.retain_until === null ? now + rearmEveryMs : Math.min(now + rearmEveryMs, lease.retain_until)
     }
     case 'expire':
@@ -144,7 +144,7 @@ const nothingRetained = async (tx: Tx, lease: LeaseRow): Promise<void> => {
 }
 
 /** Its clock is moved, so the next look is in no hurry; unless somebody has had the row since. */
-const rest = async (tx: Tx, lease: LeaseRow, lock: RowLock): Promise<void> => {
+const scheduleNextRearm = async (tx: Tx, lease: LeaseRow, lock: RowLock): Promise<void> => {
   await tx.db
     .updateTable('leases')
     .set({ due_at: Math.min(tx.now + rearmEveryMs, lease.retain_until ?? Number.POSITIVE_INFINITY) })
@@ -178,7 +178,7 @@ const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean,
       lock,
       table: 'leases',
     })
-    if (!overdue && (moved === 'moved' || moved === 'none')) await context.store.write((tx) => rest(tx, lease, lock))
+    if (!overdue && (moved === 'moved' || moved === 'none')) await context.store.write((tx) => scheduleNextRearm(tx, lease, lock))
   }
   if (!overdue) return
   await context.store.write(async (tx) => {
@@ -209,7 +209,7 @@ export const expirePipeline = (context: EngineContext): PipelineSpec => {
     if (kinds.has('expire')) context.signals.wake('remove')
     if (kinds.has('expire-provisioning')) context.signals.wake('provision')
   }
-  const goOn = async ({ decision, lease }: Outcome, lock: RowLock): Promise<void> => {
+  const finishRetained = async ({ decision, lease }: Outcome, lock: RowLock): Promise<void> => {
     if (lease && decision.kind === 'retained') await retain(context, lease, decision.overdue, lock)
   }
   return {
@@ -224,16 +224,16 @@ export const expirePipeline = (context: EngineContext): PipelineSpec => {
       )
       return {
         committed: () => wake(outcomes),
-        left: rows.flatMap((row, i) => {
+        remaining: rows.flatMap((row, i) => {
           const outcome = outcomes[i] as Outcome
-          return outcome.decision.kind === 'retained' ? [{ row, process: (lock) => goOn(outcome, lock) }] : []
+          return outcome.decision.kind === 'retained' ? [{ row, process: (lock) => finishRetained(outcome, lock) }] : []
         }),
       }
     },
     async process(lock) {
       const outcome = await apply(lock)
       wake([outcome])
-      await goOn(outcome, lock)
+      await finishRetained(outcome, lock)
     },
   }
 }

@@ -57,7 +57,7 @@ export const requireManage = (actor: Actor, lease: LeaseRow): void => {
     throw new LeaseholdError('forbidden', `${lease.id} belongs to ${lease.owner}: only its owner, an operator or an admin can manage it`)
 }
 
-const mostLooks = 3
+const mostReads = 3
 
 /**
  * Its parts are read one after the other; where its state changed meanwhile they may be of two moments, such as a removal that was accepted and a lease that does not
@@ -66,10 +66,10 @@ const mostLooks = 3
 export const getLease = async (context: EngineContext, actor: Actor, key: string): Promise<LeaseView> => {
   const now = await context.store.now()
   return context.store.read(async (session) => {
-    for (let look = 1; ; look++) {
+    for (let read = 1; ; read++) {
       const row = await resolveLease(session, actor, key, now)
       const [view] = await leaseViews(session, [row])
-      if (look === mostLooks || (await leaseById(session, row.id))?.state === row.state) return view as LeaseView
+      if (read === mostReads || (await leaseById(session, row.id))?.state === row.state) return view as LeaseView
     }
   })
 }
@@ -152,8 +152,8 @@ export const settledLease = async (
   const end = performance.now() + ms
   for (;;) {
     // Subscribe before reading, so that a change in between is not missed.
-    const left = end - performance.now()
-    const change = left > 0 ? context.signals.nextChange(leaseId, Math.min(pollMs, left)) : undefined
+    const remainingMs = end - performance.now()
+    const change = remainingMs > 0 ? context.signals.nextChange(leaseId, Math.min(pollMs, remainingMs)) : undefined
     const view = await context.store.read(async (session) => {
       const row = await leaseById(session, leaseId)
       return row ? (await leaseViews(session, [row]))[0] : undefined

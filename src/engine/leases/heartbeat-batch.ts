@@ -18,11 +18,11 @@ export interface HeartbeatInput {
   idleTimeoutSeconds?: number | null
   expectedProvider?: string
 }
-export interface Beat extends HeartbeatInput {
+export interface Heartbeat extends HeartbeatInput {
   actor: Actor
   id: LeaseId
 }
-export type BeatAnswer = LeaseholdError | LeaseRow
+export type HeartbeatResult = LeaseholdError | LeaseRow
 
 /**
  * Leases whose removal a worker holds right now. Asked only for those past their end: an end whose removal was opened is never moved later, so a lease that is not
@@ -30,31 +30,31 @@ export type BeatAnswer = LeaseholdError | LeaseRow
  */
 const beingRemoved = async (tx: Tx, leases: readonly LeaseRow[], now: number): Promise<Set<string | null>> => {
   const past = leases.filter((lease) => isLive(lease.state) && isExpired(lease.expires_at, now))
-  const held = (
+  const locked = (
     await removalsOfLeases(
       tx,
       past.map((lease) => lease.id),
     )
   ).filter((row) => !isOverRemoval(row.state) && row.lock_until !== null && row.lock_until > now)
-  return new Set(held.map((row) => row.lease_id))
+  return new Set(locked.map((row) => row.lease_id))
 }
 
 /** Checks visibility, permission, provider and state, in that order. The holder of a failed lease is told why it failed. */
-const judge = (
-  beat: Beat,
+const checkHeartbeat = (
+  heartbeat: Heartbeat,
   lease: LeaseRow | undefined,
   removing: boolean,
   now: number,
 ): LeaseholdError | { idleSeconds: number; expiresAt: number } => {
-  if (!lease || !maySeeLease(beat.actor, lease)) return leaseNotFound(beat.id)
-  if (!mayManageLease(beat.actor, lease))
+  if (!lease || !maySeeLease(heartbeat.actor, lease)) return leaseNotFound(heartbeat.id)
+  if (!mayManageLease(heartbeat.actor, lease))
     return new LeaseholdError('forbidden', `${lease.id} belongs to ${lease.owner}: only its owner, an operator or an admin can renew it`)
-  if (beat.expectedProvider !== undefined && beat.expectedProvider !== lease.provider)
+  if (heartbeat.expectedProvider !== undefined && heartbeat.expectedProvider !== lease.provider)
     return new LeaseholdError(
       'provider_mismatch',
-      `${lease.id} was not renewed: its provider is ${lease.provider}, not ${beat.expectedProvider}. Correct or omit the provider`,
+      `${lease.id} was not renewed: its provider is ${lease.provider}, not ${heartbeat.expectedProvider}. Correct or omit the provider`,
     )
-  const decision = decideHeartbeat(leaseFacts(lease), removing, now, beat.idleTimeoutSeconds)
+  const decision = decideHeartbeat(leaseFacts(lease), removing, now, heartbeat.idleTimeoutSeconds)
   if (decision.kind !== 'refused') return decision
   const failure = lease.failure_error === null ? '' : ` (${lease.failure_error})`
   return new LeaseholdError(decision.code, `${lease.id}: ${decision.message}${failure}`)
@@ -81,20 +81,20 @@ const touch = (lease: LeaseRow, verdict: { idleSeconds: number; expiresAt: numbe
  */
 export const applyToKnown = async (
   tx: Tx,
-  beats: readonly Beat[],
+  heartbeats: readonly Heartbeat[],
   known: (id: LeaseId) => LeaseRow | undefined,
-): Promise<Map<Beat, LeaseRow>> => {
+): Promise<Map<Heartbeat, LeaseRow>> => {
   const touched = new Map<LeaseId, { before: LeaseRow; after: LeaseRow }>()
-  const judged: Beat[] = []
-  for (const beat of beats) {
-    const before = touched.get(beat.id)?.before ?? known(beat.id)
+  const accepted: Heartbeat[] = []
+  for (const heartbeat of heartbeats) {
+    const before = touched.get(heartbeat.id)?.before ?? known(heartbeat.id)
     // An end that may come earlier than the due time is no matter for here, nor is a no, which must not rest on what may be out of date.
-    if (!before || before.due_at === null || beat.idleTimeoutSeconds != null) continue
+    if (!before || before.due_at === null || heartbeat.idleTimeoutSeconds != null) continue
     if (before.last_touched_at > tx.now || isExpired(before.expires_at, tx.now)) continue
-    const verdict = judge(beat, before, false, tx.now)
+    const verdict = checkHeartbeat(heartbeat, before, false, tx.now)
     if (verdict instanceof LeaseholdError) continue
-    touched.set(beat.id, { before, after: touch(before, verdict, tx.now) })
-    judged.push(beat)
+    touched.set(heartbeat.id, { before, after: touch(before, verdict, tx.now) })
+    accepted.push(heartbeat)
   }
   const written = await updateUnchanged(
     tx,
@@ -127,31 +127,31 @@ export const applyToKnown = async (
         before.due_at,
       ]),
   )
-  const answers = new Map<Beat, LeaseRow>()
-  for (const beat of judged) {
-    const change = touched.get(beat.id)
-    if (change && written.has(beat.id)) answers.set(beat, change.after)
+  const answers = new Map<Heartbeat, LeaseRow>()
+  for (const heartbeat of accepted) {
+    const change = touched.get(heartbeat.id)
+    if (change && written.has(heartbeat.id)) answers.set(heartbeat, change.after)
   }
   return answers
 }
 
 /** The beats by what the database says, each row locked. */
-export const applyBeats = async (tx: Tx, beats: readonly Beat[]): Promise<BeatAnswer[]> => {
-  const leases = new Map((await lockLeases(tx, [...new Set(beats.map((beat) => beat.id))])).map((row) => [row.id, row]))
+export const applyHeartbeats = async (tx: Tx, heartbeats: readonly Heartbeat[]): Promise<HeartbeatResult[]> => {
+  const leases = new Map((await lockLeases(tx, [...new Set(heartbeats.map((heartbeat) => heartbeat.id))])).map((row) => [row.id, row]))
   // Judged by the time after the wait for the rows: who waited for one meanwhile must not be judged by an older clock.
   const now = await timeNow(tx)
   const removing = await beingRemoved(tx, [...leases.values()], now)
   const touched = new Set<LeaseId>()
   const earlier = new Set<LeaseId>()
-  const answers = beats.map((beat): BeatAnswer => {
-    const lease = leases.get(beat.id)
-    const verdict = judge(beat, lease, removing.has(beat.id), now)
+  const answers = heartbeats.map((heartbeat): HeartbeatResult => {
+    const lease = leases.get(heartbeat.id)
+    const verdict = checkHeartbeat(heartbeat, lease, removing.has(heartbeat.id), now)
     if (verdict instanceof LeaseholdError || !lease) return verdict as LeaseholdError
     // The due time is moved later only by the pipeline; an end that comes earlier moves it at once.
-    if (lease.due_at !== null && verdict.expiresAt < lease.due_at) earlier.add(beat.id)
+    if (lease.due_at !== null && verdict.expiresAt < lease.due_at) earlier.add(heartbeat.id)
     const next = touch(lease, verdict, now)
-    leases.set(beat.id, next)
-    touched.add(beat.id)
+    leases.set(heartbeat.id, next)
+    touched.add(heartbeat.id)
     return next
   })
   const rows = [...touched].map((id) => leases.get(id) as LeaseRow)

@@ -10,17 +10,17 @@ import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { leaseView } from './views.ts'
 import { createAccessRefresh } from './access.ts'
-import { applyBeats, applyToKnown, type Beat, type BeatAnswer, type HeartbeatInput } from './heartbeat-batch.ts'
+import { applyHeartbeats, applyToKnown, type Heartbeat, type HeartbeatResult, type HeartbeatInput } from './heartbeat-batch.ts'
 import { resolveLease } from './find.ts'
 
-interface Made {
+interface InstanceRecords {
   instance: InstanceRow | undefined
   attempts: AttemptRow[]
 }
 /** What a beat knows of an active lease: as it last wrote it, and what it was made of, which never changes while it is active. */
 interface Known {
   lease: LeaseRow
-  made: Made
+  records: InstanceRecords
 }
 /** About 1 KB each: so many live leases are beaten without reading them again. */
 const mostKnown = 150_000
@@ -44,59 +44,59 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
     lease.idle_seconds = answer.idle_seconds
     lease.due_at = answer.due_at
   }
-  const remember = (lease: LeaseRow, made: Made): void => {
+  const remember = (lease: LeaseRow, records: InstanceRecords): void => {
     const before = known.get(lease.id)
     if (before) return keep(before, lease)
     if (known.size >= mostKnown) known.delete(known.keys().next().value as string)
-    known.set(lease.id, { lease: { ...lease }, made })
+    known.set(lease.id, { lease: { ...lease }, records })
   }
 
-  const run = async (beats: Beat[]): Promise<BeatAnswer[]> => {
-    const expected = beats.filter((beat) => known.has(beat.id))
+  const run = async (heartbeats: Heartbeat[]): Promise<HeartbeatResult[]> => {
+    const expected = heartbeats.filter((heartbeat) => known.has(heartbeat.id))
     const done =
       expected.length === 0
-        ? new Map<Beat, LeaseRow>()
+        ? new Map<Heartbeat, LeaseRow>()
         : await store.write((tx) => applyToKnown(tx, expected, (id) => known.get(id)?.lease))
-    const rest = beats.filter((beat) => !done.has(beat))
-    const answers = rest.length === 0 ? [] : await store.write((tx) => applyBeats(tx, rest))
-    const read = new Map(rest.map((beat, i) => [beat, answers[i] as BeatAnswer]))
-    return beats.map((beat) => {
-      const written = done.get(beat)
-      const answer = written ?? (read.get(beat) as BeatAnswer)
-      const before = known.get(beat.id)
-      if (answer instanceof LeaseholdError) known.delete(beat.id)
+    const rest = heartbeats.filter((heartbeat) => !done.has(heartbeat))
+    const answers = rest.length === 0 ? [] : await store.write((tx) => applyHeartbeats(tx, rest))
+    const read = new Map(rest.map((heartbeat, i) => [heartbeat, answers[i] as HeartbeatResult]))
+    return heartbeats.map((heartbeat) => {
+      const written = done.get(heartbeat)
+      const answer = written ?? (read.get(heartbeat) as HeartbeatResult)
+      const before = known.get(heartbeat.id)
+      if (answer instanceof LeaseholdError) known.delete(heartbeat.id)
       else if (before && written) keep(before, answer)
       // As it was read: anything may have changed.
       else if (before) before.lease = { ...answer }
       return answer
     })
   }
-  const beat = coalesce(run, { largest: 128, concurrent: 2, gatherMs: 2 })
-  const readMade = coalesce(
+  const heartbeat = coalesce(run, { largest: 128, concurrent: 2, gatherMs: 2 })
+  const readRecords = coalesce(
     (instanceIds: string[]) =>
-      store.read(async (session): Promise<Made[]> => {
+      store.read(async (session): Promise<InstanceRecords[]> => {
         const instances = new Map((await instancesByIds(session, instanceIds)).map((row) => [row.id as string, row]))
         const attempts = Map.groupBy(await attemptsOf(session, instanceIds), (row) => row.instance_id as string)
         return instanceIds.map((id) => ({ instance: instances.get(id), attempts: attempts.get(id) ?? [] }))
       }),
     { largest: 128 },
   )
-  const madeFor = async (lease: LeaseRow): Promise<Made> => {
-    const made = known.get(lease.id)?.made
-    if (made) return made
-    const read = await readMade(lease.instance_id)
+  const recordsFor = async (lease: LeaseRow): Promise<InstanceRecords> => {
+    const records = known.get(lease.id)?.records
+    if (records) return records
+    const read = await readRecords(lease.instance_id)
     if (lease.state === 'active') remember(lease, read)
     return read
   }
   const refreshAccess = createAccessRefresh(context)
   return async (actor, key, input) => {
-    await context.awake()
+    await context.catchUp()
     const id = isLeaseId(key) ? key : (await store.read(async (session) => resolveLease(session, actor, key, await store.now()))).id
-    const answer = await beat({ ...input, actor, id })
+    const answer = await heartbeat({ ...input, actor, id })
     if (answer instanceof LeaseholdError) throw answer
     // An earlier end may come before the next tick of the clock.
     if (input.idleTimeoutSeconds != null) signals.wake('expire')
-    const { instance, attempts } = await madeFor(answer)
+    const { instance, attempts } = await recordsFor(answer)
     void refreshAccess(
       answer,
       attempts.find((attempt) => attempt.id === instance?.attempt_id),

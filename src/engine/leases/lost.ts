@@ -12,7 +12,7 @@ import type { LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import { event, instanceTarget, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
 import { openRemovals } from '../remove/open.ts'
-import type { LeftOf } from '../sweep/exact-reads.ts'
+import type { Leftovers } from '../sweep/exact-reads.ts'
 
 export interface Lost {
   lease: LeaseRow | null
@@ -23,12 +23,12 @@ export interface Lost {
 }
 
 /** What the machine left behind, where no removal is ordered for it. */
-export interface LeftToSweeps {
-  left: LeftOf | { unknown: string }
+export interface LeftoversForSweeps {
+  left: Leftovers | { unknown: string }
   mode: SweepMode
 }
 
-const leftText = ({ left, mode }: LeftToSweeps): string => {
+const leftoversText = ({ left, mode }: LeftoversForSweeps): string => {
   if ('unknown' in left) return `; its remaining resources could not be read: ${left.unknown}`
   const { tagged, untagged } = left
   const fate = mode === 'delete' ? 'which sweeps will delete' : `which sweeps only report in mode ${mode}`
@@ -52,7 +52,7 @@ const terminate = async (tx: Tx, { instance, attempt }: Lost): Promise<void> => 
  * The caller holds the locks of the lease and the instance.
  * @param toSweeps null orders a removal of the leftovers, as for any ended lease; its finding resolves when they are gone
  */
-export const applyLost = async (tx: Tx, lost: Lost, toSweeps: LeftToSweeps | null): Promise<void> => {
+export const applyLost = async (tx: Tx, lost: Lost, toSweeps: LeftoversForSweeps | null): Promise<void> => {
   const { lease, instance, attempt, reason } = lost
   const cause = absenceCause({ providerReason: reason, unanswered: false, ttlFiredAt: null })
   const message = `${attempt.kind} ${attempt.native_id} is gone, and Leasehold did not delete it: ${cause}`
@@ -81,7 +81,7 @@ export const applyLost = async (tx: Tx, lost: Lost, toSweeps: LeftToSweeps | nul
     scope: attempt.scope,
     target: { type: 'resource', id: resourceKey(instance.provider, attempt.location, attempt.native_id ?? ''), name: instance.name },
     alsoTargets: targets,
-    message: toSweeps === null ? message : message + leftText(toSweeps),
+    message: toSweeps === null ? message : message + leftoversText(toSweeps),
     evidence: { ref: instance.ref, instance: instance.id, lease: instance.lease_id, ...left },
     // Without a backend, so that no later listing resolves it.
     sweep: { ...unswept, ref: instance.ref, attempt_id: attempt.id },

@@ -8,7 +8,7 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import { attemptsOf } from '../../store/attempts.ts'
 import { wakeRow } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
-import { lookAgain } from '../../store/fleets.ts'
+import { recheckBox } from '../../store/fleets.ts'
 import { leftByFork, readInstallation } from '../../store/installation.ts'
 import { lockInstances } from '../../store/instances.ts'
 import { cancelCreateRequest, createRequest, leaseById, lockLeases, type LeaseRow } from '../../store/leases.ts'
@@ -46,7 +46,7 @@ const change = async (tx: Tx, lease: LeaseRow, values: LeaseChange): Promise<voi
 }
 
 /** Orders the removal of what the lease has, or has the create settled if that is still under way (leases R33). */
-const takeBack = async (tx: Tx, lease: LeaseRow, cause: RemovalCause, actor: string): Promise<void> => {
+const orderRemoval = async (tx: Tx, lease: LeaseRow, cause: RemovalCause, actor: string): Promise<void> => {
   const [instance] = await lockInstances(tx, [lease.instance_id])
   // Another lease's by now: nothing of this one is left in it (I10).
   if (!instance || (instance.lease_id !== null && instance.lease_id !== lease.id)) return
@@ -123,7 +123,7 @@ const release = async (
       })
       await wakeRow(tx, 'instances', lease.instance_id)
       // The clock of its lease may still be on its way to the box, and must not land behind the one that keeps it.
-      if (lease.fleet !== null) await lookAgain(tx, lease.instance_id)
+      if (lease.fleet !== null) await recheckBox(tx, lease.instance_id)
       return appendEvents(tx, [event(tx, 'lease.released', { retained: true }, about)])
     case 'remove':
       await requireOwn(tx, lease)
@@ -135,7 +135,7 @@ const release = async (
       })
       // A removal that failed before is tried again at once: somebody asks for it.
       if (open) await tryNow(tx, open)
-      else await takeBack(tx, lease, cause, actor.name)
+      else await orderRemoval(tx, lease, cause, actor.name)
       await resolveAbout(tx, 'lease', [lease.id], 'retained-overdue')
       // A lease ends once: whoever counts ends in the feed must not meet this one again.
       return appendEvents(tx, [

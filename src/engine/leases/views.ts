@@ -85,7 +85,7 @@ const cleanupOf = (
 }
 
 /** decisions 6: whatever this database says of what a fork left, the other one has it, and it may be in use there. */
-const whoseCleanup = (
+const withForkOwner = (
   lease: LeaseRow,
   attempts: readonly AttemptRow[],
   cleanup: CleanupView,
@@ -115,7 +115,7 @@ export const leaseView = (
   own?: InstallationRow,
 ): LeaseView => {
   const attempt = attempts.find((one) => one.id === instance?.attempt_id) ?? attempts.at(-1)
-  const cleanup = whoseCleanup(lease, attempts, cleanupOf(lease, instance, attempts, removal), own)
+  const cleanup = withForkOwner(lease, attempts, cleanupOf(lease, instance, attempts, removal), own)
   const making = lease.state === 'provisioning' ? instance : undefined
   const waiting = removal ?? making
   const waits = waiting === undefined ? null : waitsUntil(waiting)

@@ -6,7 +6,7 @@ import { nextPlacement } from '../../model/machine.ts'
 import type { CallContext, FoundResource, OperationOutcome, Provider, ReadOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { identityOf, recordMembers, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { appendEvents } from '../../store/events.ts'
-import { undefinedUnlessWaiting } from '../budget/deferral.ts'
+import { undefinedUnlessDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import type { RowLock } from '../pipeline.ts'
 import { isRemote, remoteAccess } from '../remote-access.ts'
@@ -18,9 +18,12 @@ import { showReason } from './prepare.ts'
 
 export const bootRead = (provider: Provider, found: FoundResource): BootRead => {
   const { readiness, readinessReason: why, readinessCode: code, readinessRetry: retry } = found
-  const said = { ...(why ? { why } : {}), ...(code ? { code } : {}), ...(retry ? { retry } : {}) }
-  if (found.existence !== 'exists' || readiness === 'failed') return { kind: 'failed', why: `its state is ${found.providerState}`, ...said }
-  return readiness === 'starting' || (isRemote(provider) && found.address === undefined) ? { kind: 'starting', ...said } : { kind: 'ready' }
+  const details = { ...(why ? { why } : {}), ...(code ? { code } : {}), ...(retry ? { retry } : {}) }
+  if (found.existence !== 'exists' || readiness === 'failed')
+    return { kind: 'failed', why: `its state is ${found.providerState}`, ...details }
+  return readiness === 'starting' || (isRemote(provider) && found.address === undefined)
+    ? { kind: 'starting', ...details }
+    : { kind: 'ready' }
 }
 
 const readAs = (provider: Provider, read: ReadOutcome | undefined): BootRead => {
@@ -59,7 +62,7 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
   if (!attempt || !identity) return
   const ask: Ask = (call) =>
     withDeadline('reading readiness', provider.callDeadlineSeconds * 1000, lock.signal, async (signal) => call({ signal })).catch(
-      undefinedUnlessWaiting,
+      undefinedUnlessDeferred,
     )
   const ageMs = (await context.store.now()) - (attempt.called_at ?? attempt.opened_at)
   const { operation: handle } = attempt

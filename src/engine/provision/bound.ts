@@ -6,7 +6,7 @@ import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import type { Tx } from '../../store/store.ts'
-import { isHeld } from '../backstop.ts'
+import { isOnHold } from '../backstop.ts'
 import { leaseFacts } from '../facts.ts'
 import type { RemovalCause } from '../remove/ended.ts'
 import { openRemovals } from '../remove/open.ts'
@@ -39,8 +39,8 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
   const done = ready || keeps
   const waits = lease === null
   // A held box stays due until its backstop is postponed, so that a crash cannot lose that step.
-  const isOnHold = ready && !keeps && lease !== null && (await isHeld(tx, { lease, attempt }, tx.now))
-  const nextDue = waits ? tx.now + upkeepMs : isOnHold ? tx.now : null
+  const onHold = ready && !keeps && lease !== null && (await isOnHold(tx, { lease, attempt }, tx.now))
+  const nextDue = waits ? tx.now + upkeepMs : onHold ? tx.now : null
   await tx.db
     .updateTable('instances')
     .set({
@@ -81,7 +81,7 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
   await appendEvents(tx, [event(tx, 'lease.active', { cloudId, adopted }, { project: instance.project, targets })])
 }
 
-export const takeBackBound = async (tx: Tx, lock: RowLock, work: ProvisionWork): Promise<void> => {
+export const removeBound = async (tx: Tx, lock: RowLock, work: ProvisionWork): Promise<void> => {
   const fresh = await reload(tx, lock, work)
   if (fresh?.attempt?.outcome === 'bound') await bind(tx, { ...fresh, attempt: fresh.attempt }, false)
 }

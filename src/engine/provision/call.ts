@@ -16,13 +16,13 @@ import { makeMac } from '../keyring.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { RowLock } from '../pipeline.ts'
 import { bind } from './bound.ts'
-import { attemptEvent, giveUp, insertNextAttempt } from './end.ts'
+import { attemptEvent, failCreate, insertNextAttempt } from './end.ts'
 import { placementsOf, rejectedPlacements } from './placement.ts'
 import { reload, type ProvisionWork } from './load.ts'
 import { event, instanceTarget, resolveAbout } from '../record.ts'
 
 /** How long a process takes to begin anew after a fork. */
-const beginsAnewMs = 2_000
+const restartMs = 2_000
 
 type Created = Extract<CreateOutcome, { kind: 'created' }>
 
@@ -51,7 +51,7 @@ export const beginCall = async (
     if ((await stillLocked(tx, 'instances', [lock])).size > 0)
       await tx.db
         .updateTable('instances')
-        .set(unlocked(tx.now + beginsAnewMs))
+        .set(unlocked(tx.now + restartMs))
         .where('id', '=', work.instance.id)
         .execute()
     return null
@@ -82,7 +82,7 @@ export const beginCall = async (
  * The answer of a call that was begun is written on its own attempt whoever holds the lock now (I3); and it wins over an absence that
  * was concluded meanwhile: what surfaced late is taken back (leases R44, orphans R10).
  */
-const learn = async (tx: Tx, attempt: AttemptRow, { resource, operation }: Created): Promise<AttemptRow> => {
+const recordCreated = async (tx: Tx, attempt: AttemptRow, { resource, operation }: Created): Promise<AttemptRow> => {
   await updateAttempt(tx, attempt.id, {
     ...identityColumns(resource),
     outcome: 'bound',
@@ -98,7 +98,7 @@ export const applyCreated = async (tx: Tx, lock: RowLock, work: ProvisionWork, c
   const before = work.attempt as AttemptRow
   const fresh = await reload(tx, lock, work)
   const stored = (await attemptById(tx, before.id)) as AttemptRow
-  const attempt = await learn(tx, stored, created)
+  const attempt = await recordCreated(tx, stored, created)
   // A late answer: what could not be looked up needs no look any more.
   if (stored.error !== null) await resolveAbout(tx, 'instance', [work.instance.id], 'stuck')
   if (fresh) return bind(tx, { ...fresh, attempt }, ready)
@@ -140,7 +140,7 @@ export const applyRejected = async (
   const next = rejection === null ? undefined : nextPlacement(await placementsOf(tx, provider, fresh, attempt), rejected, [])
   if (next === undefined || fresh.wanted.kind !== 'wanted') {
     const tried = rejected.length > 1 ? ` (tried ${rejected.map(placementText).join('; ')})` : ''
-    return giveUp(tx, lock, work, outcome.code, error + tried)
+    return failCreate(tx, lock, work, outcome.code, error + tried)
   }
   const payload = { number: attempt.number, error: `${placementText(placementOf(attempt))}: ${error}` }
   await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.failed', payload)])

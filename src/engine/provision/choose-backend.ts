@@ -9,7 +9,7 @@ import { listBackends, setBackendScope, type BackendRow } from '../../store/back
 import { rememberScope } from '../../store/scopes.ts'
 import { isAdmin, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
-import { refuseBackend, requireLiving } from '../validate-filters.ts'
+import { refuseBackend, requireActiveProject } from '../validate-filters.ts'
 import type { Place } from './placeholder.ts'
 
 const unavailable = (message: string): never => {
@@ -88,14 +88,14 @@ export const requireAllowed = (
 }
 
 /** @throws LeaseholdError bad_request for a project or backend that is not there, backend_unavailable */
-export const choosePlace = async (
+export const chooseBackend = async (
   context: EngineContext,
   actor: Pick<Actor, 'project'>,
   project: string,
   wanted: { backend?: string; provider?: string; machine?: MachineSpec },
 ): Promise<Place> => {
   const rows = await context.store.read(async (session) => {
-    await requireLiving(session, actor, project)
+    await requireActiveProject(session, actor, project)
     return listBackends(session, project)
   })
   const backend = pick(rows, project, wanted)

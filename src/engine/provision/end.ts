@@ -27,8 +27,8 @@ export const attemptEvent = <Code extends EventCode>(
 
 /** orphans R93: `terminated` only where every attempt of its ref ended absent. What is left of an earlier one is being taken back, and that proof ends it. */
 const terminate = async (tx: Tx, work: ProvisionWork): Promise<void> => {
-  const left = (await attemptsOf(tx, [work.instance.id])).filter((one) => one.outcome !== 'absent')
-  if (left.length > 0) {
+  const unresolved = (await attemptsOf(tx, [work.instance.id])).filter((one) => one.outcome !== 'absent')
+  if (unresolved.length > 0) {
     await tx.db
       .updateTable('instances')
       .set({ ...unlocked(null), state: 'terminating', changed_at: tx.now })
@@ -68,7 +68,7 @@ export const failLease = async (tx: Tx, work: ProvisionWork, code: string, error
 }
 
 /** Ends an unwanted instance whose open attempt was never called, or only throttled. Companions that a throttled call recorded are deleted. */
-export const closeUnmade = async (tx: Tx, lock: RowLock, work: ProvisionWork): Promise<void> => {
+export const closeUncalled = async (tx: Tx, lock: RowLock, work: ProvisionWork): Promise<void> => {
   const fresh = await reload(tx, lock, work)
   if (!fresh) return
   // A worker may have begun the call between our look and this lock; then the attempt has to be looked up first.
@@ -106,7 +106,7 @@ export const applyOutOfReach = async (tx: Tx, lock: RowLock, work: ProvisionWork
 }
 
 /** Every attempt is proved absent, and no further one is made. */
-export const giveUp = async (tx: Tx, lock: RowLock, work: ProvisionWork, code: string, error: string): Promise<void> => {
+export const failCreate = async (tx: Tx, lock: RowLock, work: ProvisionWork, code: string, error: string): Promise<void> => {
   const fresh = await reload(tx, lock, work)
   if (!fresh) return
   await terminate(tx, fresh)

@@ -10,7 +10,7 @@ import type { CreateOutcome, CreateRequest, FindOutcome, Provider, ResourceIdent
 import { recordMembers, type AttemptRow } from '../../store/attempts.ts'
 import { isKnownDead } from '../../store/replicas.ts'
 import type { OperationClass, RateReport } from '../../model/budget.ts'
-import { passWaits, WaitsForBudget } from '../budget/deferral.ts'
+import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
 import { admit } from '../budget/admit.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { attemptFacts } from '../facts.ts'
@@ -20,13 +20,13 @@ import { wakeFleet } from '../fleet/wake.ts'
 import { isLockValid, type RowLock, type PipelineSpec } from '../pipeline.ts'
 import { isRemote } from '../remote-access.ts'
 import { createReach, type Reach, type Unreached } from '../reachability.ts'
-import { applyOutOfReach, closeUnmade, giveUp, openNextAttempt } from './end.ts'
+import { applyOutOfReach, closeUncalled, failCreate, openNextAttempt } from './end.ts'
 import { applyCreated, applyRejected, applyThrottled, applyUncertain, beginCall } from './call.ts'
-import { applyContradiction, applyFound, applyNotFound, applyUnclear, closesAttempt, putOff, type Asked } from './lookup.ts'
+import { applyContradiction, applyFound, applyNotFound, applyUnclear, closesAttempt, retryAfter, type LookupStart } from './lookup.ts'
 import { loadProvision, type ProvisionWork } from './load.ts'
-import { remainsOf } from './leftovers.ts'
-import { takeBackBound } from './bound.ts'
-import { postponeHeld } from './postpone-backstop.ts'
+import { leftoversOf } from './leftovers.ts'
+import { removeBound } from './bound.ts'
+import { postponeOnHold } from './postpone-backstop.ts'
 import { bootRead, pollBoot } from './boot.ts'
 import { choosePlacement, needsHost, rejectedPlacements } from './placement.ts'
 import { prepareBox, showProgress, showReason } from './prepare.ts'
@@ -78,7 +78,7 @@ const lookUp = async (provider: Provider, work: ProvisionWork, attempt: AttemptR
       provider.find(work.instance.ref, work.config, { signal }, group),
     )
   } catch (error) {
-    passWaits(error)
+    rethrowIfDeferred(error)
     return { kind: 'incomplete', why: errorText(error) }
   }
 }
@@ -104,9 +104,9 @@ const stepOf = (provider: Provider, work: ProvisionWork, now: number): NextStep 
 const callOf: Partial<Record<NextStep['kind'], OperationClass>> = { call: 'create', 'look-up': 'read', poll: 'read' }
 
 /** Changes what is asked of the provider: a direct box gets other labels and a guard. */
-export type Furnish = (request: CreateRequest, work: ProvisionWork, now: number) => CreateRequest
+export type CustomiseRequest = (request: CreateRequest, work: ProvisionWork, now: number) => CreateRequest
 
-export const provisionPipeline = (context: EngineContext, furnish: Furnish = (request) => request): PipelineSpec => {
+export const provisionPipeline = (context: EngineContext, customise: CustomiseRequest = (request) => request): PipelineSpec => {
   const { store, signals } = context
   const reach = createReach(context)
 
@@ -134,7 +134,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     if (begun === null || !work.attempt || !isLockValid(lock)) return
     const firstCall = work.attempt.called_at
     const calledAt = begun.attempt.called_at ?? now
-    const request = furnish(requestOf(context, work, begun.attempt, begun.mac, calledAt), work, calledAt)
+    const request = customise(requestOf(context, work, begun.attempt, begun.mac, calledAt), work, calledAt)
     const outcome = await callCreate(context, provider, work, request, deadlineMs, lock)
     await store.write((tx) => {
       if (outcome.kind === 'created') return applyCreated(tx, lock, work, outcome)
@@ -147,14 +147,14 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
   }
 
   /** A not-found counts only in the attempt's own account. */
-  const notFound = async (lock: RowLock, work: ProvisionWork, provider: Provider, asked: Asked): Promise<void> => {
-    const remains = work.attempt && closesAttempt(work.attempt, provider, asked) ? await remainsOf(provider, work, lock.signal) : []
-    if ('unknown' in remains) return store.write((tx) => applyUnclear(tx, lock, work, remains.unknown))
+  const notFound = async (lock: RowLock, work: ProvisionWork, provider: Provider, asked: LookupStart): Promise<void> => {
+    const leftovers = work.attempt && closesAttempt(work.attempt, provider, asked) ? await leftoversOf(provider, work, lock.signal) : []
+    if ('unknown' in leftovers) return store.write((tx) => applyUnclear(tx, lock, work, leftovers.unknown))
     const unreached = await reached(lock, work, provider, 'now')
     await store.write((tx) =>
-      unreached === null ? applyNotFound(tx, lock, work, provider, asked, remains) : applyOutOfReach(tx, lock, work, unreached.why),
+      unreached === null ? applyNotFound(tx, lock, work, provider, asked, leftovers) : applyOutOfReach(tx, lock, work, unreached.why),
     )
-    if (remains.length > 0) signals.wake('remove')
+    if (leftovers.length > 0) signals.wake('remove')
   }
 
   const find = async (lock: RowLock, work: ProvisionWork, provider: Provider): Promise<void> => {
@@ -182,7 +182,7 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
         return store.write((tx) => applyContradiction(tx, lock, work, `${verdict.why} (found: ${ids})`))
       }
       case 'one': {
-        const why = await context.keyring.whyNotOurs(verdict.candidate, work.attempt.mac_key)
+        const why = await context.keyring.signatureProblem(verdict.candidate, work.attempt.mac_key)
         if (why !== null) return store.write((tx) => applyContradiction(tx, lock, work, why))
         const ready = isHost || (!isRemote(provider) && bootRead(provider, verdict.candidate).kind === 'ready')
         return store.write((tx) => applyFound(tx, lock, work, verdict.candidate, verdict.adoptable, ready))
@@ -195,11 +195,11 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
     const work = await store.read((session) => loadProvision(session, lock.id, now))
     if (!work) return
     // Nothing that has ended is made again, whatever made it due (I9).
-    if (work.instance.state === 'terminated') return store.write((tx) => putOff(tx, lock, work, null))
+    if (work.instance.state === 'terminated') return store.write((tx) => retryAfter(tx, lock, work, null))
     const provider = providerOf(context, work.instance.provider)
     const isHost = work.instance.host_zone !== null && work.attempt?.outcome === 'bound'
     const upkeep = isHost || isFleetUpkeep(work.instance)
-    if (!upkeep && work.instance.state === 'busy' && work.lease?.state === 'active') return postponeHeld(context, lock, work, provider)
+    if (!upkeep && work.instance.state === 'busy' && work.lease?.state === 'active') return postponeOnHold(context, lock, work, provider)
     const { attempt } = work
     const step = stepOf(provider, work, now)
     const operation = callOf[step.kind]
@@ -236,16 +236,18 @@ export const provisionPipeline = (context: EngineContext, furnish: Furnish = (re
         await pollBoot(context, lock, work, provider)
         break
       case 'take-back':
-        await store.write((tx) => takeBackBound(tx, lock, work))
+        await store.write((tx) => removeBound(tx, lock, work))
         break
       case 'close-unmade':
-        await store.write((tx) => closeUnmade(tx, lock, work))
+        await store.write((tx) => closeUncalled(tx, lock, work))
         break
       case 'next-attempt':
         await store.write((tx) => openNextAttempt(tx, lock, work))
         break
       case 'give-up':
-        await store.write((tx) => giveUp(tx, lock, work, 'create_interrupted', 'the create was interrupted, and no resource was created'))
+        await store.write((tx) =>
+          failCreate(tx, lock, work, 'create_interrupted', 'the create was interrupted, and no resource was created'),
+        )
         break
       default:
         step satisfies never

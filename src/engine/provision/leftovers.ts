@@ -5,11 +5,11 @@ import { uniqueMembers } from '../../model/removal/member-key.ts'
 import { backendPolicy } from '../../model/removal/missing-member.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { companionsOf } from '../../store/attempts.ts'
-import { passWaits } from '../budget/deferral.ts'
+import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { ProvisionWork } from './load.ts'
 
 /** Only a recorded id or the immutable attempt token counts. If the machine shows up in this read, the whole group is left to sweeps. */
-export const remainsOf = async (
+export const leftoversOf = async (
   provider: Provider,
   { instance, attempt, config }: ProvisionWork,
   signal: AbortSignal,
@@ -25,10 +25,10 @@ export const remainsOf = async (
       inspect(group, config, { signal: inner }),
     )
     if (read.kind === 'incomplete') return { unknown: read.why }
-    const remains = read.members.filter((one) => one.fixedAttemptToken === attempt.token).map((one) => one.resource)
-    return remains.some(({ kind }) => kind === provider.ownerKind) ? [] : uniqueMembers([...remains, ...known])
+    const leftovers = read.members.filter((one) => one.fixedAttemptToken === attempt.token).map((one) => one.resource)
+    return leftovers.some(({ kind }) => kind === provider.ownerKind) ? [] : uniqueMembers([...leftovers, ...known])
   } catch (error) {
-    passWaits(error)
+    rethrowIfDeferred(error)
     return { unknown: errorText(error) }
   }
 }

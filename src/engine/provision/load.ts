@@ -12,7 +12,7 @@ import { instancesByIds, lockInstances, type InstanceRow } from '../../store/ins
 import { leaseById, lockLeases, type LeaseRow } from '../../store/leases.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import type { RowLock } from '../pipeline.ts'
-import type { BoxClock } from '../rearm.ts'
+import type { Backstop } from '../rearm.ts'
 
 /** The longest that a box made now may live: its lease's life, or 24 h after the coordinator's last word on one that waits. */
 export const lifetimeMs = (lease: LeaseRow | null, now: number): number =>
@@ -31,7 +31,12 @@ export interface ProvisionWork {
   wanted: Wanted
 }
 
-export const clockOf = (lock: RowLock, { instance, config }: ProvisionWork, provider: Provider, identity: ResourceIdentity): BoxClock => ({
+export const backstopOf = (
+  lock: RowLock,
+  { instance, config }: ProvisionWork,
+  provider: Provider,
+  identity: ResourceIdentity,
+): Backstop => ({
   provider,
   identity,
   config,

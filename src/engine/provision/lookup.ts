@@ -17,7 +17,7 @@ const unclearRetryMs = 5_000
 const contradictionRetryMs = 300_000
 
 /** Gives the row back under its fence, to be looked at `ms` later; null: never by itself. */
-export const putOff = async (tx: Tx, lock: RowLock, work: ProvisionWork, ms: number | null): Promise<void> => {
+export const retryAfter = async (tx: Tx, lock: RowLock, work: ProvisionWork, ms: number | null): Promise<void> => {
   if ((await stillLocked(tx, 'instances', [lock])).size === 0) return
   await tx.db
     .updateTable('instances')
@@ -48,14 +48,14 @@ export const applyUnclear = async (
   const fresh = await reload(tx, lock, work)
   if (!fresh?.attempt) return
   await updateAttempt(tx, fresh.attempt.id, { error: redact(why) })
-  await putOff(tx, lock, fresh, unclearRetryMs)
+  await retryAfter(tx, lock, fresh, unclearRetryMs)
   if (unreadable.length > 0) await reportUnreadable(tx, fresh, unreadable.map(redact))
 }
 
 export const applyContradiction = async (tx: Tx, lock: RowLock, work: ProvisionWork, why: string): Promise<void> => {
   const fresh = await reload(tx, lock, work)
   if (!fresh?.attempt) return
-  await putOff(tx, lock, fresh, contradictionRetryMs)
+  await retryAfter(tx, lock, fresh, contradictionRetryMs)
   await reportFinding(tx, {
     code: 'contradiction',
     project: fresh.instance.project,
@@ -67,14 +67,14 @@ export const applyContradiction = async (tx: Tx, lock: RowLock, work: ProvisionW
 }
 
 /** What held before the provider was asked: its answer proves nothing of a later time (I5). */
-export interface Asked {
+export interface LookupStart {
   /** ms */
   at: number
   callEnded: boolean
 }
 
 /** Whether one more lookup that finds nothing proves the attempt absent. */
-export const closesAttempt = (attempt: AttemptRow, provider: Provider, { at, callEnded }: Asked): boolean => {
+export const closesAttempt = (attempt: AttemptRow, provider: Provider, { at, callEnded }: LookupStart): boolean => {
   const facts = { absentSince: attempt.absent_since ?? at, absentCount: attempt.absent_count + 1, deadlineAt: attempt.deadline_at }
   return provedAbsent(facts, provider.visibilitySeconds, callEnded, at)
 }
@@ -85,26 +85,26 @@ export const applyNotFound = async (
   lock: RowLock,
   work: ProvisionWork,
   provider: Provider,
-  asked: Asked,
-  remains: ResourceIdentity[],
+  started: LookupStart,
+  leftovers: ResourceIdentity[],
 ): Promise<void> => {
   const fresh = await reload(tx, lock, work)
   // A late response has settled the attempt meanwhile.
-  if (fresh?.attempt?.outcome !== 'open') return putOff(tx, lock, work, 0)
+  if (fresh?.attempt?.outcome !== 'open') return retryAfter(tx, lock, work, 0)
   await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
   const sighted = { ...fresh.attempt, absent_since: fresh.attempt.absent_since ?? tx.now, absent_count: fresh.attempt.absent_count + 1 }
-  const absent = closesAttempt(fresh.attempt, provider, asked)
-  const closesNext = absent || closesAttempt({ ...fresh.attempt, absent_since: sighted.absent_since }, provider, { ...asked, at: tx.now })
+  const absent = closesAttempt(fresh.attempt, provider, started)
+  const closesNext = absent || closesAttempt({ ...fresh.attempt, absent_since: sighted.absent_since }, provider, { ...started, at: tx.now })
   await updateAttempt(tx, fresh.attempt.id, {
     absent_since: sighted.absent_since,
     absent_count: sighted.absent_count,
     ...(absent ? { outcome: 'absent' as const, ended_at: tx.now } : {}),
   })
-  await putOff(tx, lock, fresh, closesNext ? 0 : nextLookMs(provider.visibilitySeconds))
+  await retryAfter(tx, lock, fresh, closesNext ? 0 : nextLookMs(provider.visibilitySeconds))
   if (!absent) return
   await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.absent', { number: fresh.attempt.number })])
-  if (remains.length > 0)
-    await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt: fresh.attempt, cause: 'leftover', members: remains }])
+  if (leftovers.length > 0)
+    await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt: fresh.attempt, cause: 'leftover', members: leftovers }])
 }
 
 /**
@@ -120,7 +120,7 @@ export const applyFound = async (
   ready: boolean,
 ): Promise<void> => {
   const fresh = await reload(tx, lock, work)
-  if (fresh?.attempt?.outcome !== 'open') return putOff(tx, lock, work, 0)
+  if (fresh?.attempt?.outcome !== 'open') return retryAfter(tx, lock, work, 0)
   await resolveAbout(tx, 'instance', [fresh.instance.id], 'stuck')
   await updateAttempt(tx, fresh.attempt.id, { ...identityColumns(found.resource), outcome: 'bound', ended_at: null })
   const attempt = (await attemptById(tx, fresh.attempt.id)) as AttemptRow

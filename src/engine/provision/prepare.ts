@@ -8,7 +8,7 @@ import type { EngineContext } from '../context.ts'
 import type { RowLock } from '../pipeline.ts'
 import { applyRejected } from './call.ts'
 import { loadProvision, type ProvisionWork } from './load.ts'
-import { putOff } from './lookup.ts'
+import { retryAfter } from './lookup.ts'
 
 const reportMs = 500
 
@@ -64,7 +64,7 @@ export const prepareBox = async ({ store }: EngineContext, lock: RowLock, work: 
   // A worker that crashed may have left its progress behind.
   shown ??= lease?.progress ?? null
   await show(null)
-  if (aborted) await store.write((tx) => putOff(tx, lock, work, 0))
+  if (aborted) await store.write((tx) => retryAfter(tx, lock, work, 0))
   else if (outcome.kind === 'failed') await store.write((tx) => applyRejected(tx, lock, work, provider, { ...outcome, kind: 'rejected' }))
   return !aborted && outcome.kind === 'ready'
 }

@@ -10,7 +10,7 @@ interface Change {
 }
 
 /** Only while it is what it was: a lease that took it meanwhile has moved the fence on. */
-export const settle = (
+export const reschedule = (
   context: EngineContext,
   lock: RowLock,
   work: ProvisionWork,

@@ -11,7 +11,7 @@ import type { Session } from '../../store/store.ts'
 import { requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { iso } from '../leases/views.ts'
-import { removalsAskedFor, type Asked } from './resolve.ts'
+import { requestedRemovals, type RequestedRemovals } from './resolve.ts'
 import { evidenceIn, evidenceOf } from './record-fields.ts'
 import { chainedRecords } from './verify-chain.ts'
 import { receiptOf } from './removal.ts'
@@ -21,7 +21,7 @@ import { prunedReceipt } from './pruned.ts'
 /** More removals are not told in one receipt; each has its own by its id. */
 const mostRemovals = 50
 
-const tell = async (session: Session, { asked, all }: Asked): Promise<ReceiptView['removals']> => {
+const receiptsOf = async (session: Session, { asked, all }: RequestedRemovals): Promise<ReceiptView['removals']> => {
   const shown = asked.slice(0, mostRemovals)
   const attempts = new Set(shown.map((row) => row.attempt_id))
   // What gave up is closed by the proof of another removal of the same attempt.
@@ -52,7 +52,7 @@ const tell = async (session: Session, { asked, all }: Asked): Promise<ReceiptVie
 }
 
 /** Of what is shown: `audit verify` asks the same of everything. */
-const isWhole = (removals: ReceiptView['removals']): boolean =>
+const isIntact = (removals: ReceiptView['removals']): boolean =>
   removals.every((one) => {
     const records = [
       ...one.calls.flatMap((call) => [call.intent, ...(call.answer ? [call.answer.record] : [])]),
@@ -61,7 +61,7 @@ const isWhole = (removals: ReceiptView['removals']): boolean =>
     return one.missing.length === 0 && records.every((record) => record.chain === 'verified' || record.chain === 'unsealed')
   })
 
-const toldSummary = (removals: ReceiptView['removals'], more: number): string => {
+const removalsSummary = (removals: ReceiptView['removals'], more: number): string => {
   const [first] = removals
   if (!first) return 'nothing was deleted: no removal was ever requested'
   if (removals.length === 1 && more === 0) return first.summary
@@ -74,13 +74,13 @@ const toldSummary = (removals: ReceiptView['removals'], more: number): string =>
 
 /** @param torn what is on record of removals that have no row any more, by the ref that it is of */
 const summaryOf = (removals: ReceiptView['removals'], more: number, torn: readonly TornOfRef[]): string => {
-  const told = toldSummary(removals, more)
-  if (torn.length === 0) return told
+  const summary = removalsSummary(removals, more)
+  if (torn.length === 0) return summary
   const records = torn.reduce((sum, one) => sum + one.records, 0)
   if (removals.length === 0)
     return `history is incomplete: the removal records are missing, but ${counted(records, 'audit record')} for them remain`
   const each = torn.map((one) => `${counted(one.records, 'audit record')} of ${one.ref}`).join(', ')
-  return `history is incomplete: removal records are missing for ${each}; remaining removals: ${told}`
+  return `history is incomplete: removal records are missing for ${each}; remaining removals: ${summary}`
 }
 
 /**
@@ -91,7 +91,7 @@ export const readReceipt = async (context: Pick<EngineContext, 'store'>, actor: 
   requireFull(actor)
   const now = await context.store.now()
   return context.store.read(async (session) => {
-    const asked = await removalsAskedFor(session, actor, key, now)
+    const asked = await requestedRemovals(session, actor, key, now)
     const pruned: ReceiptView['removals'] = []
     if (!asked && actor.project === null)
       for (const one of await pruneRemovalsNamed(session, key)) pruned.push(await prunedReceipt(session, one))
@@ -101,8 +101,8 @@ export const readReceipt = async (context: Pick<EngineContext, 'store'>, actor: 
         subject: `prune of ${key}`,
         project: null,
         at: iso(now),
-        whole: isWhole(pruned),
-        summary: toldSummary(pruned, 0),
+        whole: isIntact(pruned),
+        summary: removalsSummary(pruned, 0),
         removals: pruned,
       }
     if (!asked || asked.project === null || !seesProject(actor, asked.project))
@@ -110,7 +110,7 @@ export const readReceipt = async (context: Pick<EngineContext, 'store'>, actor: 
         'not_found',
         `no receipt found for "${key}", or this token cannot read it; specify a removal, lease, instance, ref or provider/location/native-id`,
       )
-    const removals = await tell(session, asked)
+    const removals = await receiptsOf(session, asked)
     const issued = (await rowsIn(session, 'ledger', 'ref', [...asked.refs])).map((row) => row.issued_at)
     const torn = await tornOfRefs(session, asked.project, asked.refs, issued.length === 0 ? 0 : Math.min(...issued))
     return {
@@ -118,7 +118,7 @@ export const readReceipt = async (context: Pick<EngineContext, 'store'>, actor: 
       subject: asked.subject,
       project: asked.project,
       at: iso(now),
-      whole: torn.length === 0 && isWhole(removals),
+      whole: torn.length === 0 && isIntact(removals),
       summary: summaryOf(removals, asked.asked.length - removals.length, torn),
       removals,
     }

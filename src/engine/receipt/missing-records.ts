@@ -19,8 +19,8 @@ const callGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[
     .map((record) => `the intent record for the response at ${iso(record.at)} is missing`)
   if (removal.started_at !== null && intents.size === 0 && gaps.length === 0)
     gaps.push(`the intent record for the provider call at or after ${iso(removal.started_at)} is missing`)
-  const takenOn = outcomes.some((record) => ['accepted', 'gone'].includes(textIn(bodyOf(record), 'kind') ?? ''))
-  if (removal.accepted_at !== null && !takenOn)
+  const wasAccepted = outcomes.some((record) => ['accepted', 'gone'].includes(textIn(bodyOf(record), 'kind') ?? ''))
+  if (removal.accepted_at !== null && !wasAccepted)
     gaps.push(`the record of the provider accepting the deletion at ${iso(removal.accepted_at)} is missing`)
   return gaps
 }

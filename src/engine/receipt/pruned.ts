@@ -57,24 +57,24 @@ export const prunedReceipt = async (session: Session, removal: PruneRemoval): Pr
   const { id, state, body, clusterId, release, application } = removal
   const records = await recordsOfRemovals(session, [id])
   const chained = await chainedRecords(session, records)
-  const all = records.map((one) => ({ ...one, at: iso(one.at), said: bodyOf(one), record: chained.get(one.id) as ReceiptRecordView }))
+  const all = records.map((one) => ({ ...one, at: iso(one.at), fields: bodyOf(one), record: chained.get(one.id) as ReceiptRecordView }))
   const calls = all
     .filter((one) => one.kind === 'intent')
-    .map(({ at, said, record }): ReceiptCallView => {
+    .map(({ at, fields, record }): ReceiptCallView => {
       const to = all.find((one) => one.intent_id === record.id)
       const answer = to && {
         at: to.at,
-        kind: textIn(to.said, 'kind') ?? 'unknown',
-        detail: detailOf(to.said),
+        kind: textIn(to.fields, 'kind') ?? 'unknown',
+        detail: detailOf(to.fields),
         requestID: null,
         record: to.record,
       }
-      const by = textIn(inner(said, 'proof'), 'by')
+      const by = textIn(inner(fields, 'proof'), 'by')
       const readState = by === null ? null : `present, ownership verified by its ${by}`
       return {
         at,
-        resource: resourceIn(inner(said, 'identity')),
-        fence: numberIn(said, 'fence'),
+        resource: resourceIn(inner(fields, 'identity')),
+        fence: numberIn(fields, 'fence'),
         readState,
         readTags: null,
         earlierGround: null,
@@ -84,7 +84,7 @@ export const prunedReceipt = async (session: Session, removal: PruneRemoval): Pr
     })
   const proofs = all
     .filter((one) => one.kind === 'proof')
-    .map(({ at, said, record }) => ({ at, resource: resourceIn(inner(said, 'absent')), proof: textIn(said, 'proof') ?? '', record }))
+    .map(({ at, fields, record }) => ({ at, resource: resourceIn(inner(fields, 'absent')), proof: textIn(fields, 'proof') ?? '', record }))
   const missing = body.members.flatMap((member) => {
     const isOf = (one: Pick<ReceiptCallView, 'resource'>): boolean => one.resource.immutableID === member.id
     return [

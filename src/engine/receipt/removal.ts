@@ -29,7 +29,7 @@ import { missingRecords } from './missing-records.ts'
 import { detailOf, evidenceIn, inner, numberIn, resourceIn, textIn } from './record-fields.ts'
 import type { Chained } from './verify-chain.ts'
 
-export interface Told {
+export interface ReceiptInput {
   removal: RemovalRow
   evidence: RemovalEvidence | null
   /** Its own, oldest first. */
@@ -75,15 +75,15 @@ const tagsIn = (read: Record<string, unknown>, attempt: AttemptRow | undefined):
   return { ref: textIn(tags, 'ref'), installation: textIn(tags, 'installation'), attempt: named }
 }
 
-const earlierGroundOf = (intent: AuditRecord, told: Told): ReceiptCallView['earlierGround'] => {
+const earlierEvidenceOf = (intent: AuditRecord, input: ReceiptInput): ReceiptCallView['earlierGround'] => {
   const then = evidenceIn(intent)
-  if (then === null || JSON.stringify(then) === JSON.stringify(told.evidence)) return null
+  if (then === null || JSON.stringify(then) === JSON.stringify(input.evidence)) return null
   const cause = textIn(bodyOf(intent), 'cause') ?? 'unreadable'
-  return { cause, orderedBy: then.orderedBy, found: then.found ? foundView(then.found, told) : null }
+  return { cause, orderedBy: then.orderedBy, found: then.found ? foundView(then.found, input) : null }
 }
 
-const callsOf = (told: Told): ReceiptCallView[] => {
-  const { records, chained, attempt } = told
+const callsOf = (input: ReceiptInput): ReceiptCallView[] => {
+  const { records, chained, attempt } = input
   const answers = new Map(records.filter((record) => record.kind === 'outcome').map((record) => [record.intent_id, record]))
   return records
     .filter((record) => record.kind === 'intent')
@@ -98,7 +98,7 @@ const callsOf = (told: Told): ReceiptCallView[] => {
         fence: numberIn(body, 'fence'),
         readState: textIn(read, 'state'),
         readTags: tagsIn(read, attempt),
-        earlierGround: earlierGroundOf(intent, told),
+        earlierGround: earlierEvidenceOf(intent, input),
         intent: recordOf(chained, intent),
         answer:
           answer && answered
@@ -124,10 +124,10 @@ const proofView = (chained: Chained, record: AuditRecord): ReceiptProofView => {
   }
 }
 
-const certificateOf = (sweep: SweepRow | undefined): ReceiptFoundView['certificate'] => {
+const reportOf = (sweep: SweepRow | undefined): ReceiptFoundView['certificate'] => {
   if (!sweep) return null
-  const certificate = sweep.certificate === null ? {} : (JSON.parse(sweep.certificate) as Record<string, unknown>)
-  return { outcome: sweep.outcome, guard: textIn(certificate, 'guard') }
+  const report = sweep.certificate === null ? {} : (JSON.parse(sweep.certificate) as Record<string, unknown>)
+  return { outcome: sweep.outcome, guard: textIn(report, 'guard') }
 }
 
 const approvalView = (given: PlanApproval | undefined): ReceiptFoundView['planApproval'] =>
@@ -135,7 +135,7 @@ const approvalView = (given: PlanApproval | undefined): ReceiptFoundView['planAp
     ? null
     : { approvedBy: given.by, approvedAt: iso(given.at), reason: given.reason === '' ? null : redact(given.reason), madeBy: given.madeBy }
 
-const foundView = (found: FoundEvidence, { sweeps }: Told): ReceiptFoundView => ({
+const foundView = (found: FoundEvidence, { sweeps }: ReceiptInput): ReceiptFoundView => ({
   reason: found.reason,
   reasonText: reasonText(found.reason),
   findingID: found.finding,
@@ -146,7 +146,7 @@ const foundView = (found: FoundEvidence, { sweeps }: Told): ReceiptFoundView => 
   sweepID: found.sweep,
   listedAt: iso(found.listedAt),
   coverage: found.coverage,
-  certificate: certificateOf(sweeps.get(found.sweep)),
+  certificate: reportOf(sweeps.get(found.sweep)),
   planID: found.plan?.id ?? null,
   planSize: found.plan?.size ?? null,
   planApproval: approvalView(found.plan?.approval),
@@ -159,7 +159,7 @@ const foundView = (found: FoundEvidence, { sweeps }: Told): ReceiptFoundView => 
   facts: found.facts.map(({ fact, source, at }) => ({ fact: redact(fact), source, at: isoOrNull(at) })),
 })
 
-const resourcesOf = ({ removal, attempt }: Told): ReceiptResourceView[] => {
+const resourcesOf = ({ removal, attempt }: ReceiptInput): ReceiptResourceView[] => {
   // What an earlier removal of the same attempt took away is in that one's receipt.
   const before = new Set(baselineOf(removal)?.before)
   const members = membersOf(removal).filter((one) => !before.has(namesIn(removal)(one)))
@@ -175,13 +175,13 @@ const resourcesOf = ({ removal, attempt }: Told): ReceiptResourceView[] => {
   ]
 }
 
-const takenOn = (call: ReceiptCallView): boolean => call.answer?.kind === 'accepted' || call.answer?.kind === 'gone'
+const wasAccepted = (call: ReceiptCallView): boolean => call.answer?.kind === 'accepted' || call.answer?.kind === 'gone'
 
 const verdictOf = (removal: RemovalRow, calls: readonly ReceiptCallView[], missing: readonly string[]): ReceiptVerdict => {
   if (missing.length > 0) return 'unknown'
   if (removal.state !== 'gone') return calls.length > 0 ? 'called' : 'not-called'
   if (calls.length === 0) return 'already-absent'
-  return calls.some(takenOn) ? 'deleted' : 'gone'
+  return calls.some(wasAccepted) ? 'deleted' : 'gone'
 }
 
 const viewOf = ({ location, kind, nativeId, immutableId }: Omit<ResourceIdentity, 'scope' | 'facts'>): ReceiptResourceView => ({
@@ -195,20 +195,20 @@ const isSame = (a: ReceiptResourceView, b: ReceiptResourceView): boolean =>
   a.location === b.location && a.kind === b.kind && a.immutableID === b.immutableID
 
 /** What our calls took away: asked for and taken on, or bound as going with such a one. */
-const takenByUs = (
+const deletedByCalls = (
   removal: RemovalRow,
   resources: readonly ReceiptResourceView[],
   calls: readonly ReceiptCallView[],
 ): ReceiptResourceView[] => {
   const members = boundMembers(removal)
-  const asked = calls.filter(takenOn).map((call) => call.resource)
-  const ours = new Set(resources.filter((one) => asked.some((other) => isSame(one, other))))
+  const asked = calls.filter(wasAccepted).map((call) => call.resource)
+  const deleted = new Set(resources.filter((one) => asked.some((other) => isSame(one, other))))
   // Also what went with one that went along itself: a set that is added to while it is walked hands out the new ones too.
-  for (const one of ours) {
+  for (const one of deleted) {
     const along = members.find((member) => isSame(one, viewOf(member)))?.takesAlong ?? []
-    for (const other of resources) if (along.includes(other.nativeID)) ours.add(other)
+    for (const other of resources) if (along.includes(other.nativeID)) deleted.add(other)
   }
-  return resources.filter((one) => ours.has(one))
+  return resources.filter((one) => deleted.has(one))
 }
 
 /** What the headline is about: never what others did, nor what is proved gone where the rest is not. */
@@ -220,18 +220,18 @@ const subjectsOf = (
 ): { about: readonly ReceiptResourceView[]; byOthers: readonly ReceiptResourceView[] } => {
   const all = { about: resources, byOthers: [] }
   if (verdict === 'deleted') {
-    const ours = takenByUs(removal, resources, calls)
-    return ours.length === 0 ? all : { about: ours, byOthers: resources.filter((one) => !ours.includes(one)) }
+    const deleted = deletedByCalls(removal, resources, calls)
+    return deleted.length === 0 ? all : { about: deleted, byOthers: resources.filter((one) => !deleted.includes(one)) }
   }
   if (verdict !== 'called') return all
   const proved = goneOf(removal).map(viewOf)
-  const left = resources.filter((one) => !proved.some((gone) => isSame(one, gone)))
-  return left.length === 0 ? all : { about: left, byOthers: [] }
+  const remaining = resources.filter((one) => !proved.some((gone) => isSame(one, gone)))
+  return remaining.length === 0 ? all : { about: remaining, byOthers: [] }
 }
 
 const absencesOf = (removal: RemovalRow, calls: readonly ReceiptCallView[], proofs: readonly ReceiptProofView[]): string[] => [
   ...proofs
-    .filter(({ resource }) => !calls.some((call) => takenOn(call) && isSame(call.resource, resource)))
+    .filter(({ resource }) => !calls.some((call) => wasAccepted(call) && isSame(call.resource, resource)))
     .map(({ resource, proof }) => `${resource.kind} ${resource.nativeID}: ${proof}`),
   ...(baselineOf(removal)?.absentKinds ?? []).map((kind) => `${kind}: the group had none when the removal began; ${unknownCause}`),
 ]
@@ -262,8 +262,8 @@ const summaryOf = (
   }
 }
 
-const openPoints = (told: Told, calls: readonly ReceiptCallView[], proofs: readonly ReceiptProofView[]): string[] => {
-  const { removal, records, chained, evidence } = told
+const openPoints = (input: ReceiptInput, calls: readonly ReceiptCallView[], proofs: readonly ReceiptProofView[]): string[] => {
+  const { removal, records, chained, evidence } = input
   const row = removal.evidence === null ? null : JSON.stringify(JSON.parse(removal.evidence))
   const own = records.map((record) => recordOf(chained, record))
   const unsealed = own.filter((record) => record.chain === 'unsealed').length
@@ -293,13 +293,13 @@ const openPoints = (told: Told, calls: readonly ReceiptCallView[], proofs: reado
   ].filter((one) => one !== null)
 }
 
-export const receiptOf = (told: Told): ReceiptRemovalView => {
-  const { removal, attempt, chained, evidence } = told
-  const calls = callsOf(told)
-  const own = told.records.filter((record) => record.kind === 'proof')
-  const proofs = (own.length > 0 || removal.state !== 'gone' ? own : told.siblingProofs).map((record) => proofView(chained, record))
-  const resources = resourcesOf(told)
-  const missing = missingRecords(removal, told.records, told.siblingProofs, chained)
+export const receiptOf = (input: ReceiptInput): ReceiptRemovalView => {
+  const { removal, attempt, chained, evidence } = input
+  const calls = callsOf(input)
+  const own = input.records.filter((record) => record.kind === 'proof')
+  const proofs = (own.length > 0 || removal.state !== 'gone' ? own : input.siblingProofs).map((record) => proofView(chained, record))
+  const resources = resourcesOf(input)
+  const missing = missingRecords(removal, input.records, input.siblingProofs, chained)
   const verdict = verdictOf(removal, calls, missing)
   const { about, byOthers } = subjectsOf(removal, verdict, resources, calls)
   const namesOf = (some: readonly ReceiptResourceView[]): string => some.map((one) => `${one.kind} ${keyOf(removal, one)}`).join(', ')
@@ -329,11 +329,11 @@ export const receiptOf = (told: Told): ReceiptRemovalView => {
     orderedBy: evidence?.orderedBy ?? null,
     orderedAt: iso(removal.opened_at),
     resources,
-    found: evidence?.found ? foundView(evidence.found, told) : null,
+    found: evidence?.found ? foundView(evidence.found, input) : null,
     calls,
     proofs,
     goneAt: isoOrNull(removal.gone_at),
-    open: openPoints(told, calls, proofs),
+    open: openPoints(input, calls, proofs),
     missing,
     absences: absencesOf(removal, calls, proofs),
   }

@@ -10,7 +10,7 @@ import type { ResourceIdentity } from '../../providers/contract.ts'
 import { seesProject, type Actor } from '../actor.ts'
 import { requireOneAccount, resolveKey, type Named } from '../explain/resolve.ts'
 
-export interface Asked {
+export interface RequestedRemovals {
   subject: string
   project: string | null
   /** Of which all that was ever ordered is asked for, as far as anybody knows; none where it is one removal by its own id. */
@@ -65,7 +65,12 @@ export const boundAs = async (session: Session, key: string): Promise<RemovalRow
   return rows.filter((row) => isOf(row, { location, nativeId }, new Set()))
 }
 
-const ofRef = async (session: Session, ref: string, subject: string, keep: (row: RemovalRow) => boolean): Promise<Asked | undefined> => {
+const ofRef = async (
+  session: Session,
+  ref: string,
+  subject: string,
+  keep: (row: RemovalRow) => boolean,
+): Promise<RequestedRemovals | undefined> => {
   const ledger = await ledgerByRef(session, ref)
   if (!ledger) return undefined
   const all = await removalsOfOwners(session, [ledger])
@@ -84,18 +89,18 @@ const recordedBy = async (session: Session, ref: string, { location, nativeId }:
   return new Set(rows.map((row) => row.id))
 }
 
-const ofResource = async (session: Session, ref: string, key: string): Promise<Asked | undefined> => {
+const ofResource = async (session: Session, ref: string, key: string): Promise<RequestedRemovals | undefined> => {
   const resource = resourceOf(key)
   const attempts = await recordedBy(session, ref, resource)
   return ofRef(session, ref, `resource ${key}`, (row) => isOf(row, resource, attempts))
 }
 
-const ofRemoval = async (session: Session, ref: string, subject: string, id: string): Promise<Asked | undefined> => {
+const ofRemoval = async (session: Session, ref: string, subject: string, id: string): Promise<RequestedRemovals | undefined> => {
   const asked = await ofRef(session, ref, subject, (row) => row.id === id)
   return asked && { ...asked, refs: [] }
 }
 
-const ofNamed = (session: Session, named: Named): Promise<Asked | undefined> | undefined => {
+const ofNamed = (session: Session, named: Named): Promise<RequestedRemovals | undefined> | undefined => {
   if (named.kind === 'owner') {
     if (named.removalId !== undefined) return ofRemoval(session, named.ref, named.subject, named.removalId)
     if (named.type === 'resource') return ofResource(session, named.ref, named.subject.replace(/^resource /, ''))
@@ -107,7 +112,7 @@ const ofNamed = (session: Session, named: Named): Promise<Asked | undefined> | u
 }
 
 /** The removals of every lease or instance that ever had this slug or name. */
-const ofName = async (session: Session, actor: Actor, name: string): Promise<Asked | undefined> => {
+const ofName = async (session: Session, actor: Actor, name: string): Promise<RequestedRemovals | undefined> => {
   const rows = await session.db
     .selectFrom('ledger')
     .selectAll()
@@ -127,7 +132,12 @@ const ofName = async (session: Session, actor: Actor, name: string): Promise<Ask
  * @throws LeaseholdError bad_request for a resource that is in several accounts, with what to name instead
  * @returns undefined: it names none of these; whether the asker may see it is the caller's question
  */
-export const removalsAskedFor = async (session: Session, actor: Actor, key: string, now: number): Promise<Asked | undefined> => {
+export const requestedRemovals = async (
+  session: Session,
+  actor: Actor,
+  key: string,
+  now: number,
+): Promise<RequestedRemovals | undefined> => {
   const named = await ofNamed(session, await resolveKey(session, actor, key, now))
   if (named) return named
   const byName = await ofName(session, actor, key)

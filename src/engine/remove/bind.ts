@@ -87,7 +87,7 @@ const notOurs = async (
     found.existence === 'exists',
   )
   if (verdict.kind === 'contradiction') return verdict.why
-  const forged = maker === null ? await tools.context.keyring.whyNotOurs(found, attempt.mac_key) : null
+  const forged = maker === null ? await tools.context.keyring.signatureProblem(found, attempt.mac_key) : null
   if (forged !== null) return forged
   if (known.has(wholeKey(found.resource)) || found.fixedAttemptToken === attempt.token) return null
   return 'no immutable attribute links it to the create attempt'

@@ -4,7 +4,7 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import type { InspectOutcome, Precondition, Provider, ReadOutcome, RemoveOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { forRemoval } from '../budget/admit.ts'
-import { passWaits, undefinedUnlessWaiting } from '../budget/deferral.ts'
+import { rethrowIfDeferred, undefinedUnlessDeferred } from '../budget/deferral.ts'
 import type { Keyring } from '../keyring.ts'
 import type { RowLock } from '../pipeline.ts'
 import type { RemovalWork } from './load.ts'
@@ -27,13 +27,13 @@ export const readMember = async (
       provider.read(identity, work.config, forRemoval(inner)),
     )
   } catch (error) {
-    passWaits(error)
+    rethrowIfDeferred(error)
     return { kind: 'unknown', error: errorText(error) }
   }
   // An untagged resource has no signature to verify.
   const why =
     answer.kind === 'present' && !isStillUntagged(work.removal, answer.found) && adoptedFrom(work.attempt) === null
-      ? await keyring.whyNotOurs(answer.found, work.attempt.mac_key)
+      ? await keyring.signatureProblem(answer.found, work.attempt.mac_key)
       : null
   if (why === null) return answer
   return { kind: 'replaced', why: wasUntagged(work.removal, identity) ? `${gotTags}: ${why}` : why }
@@ -51,7 +51,7 @@ export const callRemove = async (
       provider.remove(identity, work.config, forRemoval(inner), precondition),
     )
   } catch (error) {
-    passWaits(error)
+    rethrowIfDeferred(error)
     return { kind: 'unknown', error: errorText(error) }
   }
 }
@@ -69,7 +69,7 @@ export const inspectGroup = async (
       provider.inspect?.({ ref: removal.ref, location: removal.location, attemptToken: attempt.token, known }, config, forRemoval(inner)),
     )
   } catch (error) {
-    passWaits(error)
+    rethrowIfDeferred(error)
     return { kind: 'incomplete', why: errorText(error) }
   }
 }
@@ -88,6 +88,6 @@ export const operationFailure = async (
     provider.callDeadlineSeconds * 1000,
     lock.signal,
     async (signal) => provider.poll?.(identity, operation, config, forRemoval(signal)),
-  ).catch(undefinedUnlessWaiting)
+  ).catch(undefinedUnlessDeferred)
   return outcome?.kind === 'failed' ? outcome.why : null
 }

@@ -14,7 +14,7 @@ import type { Seen } from '../../model/removal/stopped.ts'
 import { companionsOf, identityColumns, identityOf, updateAttempt } from '../../store/attempts.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { admit, forRemoval } from '../budget/admit.ts'
-import { passWaits } from '../budget/deferral.ts'
+import { rethrowIfDeferred } from '../budget/deferral.ts'
 import { missingProvider, type EngineContext } from '../context.ts'
 import { batch, type RowLock, type PipelineSpec } from '../pipeline.ts'
 import { outOfReachMs, type Unreached } from '../reachability.ts'
@@ -81,7 +81,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
       await store.write((tx) => updateAttempt(tx, work.attempt.id, identityColumns(verdict.candidate.resource)))
       return verdict.candidate.resource
     } catch (error) {
-      passWaits(error)
+      rethrowIfDeferred(error)
       return { error: errorText(error), final: false }
     }
   }

@@ -10,7 +10,7 @@ import { approvedPlans, dropOldPlans, planById, savePlan, type PlanRow } from '.
 import type { Session, Tx } from '../../store/store.ts'
 import { event, type Target } from '../record.ts'
 import { iso } from '../leases/views.ts'
-import type { Judged } from './classify.ts'
+import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
 import { type OrphanEntry, findingsOf } from './removal-evidence.ts'
 
@@ -25,8 +25,8 @@ export const planTargets = (row: Pick<PlanRow, 'id' | 'project' | 'backend'>): T
 export const entriesOf = (row: Pick<PlanRow, 'entries'>): PlannedRemoval[] => JSON.parse(row.entries) as PlannedRemoval[]
 
 const shown = (entry: OrphanEntry, finding: string | null): PlannedRemoval => {
-  const { judged, quarantine } = entry.noted
-  const { verdict, group } = judged
+  const { classified, quarantine } = entry.recorded
+  const { verdict, group } = classified
   return {
     target: entry.target,
     provider: entry.provider,
@@ -117,9 +117,9 @@ export const droppedOf = (row: Pick<PlanRow, 'dropped'>): { target: string; by: 
   (JSON.parse(row.dropped) as Dropped[]).map((one) => (typeof one === 'string' ? { target: one, by: null } : one))
 
 /** Which hold each group met in this sweep, by target. */
-export const holdsMet = (judged: readonly Judged[]): Map<string, string> =>
+export const holdsMet = (classified: readonly Classified[]): Map<string, string> =>
   new Map(
-    judged.flatMap(({ target, verdict }): [string, string][] => {
+    classified.flatMap(({ target, verdict }): [string, string][] => {
       const hold = verdict.reason === 'protected.hold' ? verdict.facts.find((one) => one.source === 'hold') : undefined
       return hold === undefined ? [] : [[target, hold.fact]]
     }),
@@ -128,14 +128,14 @@ export const holdsMet = (judged: readonly Judged[]): Map<string, string> =>
 const targetsOf = (entries: readonly PlanEntry[]): string[] => entries.map((entry) => entry.target)
 
 /** What became of approved plans with this sweep; the caller has begun what begins. */
-export const settleGranted = async (tx: Tx, work: Planner, all: readonly Granted[], held: ReadonlyMap<string, string>): Promise<void> => {
+export const settleGranted = async (tx: Tx, work: Planner, all: readonly Granted[], holds: ReadonlyMap<string, string>): Promise<void> => {
   for (const one of all) {
     const row = await tx.db.selectFrom('plans').selectAll().where('id', '=', one.id).executeTakeFirst()
     if (!row) continue
     const dropped: Dropped[] = [
       ...(JSON.parse(row.dropped) as Dropped[]),
       ...targetsOf(one.dropped).map((target) => {
-        const by = held.get(target)
+        const by = holds.get(target)
         return by === undefined ? target : { target, by }
       }),
     ]

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto'
 import { giveWay } from '../../lib/turns.ts'
 import { createBoundTable, type BoundTable } from '../../model/sweep/bound-table.ts'
-import { boundAStatement, boundWordsOf, changedInstances } from '../../store/bound-instances.ts'
+import { boundPageSize, boundWordsOf, changedInstances } from '../../store/bound-instances.ts'
 import type { EngineContext } from '../context.ts'
 import type { SweepWork } from './load.ts'
 
@@ -15,7 +15,7 @@ import type { SweepWork } from './load.ts'
  */
 const commitLagMs = 5_000
 /** So many refs are counted in one statement. */
-const refsAStretch = 10 * boundAStatement
+const refsAStretch = 10 * boundPageSize
 
 export interface BoundView {
   readonly table: BoundTable
@@ -39,7 +39,7 @@ export const viewBound = async (context: EngineContext, work: SweepWork, started
     for (const row of rows) table.add(row)
     walked += rows.length
     const last = rows.at(-1)
-    if (!last || rows.length < boundAStatement) break
+    if (!last || rows.length < boundPageSize) break
     after = last.ref
     if (walked % refsAStretch === 0) cuts.push(after)
     await giveWay()

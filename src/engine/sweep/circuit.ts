@@ -12,7 +12,7 @@ import type { Inspection } from './run.ts'
  * not this one's failure.
  * @returns until when the account's circuit is open; null: it is closed
  */
-export const noteCircuit = async (tx: Tx, work: SweepWork, inspection: Inspection): Promise<number | null> => {
+export const recordCircuit = async (tx: Tx, work: SweepWork, inspection: Inspection): Promise<number | null> => {
   const { provider } = work.backend
   // Where the account was never read there is nothing to share: the row's own delay is enough.
   const scope = inspection.kind === 'inspected' ? inspection.scope : work.backend.scope

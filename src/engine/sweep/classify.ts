@@ -10,13 +10,13 @@ import { judge } from '../../model/sweep/verdict.ts'
 import type { Verdict } from '../../model/sweep/verdict-case.ts'
 import { evidenceOf } from '../../store/evidence.ts'
 import type { EngineContext } from '../context.ts'
-import { ownOf } from '../own-identity.ts'
+import { readOwnIdentity } from '../own-identity.ts'
 import type { Listing } from './listing.ts'
 import type { SweepWork } from './load.ts'
 
 const groupsAStatement = 200
 
-export interface Judged {
+export interface Classified {
   /** `provider/location/native-id` of the group's leader. */
   target: string
   group: Group
@@ -37,16 +37,21 @@ export const seal = (work: SweepWork, listing: Listing, expectation: Expectation
     expectation,
   })
 
-export const judgeAll = async (context: EngineContext, listing: Listing, inventory: Inventory, given: SweepPolicy): Promise<Judged[]> => {
+export const classifyAll = async (
+  context: EngineContext,
+  listing: Listing,
+  inventory: Inventory,
+  given: SweepPolicy,
+): Promise<Classified[]> => {
   // Anew, after the listing: another replica may have been started, or a key made, while it went on.
-  const own = await context.store.read((session) => ownOf(session, given.installation, given.own.macSince !== null))
+  const own = await context.store.read((session) => readOwnIdentity(session, given.installation, given.own.macSince !== null))
   const policy = { ...given, own }
   const groups: Group[] = []
   for (const group of eachGroup(listing.kept, policy.ownerKind)) {
     if (group !== null) groups.push(group)
     if (group === null || groups.length % groupsAStatement === 0) await giveWay()
   }
-  const judged: Judged[] = []
+  const classified: Classified[] = []
   for (let at = 0; at < groups.length; at += groupsAStatement) {
     const part = groups.slice(at, at + groupsAStatement)
     const refs = [...new Set(part.flatMap((group) => (group.ref !== null && isRef(group.ref) ? [group.ref] : [])))]
@@ -57,7 +62,7 @@ export const judgeAll = async (context: EngineContext, listing: Listing, invento
       const { location, nativeId } = leader(group).resource
       const clock = { listingStartedAt: listing.startedAt, now }
       const verdict = judge(group, known, inventory, clock, policy)
-      judged.push({
+      classified.push({
         target: resourceKey(policy.provider, location, nativeId),
         group,
         evidence: known,
@@ -67,5 +72,5 @@ export const judgeAll = async (context: EngineContext, listing: Listing, invento
     }
     await giveWay()
   }
-  return judged
+  return classified
 }

@@ -37,7 +37,7 @@ export const countNewlyDenied = async (session: Session, work: SweepWork, inspec
 }
 
 /** @returns how many are new */
-export const noteDenied = async (tx: Tx, work: SweepWork, inspected: Inspected): Promise<number> => {
+export const recordDenied = async (tx: Tx, work: SweepWork, inspected: Inspected): Promise<number> => {
   const { name, project } = work.backend
   const known = await knownKeys(tx, work)
   const denied = deniedKinds(work, inspected)

@@ -11,9 +11,9 @@ import type { Inspected } from './inspected.ts'
 /** Is there nothing of ours left, and is that proved? Then a deleted backend has drained (orphans R34, U7). */
 export const isDrained = (work: SweepWork, inspected: Inspected): boolean =>
   work.backend.deleted_at !== null &&
-  inspected.mayBeOurs === 0 &&
+  inspected.mayBeManaged === 0 &&
   inspected.expected === 0 &&
-  [...inspected.stillTold.values()].every((one) => one === null) &&
+  [...inspected.rechecks.values()].every((one) => one === null) &&
   inspected.inventory.cells.every((cell) => completeCell(inspected.inventory, cell.location, cell.kind) !== null)
 
 /**
@@ -26,11 +26,11 @@ export const nothingOpen = async (tx: Tx, work: SweepWork): Promise<boolean> => 
   const from = (await readInstallation(tx))?.held_since ?? 0
   const since = tx.now - lateSurfaceMs - work.marginMs
   const any = (rows: ReturnType<typeof sql>) => sql<number>`case when exists (select 1 from ${rows}) then 1 else 0 end`
-  const ours = sql`project = ${project} and backend = ${backend}`
+  const ofBackend = sql`project = ${project} and backend = ${backend}`
   const query = sql<{ open: number }>`select
-    ${any(sql`instances where ${ours} and state <> 'terminated' and created_at >= ${from}`)}
-    + ${any(sql`removals where ${ours} and state not in ('gone', 'closed') and opened_at >= ${from}`)}
-    + ${any(sql`attempts where ${ours} and opened_at >= ${from} and (outcome in ('open', 'abandoned') or (called_at is not null and ended_at > ${since}))`)} as open`
+    ${any(sql`instances where ${ofBackend} and state <> 'terminated' and created_at >= ${from}`)}
+    + ${any(sql`removals where ${ofBackend} and state not in ('gone', 'closed') and opened_at >= ${from}`)}
+    + ${any(sql`attempts where ${ofBackend} and opened_at >= ${from} and (outcome in ('open', 'abandoned') or (called_at is not null and ended_at > ${since}))`)} as open`
   return Number((await query.execute(tx.db)).rows[0]?.open) === 0
 }
 

@@ -1,9 +1,9 @@
 /** What a sweep would do now: the same listing, judging and planning, and nothing written. Its only calls are scope, list and read. */
 import { sweepOutcome } from '../../model/sweep/index.ts'
 import type { EngineContext } from '../context.ts'
-import { certificateOf, type Certificate } from './report.ts'
+import { reportOf, type SweepReport } from './report.ts'
 import { countNewlyDenied } from './denied.ts'
-import { advanceOrphan, openOf, type Noted } from './findings.ts'
+import { advanceOrphan, openFindingsOf, type RecordedFinding } from './findings.ts'
 import { factsOf, factsWithout } from './index.ts'
 import type { SweepWork } from './load.ts'
 import { loadApproved } from './approved.ts'
@@ -12,8 +12,8 @@ import type { OrphanEntry } from './removal-evidence.ts'
 import { inspect } from './run.ts'
 
 export interface DryRun {
-  certificate: Certificate
-  orphans: Noted[]
+  report: SweepReport
+  orphans: RecordedFinding[]
   /** What `delete` mode would begin or put off, whatever the mode is. */
   plan: Planned | null
   /** All whose quarantine has ended, and where: null where nothing was listed. */
@@ -29,7 +29,7 @@ export const dryRun = async (context: EngineContext, work: SweepWork, signal: Ab
   if (inspection.kind !== 'inspected') {
     const ended = sweepOutcome(factsWithout(inspection))
     return {
-      certificate: certificateOf(inspection, mode, { reasons: ['dry-run'] }, null, ended, now, new Map()),
+      report: reportOf(inspection, mode, { reasons: ['dry-run'] }, null, ended, now, new Map()),
       orphans: [],
       plan: null,
       eligible: null,
@@ -37,13 +37,13 @@ export const dryRun = async (context: EngineContext, work: SweepWork, signal: Ab
   }
   return context.store.read(async (session) => {
     const before = new Map(
-      (await openOf(session, work, inspection.scope)).filter((row) => row.code === 'orphan').map((row) => [row.target_id, row]),
+      (await openFindingsOf(session, work, inspection.scope)).filter((row) => row.code === 'orphan').map((row) => [row.target_id, row]),
     )
-    const orphans = inspection.judged
+    const orphans = inspection.classified
       .filter((one) => one.verdict.kind === 'orphan')
       .map((one) => {
         const row = before.get(one.target)
-        return advanceOrphan(work, inspection.inventory, one, row, (row && inspection.stillTold.get(row.id)) ?? null)
+        return advanceOrphan(work, inspection.inventory, one, row, (row && inspection.rechecks.get(row.id)) ?? null)
       })
     const eligible = eligibleOrphans(work, inspection.inventory, orphans, now)
     const { scope, inventory, oursInScope } = inspection
@@ -58,7 +58,7 @@ export const dryRun = async (context: EngineContext, work: SweepWork, signal: Ab
     const toBegin = planned === null ? 0 : beginsNow(planned).length
     const ended = sweepOutcome({ ...facts, deletionsInProgress: facts.deletionsInProgress - toBegin, deletionsToBegin: toBegin })
     return {
-      certificate: certificateOf(inspection, mode, { reasons: ['dry-run'] }, plan, ended, now, new Map()),
+      report: reportOf(inspection, mode, { reasons: ['dry-run'] }, plan, ended, now, new Map()),
       orphans,
       plan,
       eligible: { entries: eligible, scope, oursInScope },

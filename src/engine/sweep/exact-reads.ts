@@ -38,7 +38,7 @@ export const readExactly = async (work: SweepWork, unseen: Unseen, signal: Abort
 }
 
 /** What of a group is still there. */
-export interface LeftOf {
+export interface Leftovers {
   /** Carries our tags: sweeps go on with it. */
   tagged: string[]
   /** Carries none: no listing shows it, and no living owner says whose it is, so nothing takes it back (leases R85). */
@@ -46,11 +46,11 @@ export interface LeftOf {
 }
 
 /** Lists what a vanished machine left behind, for the finding that reports it. */
-export const leftBy = async (
+export const readLeftovers = async (
   { provider, config }: { provider: Provider; config: Record<string, unknown> },
   { ref, attemptToken, identity }: { ref: string; attemptToken: string; identity: ResourceIdentity },
   signal: AbortSignal,
-): Promise<LeftOf | { unknown: string }> => {
+): Promise<Leftovers | { unknown: string }> => {
   const inspect = provider.inspect?.bind(provider)
   if (inspect === undefined) return { tagged: [], untagged: [] }
   const group = { ref: ref as Ref, location: identity.location, attemptToken, known: [identity] }
@@ -60,11 +60,11 @@ export const leftBy = async (
     )
     if (read.kind === 'incomplete') return { unknown: read.why }
     const order = provider.topology?.(config).order ?? []
-    const left = read.members
+    const leftovers = read.members
       .filter((one) => one.fixedAttemptToken === attemptToken && one.existence !== 'gone')
       .toSorted((a, b) => order.indexOf(a.resource.kind) - order.indexOf(b.resource.kind))
-    const names = (some: typeof left): string[] => some.map(({ resource }) => `${resource.kind} ${resource.nativeId}`)
-    return { tagged: names(left.filter((one) => !isUntagged(one))), untagged: names(left.filter(isUntagged)) }
+    const names = (some: typeof leftovers): string[] => some.map(({ resource }) => `${resource.kind} ${resource.nativeId}`)
+    return { tagged: names(leftovers.filter((one) => !isUntagged(one))), untagged: names(leftovers.filter(isUntagged)) }
   } catch (error) {
     return { unknown: errorText(error) }
   }

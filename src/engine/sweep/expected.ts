@@ -120,7 +120,7 @@ export const compareWithLedger = async (context: EngineContext, work: SweepWork,
   const unseen: Unseen[] = []
   let missed = 0
   let refs: string[] = []
-  const look = async (): Promise<void> => {
+  const flush = async (): Promise<void> => {
     if (refs.length > 0)
       for (const row of await detailsOf(context, work, refs, complete, until)) {
         missed++
@@ -131,8 +131,8 @@ export const compareWithLedger = async (context: EngineContext, work: SweepWork,
   }
   for (const ref of listing.bound.table.unseen()) {
     if (ref !== null) refs.push(ref)
-    if (ref === null || refs.length === refsAStatement) await look()
+    if (ref === null || refs.length === refsAStatement) await flush()
   }
-  await look()
+  await flush()
   return { expected, seen: Math.max(0, expected - missed), unseen }
 }

@@ -14,9 +14,9 @@ import { type FindingRow, markReported, unswept } from '../../store/findings.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { event, reportFinding, resolveAbout, type Target } from '../record.ts'
-import type { Judged } from './classify.ts'
+import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
-import { membersOf, shownMember, unshown, type StillThere, type StillTold } from '../member-snapshot.ts'
+import { membersOf, memberSnapshot, uncoveredMembers, type Recheck, type Rechecks } from '../member-snapshot.ts'
 
 const codeOf = (verdict: Verdict): FindingCode | null => {
   if (!reasonOf(verdict.reason).finding) return null
@@ -42,11 +42,11 @@ const codeOf = (verdict: Verdict): FindingCode | null => {
 /** What a person is to end, or to let go on, says at once who left it so, and why. */
 const messageOf = (verdict: Verdict): string => {
   const { text } = reasonOf(verdict.reason)
-  const held = verdict.reason === 'protected.removal-held'
-  if (verdict.reason !== 'protected.removal-closed' && !held) return text
+  const isBlocked = verdict.reason === 'protected.removal-held'
+  if (verdict.reason !== 'protected.removal-closed' && !isBlocked) return text
   return `${text} ${verdict.facts
     .slice(1)
-    .filter((one) => !held || one.source === 'removal')
+    .filter((one) => !isBlocked || one.source === 'removal')
     .map((one) => one.fact)
     .join('; ')}`
 }
@@ -57,17 +57,19 @@ export const quarantineOf = (row: FindingRow | undefined): Quarantine | null =>
     : { fingerprint: row.fingerprint, firstSeenAt: row.standing_since, lastSeenAt: row.last_complete_at, timesSeen: row.complete_sightings }
 
 /** The owner, from the ledger: beside its earlier events also when its row is gone (orphans R84). */
-const ownerTarget = (judged: Judged): Target[] =>
-  judged.evidence?.ledger ? [{ type: 'instance', id: judged.evidence.ledger.ownerId, name: judged.evidence.ledger.ownerName }] : []
+const ownerTarget = (classified: Classified): Target[] =>
+  classified.evidence?.ledger
+    ? [{ type: 'instance', id: classified.evidence.ledger.ownerId, name: classified.evidence.ledger.ownerName }]
+    : []
 
-export interface Noted {
-  judged: Judged
+export interface RecordedFinding {
+  classified: Classified
   quarantine: Quarantine | null
   /** What it was fingerprinted as before differs: it was dropped from whatever waited for it. */
   changed: boolean
 }
 
-export interface SweepNote {
+export interface SweepContext {
   sweepId: string
   work: SweepWork
   inventory: Inventory
@@ -75,8 +77,8 @@ export interface SweepNote {
 }
 
 /** By a reason other than orphan it is another finding: the same resource judged anew. */
-export const fingerprintOf = (work: SweepWork, judged: Judged, code: FindingCode): string =>
-  sha256(fingerprintText(work.backend.provider, judged.group) + (code === 'orphan' ? '' : judged.verdict.reason))
+export const fingerprintOf = (work: SweepWork, classified: Classified, code: FindingCode): string =>
+  sha256(fingerprintText(work.backend.provider, classified.group) + (code === 'orphan' ? '' : classified.verdict.reason))
 
 /**
  * How an inventory moves the quarantine of an orphan. A dry run asks the same, and writes nothing.
@@ -85,51 +87,52 @@ export const fingerprintOf = (work: SweepWork, judged: Judged, code: FindingCode
 export const advanceOrphan = (
   work: SweepWork,
   inventory: Inventory,
-  judged: Judged,
+  classified: Classified,
   before: FindingRow | undefined,
-  still: StillThere | null,
-): Noted => {
+  recheck: Recheck | null,
+): RecordedFinding => {
   const moved = advance(quarantineOf(before), {
     kind: 'orphan',
-    fingerprint: fingerprintOf(work, judged, 'orphan'),
+    fingerprint: fingerprintOf(work, classified, 'orphan'),
     at: inventory.startedAt,
-    complete: countsFor(inventory, judged.group.location, work.provider.ownerKind) && still?.hidden !== true,
+    complete: countsFor(inventory, classified.group.location, work.provider.ownerKind) && recheck?.hidden !== true,
   })
-  return { judged, quarantine: moved.kind === 'ended' ? null : moved.quarantine, changed: moved.kind === 'changed' }
+  return { classified, quarantine: moved.kind === 'ended' ? null : moved.quarantine, changed: moved.kind === 'changed' }
 }
 
 /** Could this inventory have shown what was told of? Each kind of it must be complete there; of what the provider itself told, every kind. */
-export const couldShow = ({ work, inventory }: Pick<SweepNote, 'work' | 'inventory'>, row: FindingRow): boolean => {
+export const couldShow = ({ work, inventory }: Pick<SweepContext, 'work' | 'inventory'>, row: FindingRow): boolean => {
   const members = membersOf(row)
   const location = members[0]?.location ?? ''
   const kinds = members.every((one) => one.kind !== undefined) ? members.map((one) => one.kind ?? '') : work.provider.kinds
   return countsFor(inventory, location, work.provider.ownerKind) && kinds.every((kind) => completeCell(inventory, location, kind) !== null)
 }
 
-const noteOne = async (
+const recordOne = async (
   tx: Tx,
-  note: SweepNote,
-  judged: Judged,
+  sweep: SweepContext,
+  classified: Classified,
   code: FindingCode,
   before: FindingRow | undefined,
-  still: StillThere | null,
-): Promise<Noted> => {
-  const { work, inventory } = note
-  const { verdict, group, evidence } = judged
-  const noted = code === 'orphan' ? advanceOrphan(work, inventory, judged, before, still) : { judged, quarantine: null, changed: false }
-  const { quarantine } = noted
-  const listed = group.members.map(shownMember)
+  recheck: Recheck | null,
+): Promise<RecordedFinding> => {
+  const { work, inventory } = sweep
+  const { verdict, group, evidence } = classified
+  const recorded =
+    code === 'orphan' ? advanceOrphan(work, inventory, classified, before, recheck) : { classified, quarantine: null, changed: false }
+  const { quarantine } = recorded
+  const listed = group.members.map(memberSnapshot)
   // What this inventory could not show again stays told, as it was.
-  const blind = before !== undefined && !couldShow(note, before)
-  const hidden = still?.hidden === true
-  const members = [...listed, ...(blind ? unshown(inventory, before, listed) : []), ...(still?.members ?? [])]
-  const facts = still === null ? verdict.facts : [...verdict.facts, fact('listing', tx.now, still.why)]
+  const blind = before !== undefined && !couldShow(sweep, before)
+  const hidden = recheck?.hidden === true
+  const members = [...listed, ...(blind ? uncoveredMembers(inventory, before, listed) : []), ...(recheck?.members ?? [])]
+  const facts = recheck === null ? verdict.facts : [...verdict.facts, fact('listing', tx.now, recheck.why)]
   await reportFinding(tx, {
     code,
     project: work.backend.project,
-    scope: note.scope,
-    target: { type: 'resource', id: judged.target, name: group.members[0]?.name ?? judged.target },
-    alsoTargets: ownerTarget(judged),
+    scope: sweep.scope,
+    target: { type: 'resource', id: classified.target, name: group.members[0]?.name ?? classified.target },
+    alsoTargets: ownerTarget(classified),
     message: messageOf(verdict),
     evidence: {
       verdict: { kind: verdict.kind, reason: verdict.reason, facts, until: verdict.until },
@@ -139,7 +142,7 @@ const noteOne = async (
     },
     // An incomplete inventory neither counts nor resets: the fingerprint that stands stays with its quarantine.
     fingerprint:
-      quarantine?.fingerprint ?? (before !== undefined && (blind || hidden) ? before.fingerprint : fingerprintOf(work, judged, code)),
+      quarantine?.fingerprint ?? (before !== undefined && (blind || hidden) ? before.fingerprint : fingerprintOf(work, classified, code)),
     sweep: {
       backend: work.backend.name,
       ref: (group.ref ?? null) as Ref | null,
@@ -150,16 +153,16 @@ const noteOne = async (
       standing_since: quarantine?.firstSeenAt ?? null,
       complete_sightings: quarantine?.timesSeen ?? 0,
       last_complete_at: quarantine?.lastSeenAt ?? null,
-      sweep_id: note.sweepId,
+      sweep_id: sweep.sweepId,
     },
   })
-  return noted
+  return recorded
 }
 
 /**
  * Repeats the event of each open finding that is due and not dismissed. The gate opens for the same findings, and stays open until they are reported.
  */
-export const remindStanding = async (tx: Tx, work: SweepWork): Promise<void> => {
+export const remindOpen = async (tx: Tx, work: SweepWork): Promise<void> => {
   const open = await tx.db
     .selectFrom('findings')
     .selectAll()
@@ -196,7 +199,7 @@ export const remindStanding = async (tx: Tx, work: SweepWork): Promise<void> => 
  * What earlier sweeps of this project left standing about resources of this account, through whichever of its backends: two of one account see the same
  * resource, and its quarantine is one (orphans R105).
  */
-export const openOf = (tx: Session, work: SweepWork, scope: string): Promise<FindingRow[]> =>
+export const openFindingsOf = (tx: Session, work: SweepWork, scope: string): Promise<FindingRow[]> =>
   tx.db
     .selectFrom('findings')
     .selectAll()
@@ -208,21 +211,21 @@ export const openOf = (tx: Session, work: SweepWork, scope: string): Promise<Fin
     .execute()
 
 /** What the provider itself found at odds with a ref of ours, such as a process that copied one: told, never touched. */
-const noteContradiction = async (
+const recordContradiction = async (
   tx: Tx,
-  note: SweepNote,
+  sweep: SweepContext,
   target: string,
   { nativeId, location, why, ref }: Contradiction,
 ): Promise<void> => {
   await reportFinding(tx, {
     code: 'contradiction',
-    project: note.work.backend.project,
-    scope: note.scope,
+    project: sweep.work.backend.project,
+    scope: sweep.scope,
     target: { type: 'resource', id: target, name: target },
     message: why,
     evidence: { why, members: [{ nativeId, location }] },
     fingerprint: sha256(why),
-    sweep: { ...unswept, backend: note.work.backend.name, ref: (ref ?? null) as Ref | null, sweep_id: note.sweepId },
+    sweep: { ...unswept, backend: sweep.work.backend.name, ref: (ref ?? null) as Ref | null, sweep_id: sweep.sweepId },
   })
 }
 
@@ -235,7 +238,7 @@ const withWhy = (row: FindingRow, why: string, now: number): Record<string, unkn
 }
 
 /** It stands as it was told, with why it still does; its quarantine begins anew with the next listing that shows it (leases R59). */
-const noteStillThere = (tx: Tx, note: SweepNote, row: FindingRow, { why }: StillThere): Promise<void> =>
+const recordUnlisted = (tx: Tx, sweep: SweepContext, row: FindingRow, { why }: Recheck): Promise<void> =>
   reportFinding(tx, {
     code: row.code as FindingCode,
     project: row.project,
@@ -245,20 +248,20 @@ const noteStillThere = (tx: Tx, note: SweepNote, row: FindingRow, { why }: Still
     evidence: withWhy(row, why, tx.now),
     fingerprint: sha256(why),
     sweep: {
-      backend: note.work.backend.name,
+      backend: sweep.work.backend.name,
       ref: row.ref,
       attempt_id: row.attempt_id,
       standing_since: null,
       complete_sightings: 0,
       last_complete_at: null,
-      sweep_id: note.sweepId,
+      sweep_id: sweep.sweepId,
     },
   })
 
 /**
  * What is listed of it without a member that hides is judged as less than it is: it stands as it was told, and with its quarantine as that was.
  */
-const noteHidden = (tx: Tx, note: SweepNote, row: FindingRow, { why }: StillThere): Promise<void> =>
+const recordHidden = (tx: Tx, sweep: SweepContext, row: FindingRow, { why }: Recheck): Promise<void> =>
   reportFinding(tx, {
     code: row.code as FindingCode,
     project: row.project,
@@ -268,78 +271,78 @@ const noteHidden = (tx: Tx, note: SweepNote, row: FindingRow, { why }: StillTher
     evidence: withWhy(row, why, tx.now),
     fingerprint: row.fingerprint,
     sweep: {
-      backend: note.work.backend.name,
+      backend: sweep.work.backend.name,
       ref: row.ref,
       attempt_id: row.attempt_id,
       standing_since: row.standing_since,
       complete_sightings: row.complete_sightings,
       last_complete_at: row.last_complete_at,
-      sweep_id: note.sweepId,
+      sweep_id: sweep.sweepId,
     },
   })
 
 /** Writes the findings of one sweep; the caller has checked the fence. Nothing is resolved on the word of an incomplete inventory (I5). */
-export const noteFindings = async (
+export const recordFindings = async (
   tx: Tx,
-  note: SweepNote,
-  judged: readonly Judged[],
+  sweep: SweepContext,
+  classified: readonly Classified[],
   contradictions: readonly Contradiction[],
-  stillTold: StillTold,
-): Promise<Noted[]> => {
-  const { work } = note
-  const before = await openOf(tx, work, note.scope)
+  rechecks: Rechecks,
+): Promise<RecordedFinding[]> => {
+  const { work } = sweep
+  const before = await openFindingsOf(tx, work, sweep.scope)
   const known = new Map(before.map((row) => [`${row.code} ${row.target_id}`, row]))
-  const noted: Noted[] = []
-  const standing = new Set<string>()
-  const toldAnew = new Set<string>()
+  const recorded: RecordedFinding[] = []
+  const stillOpen = new Set<string>()
+  const reportedNow = new Set<string>()
   // What can't be judged just now is neither over nor something else: what was told of it stands.
   const undecided = new Set(
-    judged.filter(({ verdict }) => ['inFlight', 'settling', 'unseen'].includes(verdict.kind)).map((one) => one.target),
+    classified.filter(({ verdict }) => ['inFlight', 'settling', 'unseen'].includes(verdict.kind)).map((one) => one.target),
   )
   const hiding = Map.groupBy(
-    before.filter((row) => stillTold.get(row.id)?.hidden === true),
+    before.filter((row) => rechecks.get(row.id)?.hidden === true),
     (row) => row.target_id,
   )
-  for (const one of judged) {
+  for (const one of classified) {
     const code = codeOf(one.verdict)
     const hides = undecided.has(one.target) ? [] : (hiding.get(one.target) ?? []).filter((row) => row.code !== code)
     for (const row of hides) {
-      const still = stillTold.get(row.id)
-      if (still) await noteHidden(tx, note, row, still)
-      standing.add(`${row.code} ${row.target_id}`)
+      const recheck = rechecks.get(row.id)
+      if (recheck) await recordHidden(tx, sweep, row, recheck)
+      stillOpen.add(`${row.code} ${row.target_id}`)
     }
     if (code === null || hides.length > 0) continue
     const key = `${code} ${one.target}`
-    standing.add(key)
+    stillOpen.add(key)
     const row = known.get(key)
     // Told as something else until now: what of that is not listed goes on being told here.
-    const told = row ?? before.find((other) => other.target_id === one.target)
-    noted.push(await noteOne(tx, note, one, code, row, (told && stillTold.get(told.id)) ?? null))
-    toldAnew.add(one.target)
+    const previous = row ?? before.find((other) => other.target_id === one.target)
+    recorded.push(await recordOne(tx, sweep, one, code, row, (previous && rechecks.get(previous.id)) ?? null))
+    reportedNow.add(one.target)
   }
   for (const one of contradictions) {
     const target = resourceKey(work.backend.provider, one.location, one.nativeId)
     const key = `contradiction ${target}`
-    if (standing.has(key)) continue
-    standing.add(key)
-    await noteContradiction(tx, note, target, one)
+    if (stillOpen.has(key)) continue
+    stillOpen.add(key)
+    await recordContradiction(tx, sweep, target, one)
   }
   const unlisted = before.filter(
-    (row) => !standing.has(`${row.code} ${row.target_id}`) && !undecided.has(row.target_id) && couldShow(note, row),
+    (row) => !stillOpen.has(`${row.code} ${row.target_id}`) && !undecided.has(row.target_id) && couldShow(sweep, row),
   )
   for (const row of unlisted) {
-    const still = toldAnew.has(row.target_id) ? null : stillTold.get(row.id)
-    if (still) await noteStillThere(tx, note, row, still)
+    const recheck = reportedNow.has(row.target_id) ? null : rechecks.get(row.id)
+    if (recheck) await recordUnlisted(tx, sweep, row, recheck)
   }
   // What was told of since it was asked for is asked for by the next sweep.
-  const over = unlisted.filter((row) => toldAnew.has(row.target_id) || stillTold.get(row.id) === null)
+  const over = unlisted.filter((row) => reportedNow.has(row.target_id) || rechecks.get(row.id) === null)
   for (const [code, rows] of Map.groupBy(over, (row) => row.code))
     await resolveAbout(
       tx,
       'resource',
       rows.map((row) => row.target_id),
       code as FindingCode,
-      { project: work.backend.project, scope: note.scope },
+      { project: work.backend.project, scope: sweep.scope },
     )
-  return noted
+  return recorded
 }

@@ -4,7 +4,7 @@
  */
 import { nextDue } from '../../model/sweep/index.ts'
 import { marginMs } from '../../model/settings/sweep.ts'
-import { putOff } from '../../store/cleanups.ts'
+import { deferCleanups } from '../../store/cleanups.ts'
 import type { EngineContext } from '../context.ts'
 import { gateOf, readDueGates, type DueGate } from './gate.ts'
 
@@ -25,7 +25,7 @@ export const settleIdle = async (context: EngineContext, now: number): Promise<'
   const idle = due.filter((row) => isIdle(context, row, now))
   if (idle.length > 0)
     await context.store.write((tx) =>
-      putOff(
+      deferCleanups(
         tx,
         idle.map((row) => ({
           id: row.id,

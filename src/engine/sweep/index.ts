@@ -15,17 +15,17 @@ import { lockScope, rememberScope } from '../../store/scopes.ts'
 import { finishSweep, insertSweep } from '../../store/sweeps.ts'
 import type { Tx } from '../../store/store.ts'
 import type { ScopeId } from '../../model/ids.ts'
-import { endStranded, noteAccount } from '../account.ts'
+import { resolveStranded, recordAccount } from '../account.ts'
 import type { EngineContext } from '../context.ts'
 import { checkMachines } from '../leases/check-machine.ts'
 import type { RowLock, PipelineSpec } from '../pipeline.ts'
 import { reportFinding, resolveAbout, systemActor } from '../record.ts'
-import { certificateOf, type Occasion } from './report.ts'
-import { noteDenied } from './denied.ts'
-import { noteFindings, remindStanding, type Noted } from './findings.ts'
-import { noteCircuit } from './circuit.ts'
+import { reportOf, type Trigger } from './report.ts'
+import { recordDenied } from './denied.ts'
+import { recordFindings, remindOpen, type RecordedFinding } from './findings.ts'
+import { recordCircuit } from './circuit.ts'
 import { readGate, type Gate } from './gate.ts'
-import { noteGuard } from './sanity-check.ts'
+import { recordSanityCheck } from './sanity-check.ts'
 import { settleIdle } from './idle.ts'
 import { loadSweep, type SweepWork } from './load.ts'
 import { approvalOf, holdsMet, loadApproved, settleGranted, writePlan } from './approved.ts'
@@ -35,9 +35,9 @@ import { dropDrained, isDrained, nothingOpen } from './drain.ts'
 import { inspect, type Inspection } from './run.ts'
 import type { Inspected } from './inspected.ts'
 import { probeDenied } from './probe.ts'
-import { noteRewound, stoppedSince } from './stale-ledger.ts'
-import { noteVanished } from './vanished.ts'
-import { noteCells, type Watermarks } from './watermarks.ts'
+import { recordStaleLedger, stoppedSince } from './stale-ledger.ts'
+import { recordVanished } from './vanished.ts'
+import { recordCells, type Watermarks } from './watermarks.ts'
 
 const nothingFound = {
   verdicts: {},
@@ -60,7 +60,7 @@ type Values = Partial<{
 }>
 
 /** Only a sweep with a listing can have used what a person let pass, and only what was there when it began. */
-const giveBack = async (tx: Tx, work: SweepWork, given: Values, failures: number, circuitUntil: number | null): Promise<void> => {
+const reschedule = async (tx: Tx, work: SweepWork, given: Values, failures: number, circuitUntil: number | null): Promise<void> => {
   const row = await tx.db.selectFrom('cleanups').select(['requested_at', 'let_pass']).where('id', '=', work.cleanup.id).executeTakeFirst()
   const { let_pass: used, ...values } = given
   // A request that came while this sweep was under way is not answered by it: the row is due again at once.
@@ -81,16 +81,16 @@ interface Recorded {
 /** What an inspected sweep comes to. A dry run asks the same. */
 export const factsOf = (
   inspected: Inspected,
-  noted: readonly Noted[],
+  recorded: readonly RecordedFinding[],
   decided: { eligible: number; plan: Planned | null; newlyDenied: number },
 ): SweepFacts => {
   const { plan } = decided
-  const orphans = noted.filter((one) => one.judged.verdict.kind === 'orphan').length
+  const orphans = recorded.filter((one) => one.classified.verdict.kind === 'orphan').length
   return {
     listing: 'listed',
     inventory: inspected.inventory,
     verdicts: inspected.verdicts,
-    settlingUntil: inspected.judged.reduce(
+    settlingUntil: inspected.classified.reduce(
       (last, { verdict }) => Math.max(last, verdict.kind === 'settling' ? (verdict.until ?? 0) : 0),
       0,
     ),
@@ -99,9 +99,9 @@ export const factsOf = (
     inQuarantine: orphans - decided.eligible,
     awaitingApproval: plan?.decision.kind === 'wait' ? plan.decision.entries.length : 0,
     awaitingLimit: plan?.decision.kind === 'begin' ? plan.decision.later.length : 0,
-    changed: noted.filter((one) => one.changed).length,
+    changed: recorded.filter((one) => one.changed).length,
     newlyDenied: decided.newlyDenied,
-    hidden: [...inspected.stillTold.values()].filter((one) => one?.hidden === true).length,
+    hidden: [...inspected.rechecks.values()].filter((one) => one?.hidden === true).length,
     notSeen: inspected.vanished.filter((one) => !one.proved && one.absence !== null).length,
   }
 }
@@ -128,7 +128,9 @@ const planOrphans = async (
 ): Promise<Planned | null> => {
   const { scope, inventory, oursInScope } = inspected
   const since = await stoppedSince(tx, scope)
-  const eligible = orphans.filter(({ noted }) => since === undefined || isIssuedAfter({ since }, noted.judged.evidence?.ledger?.issuedAt))
+  const eligible = orphans.filter(
+    ({ recorded }) => since === undefined || isIssuedAfter({ since }, recorded.classified.evidence?.ledger?.issuedAt),
+  )
   if (since !== undefined && eligible.length === 0) return null
   // Backends of one account share its limits, so they plan one at a time.
   await lockScope(tx, scope)
@@ -137,7 +139,7 @@ const planOrphans = async (
   const approved = (await loadApproved(tx, work)).filter(({ pending }) => !pending.some(({ target }) => waiting.has(target)))
   const counts = countsIn(work, inventory)
   const topology = work.provider.topology?.(work.config)
-  const ground = { project: work.backend.project, scope, sweepId, inventory, topology }
+  const basis = { project: work.backend.project, scope, sweepId, inventory, topology }
   const plan = await planSweep(
     tx,
     { scope, ownerKind: work.provider.ownerKind, eligible, approved, counts, oursInScope, limits: work.limits },
@@ -145,32 +147,32 @@ const planOrphans = async (
   )
   for (const one of plan.granted) {
     const approval = await approvalOf(tx, one.id)
-    await beginPlan(tx, one.begin, { ...ground, plan: { id: one.id, size: one.begin.length, ...(approval ? { approval } : {}) } })
+    await beginPlan(tx, one.begin, { ...basis, plan: { id: one.id, size: one.begin.length, ...(approval ? { approval } : {}) } })
   }
-  await settleGranted(tx, work, plan.granted, holdsMet(inspected.judged))
+  await settleGranted(tx, work, plan.granted, holdsMet(inspected.classified))
   const { decision } = plan
   if (decision.kind === 'begin')
-    await beginPlan(tx, decision.entries, { ...ground, plan: { id: decision.id, size: decision.entries.length } })
+    await beginPlan(tx, decision.entries, { ...basis, plan: { id: decision.id, size: decision.entries.length } })
   if (decision.kind === 'wait' && decision.entries.length <= mostApprovable)
     await writePlan(tx, work, { id: decision.id, scope, entries: decision.entries, oursInScope, why: decision.why, madeBy: systemActor })
   return plan
 }
 
-const noteInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, sweepId: string): Promise<Recorded> => {
+const recordInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, sweepId: string): Promise<Recorded> => {
   if (work.backend.scope === null) await keepScope(tx, work, inspected)
-  const noted = await noteFindings(
+  const recorded = await recordFindings(
     tx,
     { sweepId, work, inventory: inspected.inventory, scope: inspected.scope },
-    inspected.judged,
+    inspected.classified,
     inspected.listing.contradictions,
-    inspected.stillTold,
+    inspected.rechecks,
   )
-  await noteVanished(tx, work, inspected.vanished)
-  await noteGuard(tx, work, inspected)
-  await noteRewound(tx, inspected)
-  const newlyDenied = await noteDenied(tx, work, inspected)
-  await endStranded(tx, work.cleanup, inspected.scope)
-  const eligible = eligibleOrphans(work, inspected.inventory, noted, tx.now)
+  await recordVanished(tx, work, inspected.vanished)
+  await recordSanityCheck(tx, work, inspected)
+  await recordStaleLedger(tx, inspected)
+  const newlyDenied = await recordDenied(tx, work, inspected)
+  await resolveStranded(tx, work.cleanup, inspected.scope)
+  const eligible = eligibleOrphans(work, inspected.inventory, recorded, tx.now)
   const plan = work.settings.mode.value === 'delete' ? await planOrphans(tx, work, inspected, eligible, sweepId) : null
   const waiting = plan?.decision.kind === 'wait' ? plan.decision : null
   const planTarget = { type: 'backend', id: `${work.backend.project}/${work.backend.name}`, name: work.backend.name }
@@ -184,10 +186,10 @@ const noteInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, swee
       evidence: { plan: waiting.id, targets: waiting.entries.map((entry) => entry.target) },
     })
   else await resolveAbout(tx, 'backend', [planTarget.id], 'plan-waiting')
-  await remindStanding(tx, work)
+  await remindOpen(tx, work)
   return {
     plan,
-    facts: factsOf(inspected, noted, { eligible: eligible.length, plan, newlyDenied }),
+    facts: factsOf(inspected, recorded, { eligible: eligible.length, plan, newlyDenied }),
   }
 }
 
@@ -196,7 +198,7 @@ const apply = async (
   lock: RowLock,
   work: SweepWork,
   inspection: Inspection,
-  occasion: Occasion,
+  trigger: Trigger,
 ): Promise<Ended | null> =>
   context.store.write(async (tx) => {
     // Who lost the lock writes nothing: no finding, no event, no watermark (orphans R83).
@@ -204,12 +206,14 @@ const apply = async (
     const mode: SweepMode = work.settings.mode.value
     const sweepId = `sw_${uuidv7Hex(tx.now)}`
     const { facts, plan } =
-      inspection.kind === 'inspected' ? await noteInspected(tx, work, inspection, sweepId) : { facts: factsWithout(inspection), plan: null }
-    if (inspection.kind === 'stranded') await noteAccount(tx, work.cleanup, inspection.reached)
+      inspection.kind === 'inspected'
+        ? await recordInspected(tx, work, inspection, sweepId)
+        : { facts: factsWithout(inspection), plan: null }
+    if (inspection.kind === 'stranded') await recordAccount(tx, work.cleanup, inspection.reached)
     const ended = sweepOutcome(facts)
-    const watermarks: Watermarks = inspection.kind === 'inspected' ? await noteCells(tx, work, inspection, ended) : new Map()
-    const circuitUntil = await noteCircuit(tx, work, inspection)
-    const certified =
+    const watermarks: Watermarks = inspection.kind === 'inspected' ? await recordCells(tx, work, inspection, ended) : new Map()
+    const circuitUntil = await recordCircuit(tx, work, inspection)
+    const reported =
       circuitUntil === null
         ? ended
         : {
@@ -230,17 +234,12 @@ const apply = async (
       scope: (inspection.kind === 'inspected' ? inspection.scope : null) as ScopeId | null,
       mode,
     })
-    await finishSweep(
-      tx,
-      sweepId,
-      ended.outcome,
-      JSON.stringify(certificateOf(inspection, mode, occasion, plan, certified, tx.now, watermarks)),
-    )
+    await finishSweep(tx, sweepId, ended.outcome, JSON.stringify(reportOf(inspection, mode, trigger, plan, reported, tx.now, watermarks)))
     const drained =
       inspection.kind === 'inspected' && ended.outcome === 'clean' && isDrained(work, inspection) && (await nothingOpen(tx, work))
     if (drained) await dropDrained(tx, work)
     else
-      await giveBack(
+      await reschedule(
         tx,
         work,
         {
@@ -257,18 +256,18 @@ const apply = async (
     return ended
   })
 
-const shut: Gate = { reasons: [], denied: false, circuitOpenUntil: null }
+const closedGate: Gate = { reasons: [], denied: false, circuitOpenUntil: null }
 
 /** Only where nothing else opens the gate, and the account is not left alone, is asked for what was denied (orphans R102). */
-const occasionOf = async (context: EngineContext, work: SweepWork, gate: Gate, signal: AbortSignal): Promise<Occasion> => {
+const triggerOf = async (context: EngineContext, work: SweepWork, gate: Gate, signal: AbortSignal): Promise<Trigger> => {
   if (gate.reasons.length > 0 || !gate.denied || gate.circuitOpenUntil !== null) return { reasons: gate.reasons }
   const probes = await probeDenied(context, work, signal)
   return { reasons: [...probes.values()].includes('allowed') ? ['permission-appeared'] : [], probes }
 }
 
 /** orphans R53, R58, R87: an owner that is stuck, and an active one without provisioning data, are errors in the log, for as long as they stand. */
-const logJudged = (context: EngineContext, work: SweepWork, { judged }: Inspected): void => {
-  for (const { target, verdict, evidence } of judged)
+const logErrorVerdicts = (context: EngineContext, work: SweepWork, { classified }: Inspected): void => {
+  for (const { target, verdict, evidence } of classified)
     if (reasonOf(verdict.reason).level === 'error')
       context.log.error(
         { backend: work.cleanup.id, target, reason: verdict.reason, ref: evidence?.ref ?? null, owner: evidence?.ledger?.ownerId ?? null },
@@ -287,7 +286,7 @@ const applyOrFail = async (...given: Parameters<typeof apply>): Promise<Ended | 
     const listed = inspection.kind === 'inspected' ? inspection.listing.startedAt : inspection.startedAt
     await context.store.write(async (tx) => {
       if ((await stillLocked(tx, 'cleanups', [lock])).size > 0)
-        await giveBack(tx, work, { failures, listed_at: listed, outcome: 'failed' }, failures, null)
+        await reschedule(tx, work, { failures, listed_at: listed, outcome: 'failed' }, failures, null)
     })
     return null
   }
@@ -307,24 +306,24 @@ export const sweepPipeline = (context: EngineContext): PipelineSpec => ({
           await tx.db.updateTable('cleanups').set(unlocked(null)).where('id', '=', lock.id).execute()
       })
     const now = await context.store.now()
-    const gate = work.settings.mode.value === 'off' ? shut : await context.store.read((session) => readGate(session, work, now))
-    const occasion = await occasionOf(context, work, gate, lock.signal)
-    const { reasons } = occasion
+    const gate = work.settings.mode.value === 'off' ? closedGate : await context.store.read((session) => readGate(session, work, now))
+    const trigger = await triggerOf(context, work, gate, lock.signal)
+    const { reasons } = trigger
     // A person who asks is answered also by an account that is left alone.
     const waits = gate.circuitOpenUntil !== null && !reasons.includes('requested')
     if (reasons.length === 0 || waits)
       return context.store.write(async (tx) => {
         if ((await stillLocked(tx, 'cleanups', [lock])).size === 0) return
-        if (reasons.length === 0) await giveBack(tx, work, {}, 0, null)
+        if (reasons.length === 0) await reschedule(tx, work, {}, 0, null)
         else await tx.db.updateTable('cleanups').set(unlocked(gate.circuitOpenUntil)).where('id', '=', lock.id).execute()
       })
     const { provider, scope } = work.backend
     if (scope !== null) await context.budgets.admit({ provider, scope, burst: context.providers.get(provider)?.accountBurst }, 'read')
     const inspection = await inspect(context, work, lock.signal)
     if (inspection.kind === 'raised') context.log.warn({ backend: lock.id, error: inspection.error }, 'a sweep failed')
-    const ended = await applyOrFail(context, lock, work, inspection, occasion)
+    const ended = await applyOrFail(context, lock, work, inspection, trigger)
     if (ended !== null && inspection.kind === 'inspected') {
-      logJudged(context, work, inspection)
+      logErrorVerdicts(context, work, inspection)
       const unlisted = inspection.vanished.flatMap(({ unseen, absence }) => (absence !== null && unseen.leased ? [unseen.ref] : []))
       await checkMachines(context, work, unlisted, lock.signal)
     }

@@ -1,9 +1,9 @@
 /** The result of listing and classifying the resources of one backend. */
 import type { Expectation, Inventory } from '../../model/sweep/inventory.ts'
 import type { VerdictReason } from '../../model/sweep/verdict-reasons.ts'
-import type { Judged } from './classify.ts'
+import type { Classified } from './classify.ts'
 import type { Listing } from './listing.ts'
-import type { StillTold } from '../member-snapshot.ts'
+import type { Rechecks } from '../member-snapshot.ts'
 import type { Vanished } from './vanished.ts'
 
 export interface Inspected {
@@ -13,15 +13,15 @@ export interface Inspected {
   account: string
   listing: Listing
   inventory: Inventory
-  judged: Judged[]
+  classified: Classified[]
   vanished: Vanished[]
   /** Earlier findings whose resources are not listed as managed. */
-  stillTold: StillTold
+  rechecks: Rechecks
   verdicts: Partial<Record<VerdictReason, number>>
   /** Groups with verified ownership, tracked ones included. Copied tags must not raise a limit. */
   oursInScope: number
   /** Also counts groups whose ownership is unknown. */
-  mayBeOurs: number
+  mayBeManaged: number
   expected: number
   seen: number
   /** The input of the inventory sanity check. */

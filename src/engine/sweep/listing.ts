@@ -57,7 +57,7 @@ const lookUp = async (context: EngineContext, listing: Listing, policy: SweepPol
   }
 }
 
-const note = (ids: Map<string, string[]>, key: string, { resource }: SeenResource): void => {
+const addId = (ids: Map<string, string[]>, key: string, { resource }: SeenResource): void => {
   const known = ids.get(key)
   if (known) known.push(resource.immutableId)
   else ids.set(key, [resource.immutableId])
@@ -68,8 +68,8 @@ const sift = async (context: EngineContext, listing: Listing, policy: SweepPolic
   for (const seen of part) {
     const key = cellKey(seen.resource.location, seen.resource.kind)
     listing.resources.set(key, (listing.resources.get(key) ?? 0) + 1)
-    if (seen.labels === null) note(listing.unreadable, key, seen)
-    else if (isBare(seen.labels)) note(listing.bare, key, seen)
+    if (seen.labels === null) addId(listing.unreadable, key, seen)
+    else if (isBare(seen.labels)) addId(listing.bare, key, seen)
     if (!listing.bound.table.letsGo(seen, policy)) rest.push(seen)
     else if (seen.resource.kind === policy.ownerKind) listing.tracked++
   }
@@ -77,7 +77,7 @@ const sift = async (context: EngineContext, listing: Listing, policy: SweepPolic
 }
 
 /** What carries a ref that nobody here issued, or that is another project's, is none of ours (orphans R50, decisions 9). */
-const ofOurRefs = async (
+const withKnownRefs = async (
   context: EngineContext,
   policy: SweepPolicy,
   contradictions: readonly Contradiction[],
@@ -137,7 +137,7 @@ export const listScope = async (
       }
     }
   }
-  listing.contradictions = await ofOurRefs(context, policy, listing.contradictions)
+  listing.contradictions = await withKnownRefs(context, policy, listing.contradictions)
   listing.endedAt = await context.store.now()
   return listing
 }

@@ -6,9 +6,9 @@ import type { HoldFacts } from '../../model/removal/holds-index.ts'
 import type { Provider } from '../../providers/contract.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import type { CleanupRow } from '../../store/cleanups.ts'
-import { standingHolds } from '../../store/holds.ts'
+import { activeHolds } from '../../store/holds.ts'
 import type { EngineContext } from '../context.ts'
-import { ownOf } from '../own-identity.ts'
+import { readOwnIdentity } from '../own-identity.ts'
 
 export interface SweepWork {
   cleanup: CleanupRow
@@ -74,8 +74,8 @@ export const loadSweep = async (context: EngineContext, id: string): Promise<Swe
 /** @param scope the account as the provider itself names it now */
 export const policyOf = async (context: EngineContext, work: SweepWork, scope: string, now: number): Promise<SweepPolicy> => {
   const { holds, own } = await context.store.read(async (session) => ({
-    holds: await standingHolds(session, now),
-    own: await ownOf(session, context.installation.installation_id, work.provider.writesMac === true),
+    holds: await activeHolds(session, now),
+    own: await readOwnIdentity(session, context.installation.installation_id, work.provider.writesMac === true),
   }))
   return {
     installation: context.installation.installation_id,

@@ -19,9 +19,9 @@ import { isFound } from '../../model/removal/index.ts'
 import { shapeOfGroup } from '../../model/sweep/verdict-protection.ts'
 import type { Ended } from '../remove/ended.ts'
 import { openRemovals } from '../remove/open.ts'
-import { type Noted, fingerprintOf } from './findings.ts'
+import { type RecordedFinding, fingerprintOf } from './findings.ts'
 import type { SweepWork } from './load.ts'
-import { findingsOf, stoodOn, type Ground, type OrphanEntry } from './removal-evidence.ts'
+import { findingsOf, orphanEvidence, type RemovalBasis, type OrphanEntry } from './removal-evidence.ts'
 
 const dayMs = 86_400_000
 /** A kind of removal that is so long ago that none of it is among these begins as a canary again, which is the careful side. */
@@ -37,23 +37,23 @@ const statesOf = ({ members }: Group): string =>
   )
 
 /** Only where this inventory counts: what a tripped guard or a failed page makes doubtful is not taken back on the word of earlier ones (leases R55). */
-export const eligibleOrphans = (work: SweepWork, inventory: Inventory, noted: readonly Noted[], now: number): OrphanEntry[] =>
-  noted.flatMap((one): OrphanEntry[] => {
-    const { judged, quarantine } = one
-    if (judged.verdict.kind !== 'orphan' || quarantine === null || !isEligible(quarantine, work.settings.graceMs.value, now)) return []
-    if (!countsFor(inventory, judged.group.location, work.provider.ownerKind)) return []
+export const eligibleOrphans = (work: SweepWork, inventory: Inventory, recorded: readonly RecordedFinding[], now: number): OrphanEntry[] =>
+  recorded.flatMap((one): OrphanEntry[] => {
+    const { classified, quarantine } = one
+    if (classified.verdict.kind !== 'orphan' || quarantine === null || !isEligible(quarantine, work.settings.graceMs.value, now)) return []
+    if (!countsFor(inventory, classified.group.location, work.provider.ownerKind)) return []
     // A listing that began no later than the last one that counted starts no quarantine afresh; what changed in it is not taken back all the same.
-    if (fingerprintOf(work, judged, 'orphan') !== quarantine.fingerprint) return []
-    const kind = judged.group.members[0]?.resource.kind ?? ''
+    if (fingerprintOf(work, classified, 'orphan') !== quarantine.fingerprint) return []
+    const kind = classified.group.members[0]?.resource.kind ?? ''
     return [
       {
-        target: judged.target,
+        target: classified.target,
         provider: work.backend.provider,
         kind,
-        rule: judged.verdict.reason,
+        rule: classified.verdict.reason,
         fingerprint: quarantine.fingerprint,
-        states: statesOf(judged.group),
-        noted: one,
+        states: statesOf(classified.group),
+        recorded: one,
       },
     ]
   })
@@ -122,8 +122,8 @@ const history = async (
   return { begunInLastDay: begun, canaries, ...open }
 }
 
-const attemptOf = ({ noted: { judged } }: OrphanEntry): AttemptId[] =>
-  judged.verdict.kind === 'orphan' ? judged.verdict.proofs.slice(0, 1).map((proof) => proof.attemptId as AttemptId) : []
+const attemptOf = ({ recorded: { classified } }: OrphanEntry): AttemptId[] =>
+  classified.verdict.kind === 'orphan' ? classified.verdict.proofs.slice(0, 1).map((proof) => proof.attemptId as AttemptId) : []
 
 /** Says of each whether it was dropped when it was tried last, as it stands now: only a drop leaves what a sweep found given up. */
 const withDropped = async (session: Session, eligible: readonly OrphanEntry[]): Promise<OrphanEntry[]> => {
@@ -170,9 +170,9 @@ export const beginsNow = (plan: Planned): OrphanEntry[] => [
 ]
 
 /** Opens the removals of a plan that begins, each with the ground that it stands on; the caller has checked the fence. */
-export const beginPlan = async (tx: Tx, entries: readonly OrphanEntry[], ground: Ground): Promise<void> => {
-  const attemptIds = entries.flatMap(({ noted }) =>
-    noted.judged.verdict.kind === 'orphan' ? [noted.judged.verdict.proofs[0]?.attemptId ?? ''] : [],
+export const beginPlan = async (tx: Tx, entries: readonly OrphanEntry[], basis: RemovalBasis): Promise<void> => {
+  const attemptIds = entries.flatMap(({ recorded }) =>
+    recorded.classified.verdict.kind === 'orphan' ? [recorded.classified.verdict.proofs[0]?.attemptId ?? ''] : [],
   )
   const attempts = new Map((await rowsIn(tx, 'attempts', 'id', attemptIds)).map((row): [string, AttemptRow] => [row.id, row]))
   const instances = new Map(
@@ -183,10 +183,10 @@ export const beginPlan = async (tx: Tx, entries: readonly OrphanEntry[], ground:
       )
     ).map((row) => [row.id, row]),
   )
-  const findings = await findingsOf(tx, entries, ground)
+  const findings = await findingsOf(tx, entries, basis)
   const ended = entries.flatMap((entry): Ended[] => {
-    const { noted, provider } = entry
-    const { group, verdict, evidence } = noted.judged
+    const { recorded, provider } = entry
+    const { group, verdict, evidence } = recorded.classified
     const attempt = verdict.kind === 'orphan' ? attempts.get(verdict.proofs[0]?.attemptId ?? '') : undefined
     const ledger = evidence?.ledger
     if (!attempt || !ledger || verdict.kind !== 'orphan') return []
@@ -198,10 +198,10 @@ export const beginPlan = async (tx: Tx, entries: readonly OrphanEntry[], ground:
       ref: group.ref as Ref,
       state: 'terminated' as const,
     }
-    const shape = shapeOfGroup(group, evidence, ground.topology)
+    const shape = shapeOfGroup(group, evidence, basis.topology)
     if (shape.kind !== 'exact') return []
     const members = shape.members.map(({ seen }) => ({ ...seen.resource, scope: attempt.scope, facts: {} }))
-    const found = stoodOn(entry, findings.get(entry.target) ?? null, ground)
+    const found = orphanEvidence(entry, findings.get(entry.target) ?? null, basis)
     const opened = { instance: instances.get(attempt.instance_id) ?? gone, lease: null, attempt, cause: verdict.reason, members }
     return [found ? { ...opened, found } : opened]
   })

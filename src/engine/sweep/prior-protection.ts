@@ -8,19 +8,20 @@ import { isBare } from '../../model/sweep/tag-shape.ts'
 import { conclude, fact, type Verdict } from '../../model/sweep/verdict-case.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { EngineContext } from '../context.ts'
-import { openOf } from './findings.ts'
-import type { Judged } from './classify.ts'
+import { openFindingsOf } from './findings.ts'
+import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
-import { membersOf, shownMember, unshown, type ShownMember } from '../member-snapshot.ts'
+import { membersOf, memberSnapshot, uncoveredMembers, type MemberSnapshot } from '../member-snapshot.ts'
 
-const reasonTold = (row: FindingRow): string | undefined => (JSON.parse(row.evidence) as { verdict?: { reason?: string } }).verdict?.reason
+const storedReason = (row: FindingRow): string | undefined =>
+  (JSON.parse(row.evidence) as { verdict?: { reason?: string } }).verdict?.reason
 
 /** Told once, it stays so until a label is read again: the finding keeps what was seen last, and that is no label. */
-const labelsLost = (row: FindingRow, { group }: Judged, { facts }: Verdict): Verdict | null => {
-  const told = membersOf(row)
+const labelsLost = (row: FindingRow, { group }: Classified, { facts }: Verdict): Verdict | null => {
+  const previous = membersOf(row)
   const hadLabels = ({ kind, nativeId }: SeenResource['resource']): boolean =>
-    reasonTold(row) === 'protected.labels-unreadable' ||
-    told.some((one) => one.kind === kind && one.nativeId === nativeId && one.labels !== undefined && !isBare(one.labels))
+    storedReason(row) === 'protected.labels-unreadable' ||
+    previous.some((one) => one.kind === kind && one.nativeId === nativeId && one.labels !== undefined && !isBare(one.labels))
   const lost = group.members.find(({ labels, resource }) => isBare(labels) && hadLabels(resource))
   if (lost === undefined) return null
   const { kind, nativeId } = lost.resource
@@ -31,8 +32,13 @@ const labelsLost = (row: FindingRow, { group }: Judged, { facts }: Verdict): Ver
   ])
 }
 
-const whyStill = (inventory: Inventory, row: FindingRow, listed: readonly ShownMember[], { facts }: Verdict): Verdict | null => {
-  const hidden = unshown(inventory, row, listed)
+const unlistedProtection = (
+  inventory: Inventory,
+  row: FindingRow,
+  listed: readonly MemberSnapshot[],
+  { facts }: Verdict,
+): Verdict | null => {
+  const hidden = uncoveredMembers(inventory, row, listed)
   if (hidden.length === 0) return null
   const names = hidden.map(({ kind = '', nativeId = '', location = '' }) => `${kind} ${nativeId} in ${location}`)
   return conclude('protected.member-not-listed', [
@@ -47,19 +53,19 @@ export const rememberProtection = async (
   work: SweepWork,
   scope: string,
   inventory: Inventory,
-  judged: Judged[],
-): Promise<Judged[]> => {
-  if (judged.every(({ verdict }) => verdict.kind !== 'orphan')) return judged
-  const told = (await context.store.read((session) => openOf(session, work, scope))).filter((row) => row.code === 'protected')
-  if (told.length === 0) return judged
-  return judged.map((one) => {
+  classified: Classified[],
+): Promise<Classified[]> => {
+  if (classified.every(({ verdict }) => verdict.kind !== 'orphan')) return classified
+  const previous = (await context.store.read((session) => openFindingsOf(session, work, scope))).filter((row) => row.code === 'protected')
+  if (previous.length === 0) return classified
+  return classified.map((one) => {
     const { verdict, target, group } = one
     if (verdict.kind !== 'orphan') return one
-    const listed = group.members.map(shownMember)
+    const listed = group.members.map(memberSnapshot)
     const attempt = verdict.proofs[0]?.attemptId
-    for (const row of told) {
+    for (const row of previous) {
       if (row.target_id !== target && row.attempt_id !== attempt) continue
-      const still = labelsLost(row, one, verdict) ?? whyStill(inventory, row, listed, verdict)
+      const still = labelsLost(row, one, verdict) ?? unlistedProtection(inventory, row, listed, verdict)
       if (still !== null) return { ...one, verdict: still }
     }
     return one

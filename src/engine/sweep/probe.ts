@@ -17,17 +17,17 @@ export type Probes = ReadonlyMap<string, 'allowed' | 'denied'>
 /** Without a probe of its own the provider lists the locations in question, as far as it takes to come to what was denied there. */
 const listedNow = async (work: SweepWork, denied: readonly Denied[], signal: AbortSignal): Promise<Probes> => {
   const probes = new Map<string, 'allowed' | 'denied'>()
-  const left = new Set(denied.map(({ location, kind }) => cellKey(location, kind)))
+  const remaining = new Set(denied.map(({ location, kind }) => cellKey(location, kind)))
   const locations = [...new Set(denied.map(({ location }) => location))]
   for await (const item of work.provider.list(locations, work.config, { signal })) {
     signal.throwIfAborted()
     if (item.type === 'contradiction') continue
     const { location, kind } = item.type === 'page' ? item : item.coverage
     const key = cellKey(location, kind)
-    if (!left.delete(key)) continue
+    if (!remaining.delete(key)) continue
     if (item.type === 'page' || item.coverage.state.kind === 'complete') return probes.set(key, 'allowed')
     if (item.coverage.state.kind === 'denied') probes.set(key, 'denied')
-    if (left.size === 0) break
+    if (remaining.size === 0) break
   }
   return probes
 }

@@ -11,21 +11,21 @@ import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
 import { among } from '../../store/bulk.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
-import { passWaits } from '../budget/deferral.ts'
+import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
-import { couldShow, openOf } from './findings.ts'
-import type { Judged } from './classify.ts'
+import { couldShow, openFindingsOf } from './findings.ts'
+import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
-import { membersOf, type ShownMember, type StillThere, type StillTold } from '../member-snapshot.ts'
+import { membersOf, type MemberSnapshot, type Recheck, type Rechecks } from '../member-snapshot.ts'
 
 const atOnce = 8
 /** More are left as they are, and asked for by later sweeps. */
 const mostReads = 500
 
-type Member = Partial<ShownMember> & { immutableId: string }
+type Member = Partial<MemberSnapshot> & { immutableId: string }
 
 /** By a tag that may have been written since it is nobody's of this project, and nothing tells of it. */
-const isStrangers = ({ verdict }: Judged): boolean =>
+const isUnmanaged = ({ verdict }: Classified): boolean =>
   (verdict.kind === 'foreign' || verdict.reason === 'held.other-project') && !reasonOf(verdict.reason).finding
 
 const keyOf = (one: { location?: string; kind?: string; immutableId?: string }): string =>
@@ -54,7 +54,7 @@ const recordsOf = async (session: Session, project: string, scope: string, membe
 }
 type Records = Awaited<ReturnType<typeof recordsOf>>
 
-const isOurs = (row: FindingRow, member: Member, records: Records): boolean =>
+const isManaged = (row: FindingRow, member: Member, records: Records): boolean =>
   provedCodes.has(row.code) ||
   records.keys.has(keyOf(member)) ||
   (member.fixedAttemptToken != null && records.tokens.has(member.fixedAttemptToken))
@@ -68,10 +68,10 @@ const readOne = async (
   ref: string | null,
   member: Member,
   signal: AbortSignal,
-): Promise<StillThere | null> => {
+): Promise<Recheck | null> => {
   const { location = '', kind = '', nativeId = '', immutableId, facts = {} } = member
   const identity = { scope: scope as ScopeId, location, kind, nativeId, immutableId, facts }
-  const unknown = (error: string): StillThere => ({
+  const unknown = (error: string): Recheck => ({
     why: `${nameOf(member)} is no longer listed as managed, and a lookup by id failed: ${error}`,
     hidden: true,
     members: [member],
@@ -87,39 +87,41 @@ const readOne = async (
     const why = `${nameOf(member)} is no longer listed as managed, but a lookup by id finds it ${tag}`
     return { why, hidden: shown === ref, members: [member] }
   } catch (error) {
-    passWaits(error)
+    rethrowIfDeferred(error)
     return unknown(errorText(error))
   }
 }
 
 /** One that hides is enough to make this listing no ground for what becomes of the others. */
-const together = (all: readonly StillThere[]): StillThere | null => {
+const together = (all: readonly Recheck[]): Recheck | null => {
   const first = all.find((one) => one.hidden) ?? all[0]
   return first === undefined ? null : { ...first, members: all.flatMap((one) => one.members) }
 }
 
 /** Asks the provider for what was told of and is not there by this listing; writes nothing. */
-export const judgeStillThere = async (
+export const recheckFindings = async (
   context: EngineContext,
   work: SweepWork,
   scope: string,
   inventory: Inventory,
-  judged: readonly Judged[],
+  classified: readonly Classified[],
   signal: AbortSignal,
-): Promise<StillTold> => {
-  const told: Map<string, StillThere | null> = new Map()
-  const ours = judged.filter((one) => !isStrangers(one))
-  const targets = new Set(ours.map((one) => one.target))
-  const open = (await context.store.read((session) => openOf(session, work, scope))).filter((row) => couldShow({ work, inventory }, row))
+): Promise<Rechecks> => {
+  const rechecks: Map<string, Recheck | null> = new Map()
+  const managed = classified.filter((one) => !isUnmanaged(one))
+  const targets = new Set(managed.map((one) => one.target))
+  const open = (await context.store.read((session) => openFindingsOf(session, work, scope))).filter((row) =>
+    couldShow({ work, inventory }, row),
+  )
   // What is listed with another leader is told, or tracked, there.
-  const seen = new Set(ours.flatMap((one) => one.group.members.map(({ resource }) => keyOf(resource))))
+  const seen = new Set(managed.flatMap((one) => one.group.members.map(({ resource }) => keyOf(resource))))
   const membersIn = (row: FindingRow): Member[] =>
     membersOf(row).filter((one): one is Member => typeof one.immutableId === 'string' && !seen.has(keyOf(one)))
   // Also of what is listed by its leader: a member that one listing does not show is neither gone nor untold by that.
   const unseen = open.map((row) => ({ row, members: membersIn(row) }))
-  for (const { row, members } of unseen) if (members.length === 0) told.set(row.id, null)
+  for (const { row, members } of unseen) if (members.length === 0) rechecks.set(row.id, null)
   const missing = unseen.filter(({ members }) => members.length > 0)
-  if (missing.length === 0) return told
+  if (missing.length === 0) return rechecks
   const records = await context.store.read((session) =>
     recordsOf(
       session,
@@ -130,7 +132,7 @@ export const judgeStillThere = async (
   )
   const asked = missing.map(({ row, members }) => ({
     row,
-    members: members.filter((one) => !records.bound.has(keyOf(one)) && isOurs(row, one, records)),
+    members: members.filter((one) => !records.bound.has(keyOf(one)) && isManaged(row, one, records)),
   }))
   let reads = 0
   let next = 0
@@ -140,20 +142,20 @@ export const judgeStillThere = async (
       const listed = targets.has(row.target_id)
       if (reads + members.length > mostReads) {
         // Nobody knows of these: as if they were hidden.
-        if (listed) told.set(row.id, { why: `${members.map(nameOf).join(', ')} has not been looked up yet`, hidden: true, members })
+        if (listed) rechecks.set(row.id, { why: `${members.map(nameOf).join(', ')} has not been looked up yet`, hidden: true, members })
         continue
       }
       reads += members.length
-      const still: StillThere[] = []
+      const still: Recheck[] = []
       for (const member of members) {
         // Of what is not listed at all one is enough.
         if (!listed && still.length > 0) break
         const one = await readOne(work, scope, row.ref, member, signal)
         if (one !== null) still.push(one)
       }
-      told.set(row.id, together(still))
+      rechecks.set(row.id, together(still))
     }
   }
   await Promise.all(Array.from({ length: Math.min(atOnce, asked.length) }, worker))
-  return told
+  return rechecks
 }

@@ -8,9 +8,9 @@ import type { Topology } from '../../model/removal/topology.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import type { Session } from '../../store/store.ts'
 import type { PlanEntry } from '../../model/sweep/limits.ts'
-import type { Noted } from './findings.ts'
+import type { RecordedFinding } from './findings.ts'
 
-export interface Ground {
+export interface RemovalBasis {
   project: string
   scope: string
   sweepId: string
@@ -27,7 +27,7 @@ const mostFacts = 20
 export const findingsOf = async (
   session: Session,
   entries: readonly OrphanEntry[],
-  whose: { project: string; scope: string },
+  owner: { project: string; scope: string },
 ): Promise<Map<string, string>> => {
   const targets = entries.map((entry) => entry.target)
   const rows = (await rowsIn(session, 'findings', 'target_id', targets)).filter(
@@ -35,15 +35,15 @@ export const findingsOf = async (
       row.code === 'orphan' &&
       row.state === 'open' &&
       row.target_type === 'resource' &&
-      row.project === whose.project &&
-      row.scope === whose.scope,
+      row.project === owner.project &&
+      row.scope === owner.scope,
   )
   return new Map(rows.map((row) => [row.target_id, row.id]))
 }
 
-export const stoodOn = (entry: OrphanEntry, finding: string | null, ground: Ground): FoundEvidence | undefined => {
-  const { judged, quarantine } = entry.noted
-  const { verdict, group } = judged
+export const orphanEvidence = (entry: OrphanEntry, finding: string | null, basis: RemovalBasis): FoundEvidence | undefined => {
+  const { classified, quarantine } = entry.recorded
+  const { verdict, group } = classified
   if (verdict.kind !== 'orphan' || quarantine === null) return undefined
   return {
     reason: verdict.reason,
@@ -52,12 +52,12 @@ export const stoodOn = (entry: OrphanEntry, finding: string | null, ground: Grou
     firstSeenAt: quarantine.firstSeenAt,
     lastSeenAt: quarantine.lastSeenAt,
     timesSeen: quarantine.timesSeen,
-    sweep: ground.sweepId,
-    listedAt: ground.inventory.startedAt,
-    coverage: ground.inventory.cells
+    sweep: basis.sweepId,
+    listedAt: basis.inventory.startedAt,
+    coverage: basis.inventory.cells
       .filter((cell) => cell.location === group.location)
       .map((cell) => ({ location: cell.location, kind: cell.kind, state: cell.state.kind, resources: cell.resources })),
-    plan: ground.plan,
+    plan: basis.plan,
     members: group.members.map((member) => seenThen(member, sha256)),
     proofs: verdict.proofs,
     facts: verdict.facts.slice(0, mostFacts).map(({ fact, source, at }) => ({ fact: redact(fact), source, at })),
@@ -65,5 +65,5 @@ export const stoodOn = (entry: OrphanEntry, finding: string | null, ground: Grou
 }
 
 export interface OrphanEntry extends PlanEntry {
-  noted: Noted
+  recorded: RecordedFinding
 }

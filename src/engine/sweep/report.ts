@@ -8,13 +8,13 @@ import type { Inspection } from './run.ts'
 import type { Watermarks } from './watermarks.ts'
 
 /** Why a sweep listed. */
-export interface Occasion {
+export interface Trigger {
   reasons: readonly string[]
   /** Missing: nothing was probed. */
   probes?: Probes
 }
 
-export interface Certificate {
+export interface SweepReport {
   scope: string | null
   startedAt: number
   endedAt: number
@@ -41,7 +41,7 @@ export interface Certificate {
   error: string | null
 }
 
-const planOf = (planned: Planned | null): Certificate['plan'] => {
+const planOf = (planned: Planned | null): SweepReport['plan'] => {
   if (planned === null) return null
   const approved = planned.granted.filter((one) => one.begin.length > 0)
   const { decision } = planned
@@ -51,13 +51,13 @@ const planOf = (planned: Planned | null): Certificate['plan'] => {
   const whatToDo = decision.kind === 'wait' ? decision.whatToDo : null
   const why = decision.kind === 'empty' ? null : decision.why
   if (approved.length > 0) {
-    const said = `${approved.map((one) => shortPlanId(one.id)).join(', ')}: approved`
+    const approvedText = `${approved.map((one) => shortPlanId(one.id)).join(', ')}: approved`
     return {
       kind: 'begin',
       id: approved[0]?.id ?? null,
       removals,
       waiting,
-      why: why === null ? said : `${said}; the rest: ${why}`,
+      why: why === null ? approvedText : `${approvedText}; the rest: ${why}`,
       whatToDo,
     }
   }
@@ -81,15 +81,15 @@ const listingError = (inventory: Inventory): string | null => {
   return why === null ? null : `nothing could be listed: ${why}`
 }
 
-export const certificateOf = (
+export const reportOf = (
   inspection: Inspection,
   mode: string,
-  { reasons, probes }: Occasion,
+  { reasons, probes }: Trigger,
   plan: Planned | null,
   ended: Ended,
   endedAt: number,
   watermarks: Watermarks,
-): Certificate => {
+): SweepReport => {
   const base = {
     startedAt: inspection.kind === 'inspected' ? inspection.listing.startedAt : inspection.startedAt,
     endedAt,
@@ -132,7 +132,7 @@ export const certificateOf = (
           listed: inventory.resources,
           expected: inspection.expected,
           seen: inspection.seen,
-          groups: inspection.judged.length,
+          groups: inspection.classified.length,
           oursInScope: inspection.oursInScope,
         },
         verdicts: inspection.verdicts as Record<string, number>,

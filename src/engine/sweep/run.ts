@@ -4,17 +4,17 @@ import { errorText } from '../../lib/redact.ts'
 import type { SweepPolicy } from '../../model/sweep/evidence.ts'
 import { isProvedOurs } from '../../model/sweep/verdict-case.ts'
 import { usedLocations } from '../../store/attempts.ts'
-import { passWaits } from '../budget/deferral.ts'
+import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { explainUnseen } from './exact-reads.ts'
 import { compareWithLedger, type Expected } from './expected.ts'
 import { expectationOf } from './sanity-check.ts'
-import { judgeAll, seal } from './classify.ts'
+import { classifyAll, seal } from './classify.ts'
 import { listScope, type Listing } from './listing.ts'
 import { policyOf, type SweepWork } from './load.ts'
 import { rememberProtection } from './prior-protection.ts'
-import { judgeStillThere } from './recheck-findings.ts'
-import { judgeVanished } from './vanished.ts'
+import { recheckFindings } from './recheck-findings.ts'
+import { classifyVanished } from './vanished.ts'
 import type { Inspected } from './inspected.ts'
 
 export type Inspection =
@@ -40,12 +40,12 @@ const reachedScope = async (work: SweepWork, signal: AbortSignal): Promise<{ sco
     )
     return answer.kind === 'known' ? { scope: answer.scope, account: answer.description } : { error: answer.error }
   } catch (error) {
-    passWaits(error)
+    rethrowIfDeferred(error)
     return { error: errorText(error) }
   }
 }
 
-const judgeListing = async (
+const classifyListing = async (
   context: EngineContext,
   work: SweepWork,
   scope: string,
@@ -57,10 +57,10 @@ const judgeListing = async (
   const reads = await explainUnseen(work, expected, signal)
   const counts = await context.store.read((session) => expectationOf(session, work, scope, listing, expected, reads))
   const inventory = seal(work, listing, counts)
-  const judged = await rememberProtection(context, work, scope, inventory, await judgeAll(context, listing, inventory, policy))
-  const vanished = await judgeVanished(context, work, expected, inventory, reads, signal)
-  const stillTold = await judgeStillThere(context, work, scope, inventory, judged, signal)
-  return { inventory, judged, vanished, stillTold, counts, expected }
+  const classified = await rememberProtection(context, work, scope, inventory, await classifyAll(context, listing, inventory, policy))
+  const vanished = await classifyVanished(context, work, expected, inventory, reads, signal)
+  const rechecks = await recheckFindings(context, work, scope, inventory, classified, signal)
+  return { inventory, classified, vanished, rechecks, counts, expected }
 }
 
 /** Reads and judges; writes nothing. */
@@ -76,34 +76,34 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     const locations = await locationsOf(context, work)
     listing = await withDeadline('the listing', listingDeadlineMs, signal, (inner) => listScope(context, work, locations, policy, inner))
   } catch (error) {
-    passWaits(error)
+    rethrowIfDeferred(error)
     return { kind: 'raised', startedAt, error: errorText(error) }
   }
   // What can't be judged is a failed sweep like one that can't be listed: with a certificate, put off, and told of.
-  let rest: Pick<Inspected, 'inventory' | 'judged' | 'vanished' | 'stillTold' | 'counts'> & { expected: Expected }
+  let rest: Pick<Inspected, 'inventory' | 'classified' | 'vanished' | 'rechecks' | 'counts'> & { expected: Expected }
   try {
-    rest = await judgeListing(context, work, scope, listing, policy, signal)
+    rest = await classifyListing(context, work, scope, listing, policy, signal)
   } catch (error) {
-    passWaits(error)
+    rethrowIfDeferred(error)
     return { kind: 'raised', startedAt: listing.startedAt, error: errorText(error) }
   }
-  const { inventory, judged, vanished, stillTold, counts, expected } = rest
+  const { inventory, classified, vanished, rechecks, counts, expected } = rest
   const verdicts: Inspected['verdicts'] = {}
-  for (const { verdict } of judged) verdicts[verdict.reason] = (verdicts[verdict.reason] ?? 0) + 1
-  const may = judged.filter(({ verdict }) => verdict.kind !== 'foreign' && verdict.kind !== 'held').length
-  const ours = judged.filter(({ verdict }) => isProvedOurs(verdict)).length
+  for (const { verdict } of classified) verdicts[verdict.reason] = (verdicts[verdict.reason] ?? 0) + 1
+  const may = classified.filter(({ verdict }) => verdict.kind !== 'foreign' && verdict.kind !== 'held').length
+  const managed = classified.filter(({ verdict }) => isProvedOurs(verdict)).length
   return {
     kind: 'inspected',
     scope,
     account: reached.account,
     listing,
     inventory,
-    judged,
+    classified,
     vanished,
-    stillTold,
+    rechecks,
     verdicts,
-    oursInScope: listing.tracked + ours,
-    mayBeOurs: listing.tracked + may,
+    oursInScope: listing.tracked + managed,
+    mayBeManaged: listing.tracked + may,
     expected: expected.expected,
     seen: expected.seen,
     counts,

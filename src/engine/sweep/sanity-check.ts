@@ -11,7 +11,7 @@ import type { Listing } from './listing.ts'
 import type { SweepWork } from './load.ts'
 import type { Inspected } from './inspected.ts'
 
-const letPassOf = (cleanup: CleanupRow): LetPass | null => (cleanup.let_pass === null ? null : (JSON.parse(cleanup.let_pass) as LetPass))
+const overrideOf = (cleanup: CleanupRow): LetPass | null => (cleanup.let_pass === null ? null : (JSON.parse(cleanup.let_pass) as LetPass))
 
 export const tagsIn = (listing: Listing, location: string, kind: string): Required<TagsNow> => {
   const key = cellKey(location, kind)
@@ -53,7 +53,7 @@ export const expectationOf = async (
     explained: [...reads.values()].filter((read) => read === 'absent').length,
     ...(await tagsOf(session, work, scope, listing)),
   }
-  return { ...counts, letPassBy: letPassBy(letPassOf(work.cleanup), counts) }
+  return { ...counts, letPassBy: letPassBy(overrideOf(work.cleanup), counts) }
 }
 
 const backendTarget = (work: SweepWork) => ({
@@ -63,7 +63,7 @@ const backendTarget = (work: SweepWork) => ({
 })
 
 /** A person learns of implausible counts, and of exactly which: only these can be let pass. */
-export const noteGuard = async (tx: Tx, work: SweepWork, inspected: Inspected): Promise<void> => {
+export const recordSanityCheck = async (tx: Tx, work: SweepWork, inspected: Inspected): Promise<void> => {
   const { guard } = inspected.inventory
   const target = backendTarget(work)
   if (guard.kind !== 'tripped') return resolveAbout(tx, 'backend', [target.id], 'counts-implausible')

@@ -20,8 +20,8 @@ const whyOf = (rewinds: readonly Rewind[]): string => {
 }
 
 /** Written with the findings of the sweep, before anything is planned. */
-export const noteRewound = async (tx: Tx, { judged, scope }: Inspected): Promise<void> => {
-  const rewinds = judged.flatMap((one) => (one.rewind === null ? [] : [one.rewind]))
+export const recordStaleLedger = async (tx: Tx, { classified, scope }: Inspected): Promise<void> => {
+  const rewinds = classified.flatMap((one) => (one.rewind === null ? [] : [one.rewind]))
   if (rewinds.length === 0) return
   const epochs = rewinds.flatMap((one) => (one.epoch === null ? [] : [one.epoch]))
   const epoch = epochs.length === 0 ? null : Math.max(...epochs)

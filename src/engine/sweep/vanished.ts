@@ -11,7 +11,7 @@ import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { applyLost } from '../leases/lost.ts'
 import { reportFinding, resolveAbout } from '../record.ts'
-import { identityOf, leftBy, readExactly, type ExactReads } from './exact-reads.ts'
+import { identityOf, readLeftovers, readExactly, type ExactReads } from './exact-reads.ts'
 import type { Expected, Unseen } from './expected.ts'
 import type { SweepWork } from './load.ts'
 
@@ -20,7 +20,7 @@ export interface Vanished {
   absence: Absence | null
   proved: boolean
   /** What it left, where it is proved gone. */
-  left: Awaited<ReturnType<typeof leftBy>>
+  left: Awaited<ReturnType<typeof readLeftovers>>
 }
 
 const absenceOf = (row: FindingRow | undefined): Absence | null =>
@@ -29,7 +29,7 @@ const absenceOf = (row: FindingRow | undefined): Absence | null =>
     : { firstAt: row.standing_since, lastAt: row.last_complete_at, count: row.complete_sightings }
 
 /** Evaluates resources that the ledger expects and the listing lacks. The machine of an active lease is left to the lease check. */
-export const judgeVanished = async (
+export const classifyVanished = async (
   context: EngineContext,
   work: SweepWork,
   expected: Expected,
@@ -51,7 +51,7 @@ export const judgeVanished = async (
   )
   const before = new Map(open.map((row) => [row.target_id, row]))
   const policy = { visibilityMs: work.provider.visibilitySeconds * 1000, marginMs: work.marginMs }
-  const judged: Vanished[] = []
+  const classified: Vanished[] = []
   for (const unseen of expected.unseen) {
     const absence = advanceAbsence(
       absenceOf(before.get(unseen.instance.id)),
@@ -66,14 +66,14 @@ export const judgeVanished = async (
         ? missing(unseen, absence, reads.get(unseen.instance.id) ?? (await readExactly(work, unseen, signal)), policy)
         : first
     const proved = decision.kind === 'missing'
-    judged.push({
+    classified.push({
       unseen,
       absence,
       proved,
-      left: proved ? await leftBy(work, { ...unseen, identity: identityOf(unseen) }, signal) : { tagged: [], untagged: [] },
+      left: proved ? await readLeftovers(work, { ...unseen, identity: identityOf(unseen) }, signal) : { tagged: [], untagged: [] },
     })
   }
-  return judged
+  return classified
 }
 
 const end = async (tx: Tx, work: SweepWork, { unseen, left }: Vanished): Promise<void> => {
@@ -85,7 +85,7 @@ const end = async (tx: Tx, work: SweepWork, { unseen, left }: Vanished): Promise
   if (attempt) await applyLost(tx, { lease: lease ?? null, instance, attempt, reason: null }, { left, mode: work.settings.mode.value })
 }
 
-export const noteVanished = async (tx: Tx, work: SweepWork, vanished: readonly Vanished[]): Promise<void> => {
+export const recordVanished = async (tx: Tx, work: SweepWork, vanished: readonly Vanished[]): Promise<void> => {
   for (const one of vanished) {
     const { unseen, absence, proved } = one
     if (proved) await end(tx, work, one)

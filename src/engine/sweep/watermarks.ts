@@ -17,7 +17,7 @@ const whyOf = (cell: Inventory['cells'][number]): string | null =>
   cell.state.kind === 'complete' ? null : cell.state.kind === 'denied' ? cell.state.permission : cell.state.why
 
 /** @returns the watermark of each cell after this sweep */
-export const noteCells = async (tx: Tx, work: SweepWork, inspected: Inspected, ended: Ended): Promise<Watermarks> => {
+export const recordCells = async (tx: Tx, work: SweepWork, inspected: Inspected, ended: Ended): Promise<Watermarks> => {
   const { inventory, listing, scope } = inspected
   const of = { project: work.backend.project, backend: work.backend.name, scope }
   const before = new Map((await cellsOf(tx, of)).map((row) => [cellKey(row.location, row.kind), row]))

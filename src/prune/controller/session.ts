@@ -7,7 +7,7 @@ import { type Registration, type SeenRegistration, type Standing, judgeRegistrat
 import { recordName } from '../../model/prune/record-names.ts'
 import type { AppSetSource, ControllerBody } from '../../model/prune/records.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
-import { type ControllerLeaseRow, lockControllerLease, recordBeat, unlockControllerLease } from '../../store/prune/controllers.ts'
+import { type ControllerLeaseRow, lockControllerLease, recordHeartbeat, unlockControllerLease } from '../../store/prune/controllers.ts'
 import type { Store } from '../../store/store.ts'
 import { encode } from '../records/envelope.ts'
 import { PoisonError } from '../records/poison.ts'
@@ -78,7 +78,7 @@ export const createController = (options: ControllerOptions): ControllerSession 
   let confirmed = false
 
   const register = async (row: ControllerLeaseRow): Promise<boolean> => {
-    if (!(await store.write((tx) => recordBeat(tx, row, nonce, Math.max(1, row.beat))))) return false
+    if (!(await store.write((tx) => recordHeartbeat(tx, row, nonce, Math.max(1, row.beat))))) return false
     const { signer, controllerId, instanceUid } = identity
     const createdAt = await store.now()
     const body: ControllerBody = { controllerId, instanceUid, publicKey: signer.publicKey, clusterId, appSet: options.appSet, createdAt }
@@ -95,7 +95,7 @@ export const createController = (options: ControllerOptions): ControllerSession 
   const write = async (row: ControllerLeaseRow, from: Registration, epoch: number, appSetChanged: boolean): Promise<Standing | null> => {
     const beat = from.beat + 1
     // First here and then there: whatever is there was written down by the process that wrote it.
-    if (!(await store.write((tx) => recordBeat(tx, row, nonce, beat)))) return null
+    if (!(await store.write((tx) => recordHeartbeat(tx, row, nonce, beat)))) return null
     const appSet = appSetChanged && !confirmed ? from.appSet : options.appSet
     const sentMs = monotonic()
     const labels = registrationLabels({ ...stateOf(from), epoch, holder: nonce, beat, appSet })

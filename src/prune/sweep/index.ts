@@ -7,7 +7,7 @@ import { swarmProvider, swarmScope } from '../../model/prune/sweep/unit.ts'
 import { appendEvents } from '../../store/events.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import { approvedPlans } from '../../store/plans.ts'
-import { standingOverrides } from '../../store/prune/overrides.ts'
+import { activeOverrides } from '../../store/prune/overrides.ts'
 import { rememberScope } from '../../store/scopes.ts'
 import type { PlannedApplication } from '../loop/plan.ts'
 import type { SwarmPlace } from '../loop/swarm-place.ts'
@@ -58,7 +58,7 @@ export const createSweeper = (parts: SweepParts): Sweeper => {
     const { project, name } = backendOf({ controllerId, clusterId: view.clusterId })
     return store.read(async (session) => {
       const { holds, frozenScopes } = await readObstacles(session, now)
-      const said = [...holds, ...(await approvedPlans(session, project, name)), ...(await standingOverrides(session, controllerId, now))]
+      const said = [...holds, ...(await approvedPlans(session, project, name)), ...(await activeOverrides(session, controllerId, now))]
       return [...said.map((one) => one.id), ...frozenScopes.map((one) => JSON.stringify(one))].join()
     })
   }

@@ -3,7 +3,7 @@ import { emptiedBy, type Emptied, type ReleaseOutcome } from '../../model/prune/
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
 import { countsAsPlan, gateOf, gateText, type Gate, type HoldOverride } from '../../model/prune/sweep/gate.ts'
 import type { PruneRemoval } from '../../model/prune/sweep/unit.ts'
-import { endOverrides, standingOverrides } from '../../store/prune/overrides.ts'
+import { endOverrides, activeOverrides } from '../../store/prune/overrides.ts'
 import { openPruneRemovals, recentPruneRemovals } from '../../store/prune/removals.ts'
 import { advanceAll } from './advance.ts'
 import { fenced, type Sweep } from './context.ts'
@@ -116,7 +116,7 @@ const emptied = async ({ sweep, survey }: Seen, worked: readonly PruneRemoval[])
 export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; basis: string; again: boolean }> => {
   const { loop, place, controllerId, clusterId } = begun
   const now = await loop.store.now()
-  const overrides = await loop.store.read((session) => standingOverrides(session, controllerId, now))
+  const overrides = await loop.store.read((session) => activeOverrides(session, controllerId, now))
   const before = await loop.store.read((session) => openPruneRemovals(session, begun))
   let seen = before.length > 0 ? null : await see(begun, overrides, before, sweepEveryMs)
   // Whatever may lead to a change stands on git and on the Swarm as they are now.

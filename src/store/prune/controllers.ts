@@ -63,7 +63,7 @@ export const lockControllerLease = async (
 }
 
 /** Before the Swarm is asked to take it. @returns false: the lock was lost, and nothing was written (I3) */
-export const recordBeat = async (tx: Tx, row: ControllerLeaseRow, nonce: string, beat: number): Promise<boolean> => {
+export const recordHeartbeat = async (tx: Tx, row: ControllerLeaseRow, nonce: string, beat: number): Promise<boolean> => {
   const written = await tx.db
     .updateTable('controller_leases')
     .set({ nonce, beat })

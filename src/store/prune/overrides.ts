@@ -12,7 +12,7 @@ export const saveOverride = async (tx: Tx, controllerId: string, override: HoldO
     .execute()
 }
 
-export const standingOverrides = async (session: Session, controllerId: string, now: number): Promise<HoldOverride[]> => {
+export const activeOverrides = async (session: Session, controllerId: string, now: number): Promise<HoldOverride[]> => {
   const query = session.db.selectFrom('prune_overrides').select('body').where('controller_id', '=', controllerId)
   return (await query.where('until_at', '>', now).execute()).map((row) => JSON.parse(row.body) as HoldOverride)
 }

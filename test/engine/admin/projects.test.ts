@@ -10,7 +10,7 @@ import {
   listTokens,
   revokeToken,
 } from '../../../src/engine/admin/index.ts'
-import { choosePlace } from '../../../src/engine/provision/choose-backend.ts'
+import { chooseBackend } from '../../../src/engine/provision/choose-backend.ts'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { ConfigError } from '../../../src/providers/contract.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -20,7 +20,7 @@ eachStore('tokens, projects and backends', (open) => {
   test('a provider alone names its default backend or its only one, and never one of several', async () => {
     const { context } = await openOffice(await open())
     await createProject(context, root, 'many')
-    const chosen = async () => (await choosePlace(context, root, 'many', { provider: 'process' })).backend.name
+    const chosen = async () => (await chooseBackend(context, root, 'many', { provider: 'process' })).backend.name
     const makeDefault = (name: string, value: 0 | 1) =>
       context.store.write((tx) => tx.db.updateTable('backends').set({ is_default: value }).where('name', '=', name).execute())
     await addBackend(context, root, { project: 'many', name: 'near', provider: 'process' })

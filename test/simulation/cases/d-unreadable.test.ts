@@ -1,6 +1,6 @@
 /** Class D: a create whose answer was lost, in an account where the tags of something else can't be read. */
 import { afterEach, expect, it } from 'vitest'
-import { forPerson, openFindingsByCode } from '../../../src/engine/admin/health/problems.ts'
+import { needingReview, openFindingsByCode } from '../../../src/engine/admin/health/problems.ts'
 import { createLease } from '../../../src/engine/leases/index.ts'
 import { ann } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -44,7 +44,7 @@ eachStore('an uncertain create beside unreadable tags', (open) => {
     expect((await one.leaseView(id)).state).toBe('provisioning')
     expect(one.count('create')).toBe(1)
     // What `status` and `doctor` name as needing a person.
-    expect(forPerson(await one.store.read((session) => openFindingsByCode(session, null)))).toEqual([['stuck', 1]])
+    expect(needingReview(await one.store.read((session) => openFindingsByCode(session, null)))).toEqual([['stuck', 1]])
     one.cloud.setTags(theirs, {})
     await one.advanceUntil(async () => (await one.leaseView(id)).state === 'active', 'it goes on', 30)
     expect(await told()).toEqual([])

@@ -1,7 +1,7 @@
 /** Class I: a reader that shows no labels, or no tags, where there were some (case I2). */
 import { afterEach, expect, it } from 'vitest'
 import type { ListedResource } from '../../../src/providers/contract.ts'
-import { letCountsPass } from '../../../src/engine/admin/index.ts'
+import { overrideInventoryCheck } from '../../../src/engine/admin/index.ts'
 import { root } from '../../support/engine.ts'
 import { mentions } from '../../support/mentions.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -49,7 +49,7 @@ eachStore('labels that are read as none', (open) => {
     for (let i = 0; i < 3; i++) expect((await one.sweep(graceSeconds)).guard).toEqual(mentions('tripped:', 'tags', '25 of 25'))
     expect(await one.told()).toContain(`protected ${kept}`)
     // Not even a person who lets the counts pass takes away what is known to protect.
-    await letCountsPass(one.engine.context, root, { backend: 'local', reason: 'somebody took all labels off' })
+    await overrideInventoryCheck(one.engine.context, root, { backend: 'local', reason: 'somebody took all labels off' })
     expect((await one.sweep(graceSeconds)).guard).toMatch(/^overridden by root/)
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
     expect(await one.told()).toEqual([`protected ${kept}`])

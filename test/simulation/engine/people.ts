@@ -2,7 +2,7 @@
  * What people do about what sweeps find: they label it, write plans down and approve them; and rows are lost, so that there is something to find. Drawn from a
  * chance of its own, beside what everybody else does.
  */
-import { approvePlan, letCountsPass, makePlans } from '../../../src/engine/admin/index.ts'
+import { approvePlan, overrideInventoryCheck, makePlans } from '../../../src/engine/admin/index.ts'
 import { root } from '../../support/engine.ts'
 import type { LyingCloud } from './cloud.ts'
 import type { Crew } from './crew.ts'
@@ -117,7 +117,7 @@ export const makePeople = ({ chance, cloud, crew, database, now, unswept, count 
     abandon,
     letPass() {
       ask(async ({ engine }) => {
-        await letCountsPass(engine.context, root, { backend: 'local', reason: 'looked: they are what is there' })
+        await overrideInventoryCheck(engine.context, root, { backend: 'local', reason: 'looked: they are what is there' })
         count('let pass')
       })
     },

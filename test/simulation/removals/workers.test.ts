@@ -168,7 +168,7 @@ eachStore('a removal of four members', (open) => {
     const write = (fence: number, removal: RemovalRow, member: number) =>
       one.store.write((tx) =>
         applyProgress(tx, {
-          held: { id: group.removalId, fence, signal: new AbortController().signal },
+          lock: { id: group.removalId, fence, signal: new AbortController().signal },
           work: { ...work, removal },
           identity: identities[member] as ResourceIdentity,
           proof: 'not found',

@@ -11,7 +11,7 @@ import type { Session, Tx } from '../../../store/store.ts'
 import { requireFull, requireGlobalAdmin, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { spending } from '../../cost/caps.ts'
-import { requireLiving } from '../../validate-filters.ts'
+import { requireActiveProject } from '../../validate-filters.ts'
 import { event } from '../../record.ts'
 import { iso, isoOrNull } from '../../leases/views.ts'
 import { defaultProject } from './bootstrap.ts'
@@ -65,7 +65,7 @@ export const setMonthlyCap = async (context: EngineContext, actor: Actor, name: 
   const now = await context.store.now()
   const spent = cap && (await context.store.read((session) => spending(session, name, cap.currency, now)))
   return context.store.write(async (tx) => {
-    await requireLiving(tx, actor, name)
+    await requireActiveProject(tx, actor, name)
     const columns = { cap_micros: cap && toMicros(cap.amount), cap_currency: cap?.currency ?? null, ...spent }
     await tx.db.updateTable('projects').set(columns).where('name', '=', name).execute()
     const payload = { monthlyCap: cap ? `${cap.amount} ${cap.currency}` : 'none' }

@@ -10,7 +10,7 @@ import type { Tx } from '../../../store/store.ts'
 import { projectFor, requireAdmin, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
-import { requireKnown, requireLiving } from '../../validate-filters.ts'
+import { requireKnown, requireActiveProject } from '../../validate-filters.ts'
 import { iso, isoOrNull } from '../../leases/views.ts'
 
 export const tokenPrefix = 'lhx_'
@@ -77,7 +77,7 @@ export const makeToken = async (
 }
 
 /** Leases belong to names: who has a token of the same one ends them too. */
-const sameName = async (tx: Tx, { id, name, project }: TokenRow): Promise<string[]> => {
+const sameNameWarnings = async (tx: Tx, { id, name, project }: TokenRow): Promise<string[]> => {
   const rows = await tx.db.selectFrom('tokens').selectAll().where('name', '=', name).where('revoked_at', 'is', null).execute()
   const others = rows.filter(
     (one) =>
@@ -105,9 +105,9 @@ export const createToken = async (
   checkInput(input)
   const project = input.project == null ? actor.project : projectFor(actor, input.project)
   const { row, secret, warnings } = await context.store.write(async (tx) => {
-    if (project !== null) await requireLiving(tx, actor, project)
+    if (project !== null) await requireActiveProject(tx, actor, project)
     const made = await makeToken(tx, actor.name, { ...input, project })
-    return { ...made, warnings: await sameName(tx, made.row) }
+    return { ...made, warnings: await sameNameWarnings(tx, made.row) }
   })
   return { token: tokenView(row), secret, warnings }
 }
@@ -119,14 +119,15 @@ export const listTokens = async (context: EngineContext, actor: Actor, project?:
 }
 
 /** Nobody could ever make a token again. */
-const refuseTheLast = async (tx: Tx, row: TokenRow): Promise<void> => {
+const refuseLastAdmin = async (tx: Tx, row: TokenRow): Promise<void> => {
   if (row.role !== 'admin' || row.project !== null || row.revoked_at !== null) return
   const rows = await forUpdate(
     tx,
     tx.db.selectFrom('tokens').selectAll().where('role', '=', 'admin').where('project', 'is', null).where('revoked_at', 'is', null),
   ).execute()
-  const left = rows.filter((one) => one.id !== row.id && (one.expires_at === null || one.expires_at > tx.now))
-  if (left.length === 0) throw new LeaseholdError('in_use', `${row.id} is the last admin token for all projects; create another one first`)
+  const remaining = rows.filter((one) => one.id !== row.id && (one.expires_at === null || one.expires_at > tx.now))
+  if (remaining.length === 0)
+    throw new LeaseholdError('in_use', `${row.id} is the last admin token for all projects; create another one first`)
 }
 
 /**
@@ -141,7 +142,7 @@ export const revokeToken = async (context: EngineContext, actor: Actor, id: stri
     if (!visible)
       throw new LeaseholdError('not_found', `token "${id}" was not found, or this token cannot read it; see "leasehold admin token list"`)
     if (known.revoked_at !== null) return known
-    await refuseTheLast(tx, known)
+    await refuseLastAdmin(tx, known)
     const targets = [{ type: 'token', id: known.id, name: known.name }]
     await appendEvents(tx, [event(tx, 'token.revoked', {}, { project: known.project, actor: actor.name, targets })])
     return (await revoke(tx, id)) as TokenRow

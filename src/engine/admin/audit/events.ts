@@ -60,9 +60,9 @@ export const readFeed = async (context: EngineContext, watch: FeedWatch, actor: 
     const found = newest > after ? await readEvents(store, { ...filter, after }) : []
     const last = found.at(-1)?.event.seq ?? after
     const next = found.length < input.limit ? Math.max(newest, last) : last
-    const left = end - performance.now()
-    if (found.length > 0 || left <= 0 || input.signal.aborted) return { events: found.map(eventView), next: Math.max(next, after) }
+    const remainingMs = end - performance.now()
+    if (found.length > 0 || remainingMs <= 0 || input.signal.aborted) return { events: found.map(eventView), next: Math.max(next, after) }
     after = Math.max(next, after)
-    await watch.beyond(after, left, input.signal)
+    await watch.beyond(after, remainingMs, input.signal)
   }
 }

@@ -20,17 +20,17 @@ interface Waiter {
 /** @param onError what is known of a failed look; the next one is made all the same */
 export const createFeedWatch = (store: Store, onError: (error: unknown) => void): FeedWatch => {
   const waiters = new Set<Waiter>()
-  let looking = false
+  let polling = false
 
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     try {
       const newest = await newestEvent(store)
       for (const waiter of waiters) if (newest > waiter.seq) waiter.done()
     } catch (error) {
       onError(error)
     }
-    if (waiters.size === 0) looking = false
-    else setTimeout(() => void look(), everyMs)
+    if (waiters.size === 0) polling = false
+    else setTimeout(() => void poll(), everyMs)
   }
 
   return {
@@ -49,9 +49,9 @@ export const createFeedWatch = (store: Store, onError: (error: unknown) => void)
         const timer = setTimeout(waiter.done, ms)
         signal.addEventListener('abort', waiter.done, { once: true })
         waiters.add(waiter)
-        if (looking) return
-        looking = true
-        void look()
+        if (polling) return
+        polling = true
+        void poll()
       }),
   }
 }

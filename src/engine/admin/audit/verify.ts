@@ -57,7 +57,7 @@ const pointOf = (name: string, text: string | undefined): ChainPoint | null => {
 }
 
 /** The longest prefix that follows from the point, and what breaks it. */
-const followed = (before: ChainPoint, records: readonly SealedText[]): { good: SealedText[]; problem: AuditProblemView | null } => {
+const validPrefix = (before: ChainPoint, records: readonly SealedText[]): { good: SealedText[]; problem: AuditProblemView | null } => {
   let last = before
   const good: SealedText[] = []
   for (const record of records) {
@@ -174,14 +174,14 @@ export const verifyAudit = async (
       sealedAfter(session, last.seq, Math.max(head.seq, head.newest), Math.min(pageSize, end - last.seq)),
     )
     complete = records.length === 0
-    const page = followed(last, records)
+    const page = validPrefix(last, records)
     const calls = await store.read((session) => checkCalls(session, page.good))
     dangling.push(...calls.dangling.slice(0, mostDangling - dangling.length))
     danglingCount += calls.dangling.length
     const reached = expected && page.good.find((record) => record.seq === expected.seq)
-    const surprise = expected && reached ? expectationProblem(expected, reached, last.seq) : null
+    const mismatch = expected && reached ? expectationProblem(expected, reached, last.seq) : null
     problem =
-      [calls.problem, surprise, page.problem].filter((one) => one !== null).toSorted((a, b) => (a.seq ?? 0) - (b.seq ?? 0))[0] ?? null
+      [calls.problem, mismatch, page.problem].filter((one) => one !== null).toSorted((a, b) => (a.seq ?? 0) - (b.seq ?? 0))[0] ?? null
     const lastGood = page.good.at(-1)
     if (lastGood) last = { seq: lastGood.seq, hash: lastGood.hash }
     await giveWay()

@@ -19,7 +19,7 @@ import type { Tx } from '../../../store/store.ts'
 import { projectFor, requireAdmin, requireFull, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event, type Target } from '../../record.ts'
-import { requireKnown, requireLiving } from '../../validate-filters.ts'
+import { requireKnown, requireActiveProject } from '../../validate-filters.ts'
 import { iso, isoOrNull } from '../../leases/views.ts'
 import { checkName } from '../access/projects.ts'
 
@@ -120,7 +120,7 @@ export const addBackend = async (
       `backend "${input.name}" was not added because its account could not be read: ${errorText(answer.error)}. Fix the credentials, the network or the --set values, then retry`,
     )
   const row = await context.store.write(async (tx) => {
-    await requireLiving(tx, actor, project)
+    await requireActiveProject(tx, actor, project)
     const isDefault = input.isDefault ?? !(await list(tx, project)).some((one) => one.is_default === 1)
     // The name is looked up first: taking a default away from another backend for one that is then refused would be a change.
     if (await findBackend(tx, project, input.name))

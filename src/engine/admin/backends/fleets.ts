@@ -14,8 +14,8 @@ import { findProject } from '../../../store/projects.ts'
 import type { Session, Tx } from '../../../store/store.ts'
 import { projectFor, requireFull, requireOperator, type Actor } from '../../actor.ts'
 import { providerOf, type EngineContext } from '../../context.ts'
-import { readObstaclesOfBoxes, setAside } from '../../fleet/blocked.ts'
-import { choosePlace, requireAllowed } from '../../provision/choose-backend.ts'
+import { readObstaclesOfBoxes, blockedBoxes } from '../../fleet/blocked.ts'
+import { chooseBackend, requireAllowed } from '../../provision/choose-backend.ts'
 import { requireKnown } from '../../validate-filters.ts'
 import { event, fleetTarget, resolveAbout } from '../../record.ts'
 import { iso, isoOrNull } from '../../leases/views.ts'
@@ -48,9 +48,9 @@ const stateOf = (row: FleetRow): FleetView['state'] => {
 const viewOf = async (session: Session, row: FleetRow, now: number): Promise<FleetView> => {
   const members = await livingMembers(session, row)
   const count = (is: (member: (typeof members)[number]) => boolean): number => members.filter(is).length
-  const aside = await setAside(session, members, await readObstaclesOfBoxes(session, now))
+  const blocked = await blockedBoxes(session, members, await readObstaclesOfBoxes(session, now))
   const ready = count(
-    (one) => !aside.has(one.id) && isReady({ state: one.state, deadAt: one.dead_at, checkedAt: one.checked_at }, row.ttl_seconds, now),
+    (one) => !blocked.has(one.id) && isReady({ state: one.state, deadAt: one.dead_at, checkedAt: one.checked_at }, row.ttl_seconds, now),
   )
   const taken = count((one) => one.lease_id !== null && one.wiping_since === null && one.state !== 'terminating')
   const ending = count((one) => one.state === 'terminating')
@@ -61,11 +61,11 @@ const viewOf = async (session: Session, row: FleetRow, now: number): Promise<Fle
     state: stateOf(row),
     size: row.size,
     ready,
-    coming: members.length - ready - taken - ending - aside.size,
+    coming: members.length - ready - taken - ending - blocked.size,
     taken,
     ending,
-    setAside: aside.size,
-    setAsideWhy: aside.size === 0 ? null : [...new Set(aside.values())].join('; '),
+    setAside: blocked.size,
+    setAsideWhy: blocked.size === 0 ? null : [...new Set(blocked.values())].join('; '),
     ttlSeconds: row.ttl_seconds,
     labels: JSON.parse(row.labels) as Record<string, string>,
     machine: machineOf(row),
@@ -81,7 +81,7 @@ const viewOf = async (session: Session, row: FleetRow, now: number): Promise<Fle
 }
 
 /** A project that drains gets none, and a fleet that drains keeps its name until nothing of it is left. */
-const requireRoom = async (tx: Tx, project: string, name: string): Promise<FleetRow | undefined> => {
+const requireFreeName = async (tx: Tx, project: string, name: string): Promise<FleetRow | undefined> => {
   const known = await findProject(tx, project)
   if (!known || known.deleted_at !== null) throw new LeaseholdError('not_found', `project "${project}" does not exist or is deleted`)
   const before = await fleetById(tx, fleetId(project, name))
@@ -95,13 +95,13 @@ const requireRoom = async (tx: Tx, project: string, name: string): Promise<Fleet
   return before
 }
 
-export interface MadeFleet {
+export interface CreatedFleet {
   fleet: FleetView
   warnings: string[]
 }
 
 /** @throws LeaseholdError forbidden, bad_request, not_found, already_exists, backend_unavailable */
-export const createFleet = async (context: EngineContext, actor: Actor, input: FleetInput): Promise<MadeFleet> => {
+export const createFleet = async (context: EngineContext, actor: Actor, input: FleetInput): Promise<CreatedFleet> => {
   requireOperator(actor)
   checkName('fleet', input.name)
   checkSize(input.size)
@@ -113,7 +113,7 @@ export const createFleet = async (context: EngineContext, actor: Actor, input: F
     asked.seconds > ttlSeconds
       ? [`ttlSeconds ${input.ttlSeconds ?? capSeconds} is above the cap and was set to ${longestFleetTtlSeconds}`]
       : []
-  const { backend } = await choosePlace(context, actor, project, input.backend === undefined ? {} : { backend: input.backend })
+  const { backend } = await chooseBackend(context, actor, project, input.backend === undefined ? {} : { backend: input.backend })
   const machine = normaliseMachine(input.machine)
   requireAllowed(context, actor, backend, machine, labels)
   const provider = providerOf(context, backend.provider)
@@ -124,7 +124,7 @@ export const createFleet = async (context: EngineContext, actor: Actor, input: F
       `backend "${backend.name}" cannot have a fleet: provider ${provider.name} cannot add a holder's SSH key to a running machine. Create leases on the backend directly, or choose another backend`,
     )
   const fleet = await context.store.write(async (tx) => {
-    const before = await requireRoom(tx, project, input.name)
+    const before = await requireFreeName(tx, project, input.name)
     const values = {
       backend: backend.name,
       size: input.size,
@@ -232,13 +232,13 @@ export const scaleFleet = async (
       ...(paused ? {} : { held_at: null, held_why: null }),
     })
     const about = { project: row.project, actor: actor.name, targets: [fleetTarget(row)] }
-    const goesOn = !paused && (row.paused_at !== null || row.held_at !== null)
+    const resumes = !paused && (row.paused_at !== null || row.held_at !== null)
     await appendEvents(tx, [
       ...(input.size !== undefined && input.size !== row.size
         ? [event(tx, 'fleet.scaled', { from: row.size, to: input.size }, about)]
         : []),
       ...(paused && row.paused_at === null ? [event(tx, 'fleet.paused', {}, about)] : []),
-      ...(goesOn ? [event(tx, 'fleet.resumed', { after: row.held_at === null ? 'paused' : 'held' }, about)] : []),
+      ...(resumes ? [event(tx, 'fleet.resumed', { after: row.held_at === null ? 'paused' : 'held' }, about)] : []),
     ])
     if (!paused) await resolveAbout(tx, 'fleet', [row.id], 'fleet-held')
   })

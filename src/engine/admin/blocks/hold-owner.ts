@@ -7,7 +7,7 @@ import { rowsIn } from '../../../store/bulk.ts'
 import type { Session } from '../../../store/store.ts'
 import type { Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { lookFor } from '../../explain/live-read.ts'
+import { readLive } from '../../explain/live-read.ts'
 import { withMember } from '../../explain/resolve.ts'
 import { boundAs } from '../../receipt/resolve.ts'
 import type { ResourceName } from './hold-target.ts'
@@ -27,9 +27,11 @@ const recordedOwners = async (session: Session, target: string, { provider, loca
     .where('attempts.location', '=', location)
     .where('instances.provider', '=', provider)
     .execute()
-  const met = (await withMember(session, nativeId)).flatMap((one) => (one.key === target && one.row.ref !== null ? [one.row.ref] : []))
+  const findingRefs = (await withMember(session, nativeId)).flatMap((one) =>
+    one.key === target && one.row.ref !== null ? [one.row.ref] : [],
+  )
   const bound = await boundAs(session, target)
-  return new Set([...attempts.map((row) => row.project), ...(await ownersOfRefs(session, met)), ...bound.map((row) => row.project)])
+  return new Set([...attempts.map((row) => row.project), ...(await ownersOfRefs(session, findingRefs)), ...bound.map((row) => row.project)])
 }
 
 /** What was fixed at its creation names the attempt that made it, whatever its tags say: a machine's own disk may carry none (leases R85). */
@@ -37,26 +39,26 @@ const ownersOfToken = async (session: Session, token: string): Promise<string[]>
   (await rowsIn(session, 'attempts', 'token', [token])).map((row) => row.project)
 
 /** Whoever holds something is in a hurry: what the provider does not say by then is not waited for. */
-const lookMs = 15_000
+const readTimeoutMs = 15_000
 
-export interface Whose {
+export interface Ownership {
   /** Every project that has it, as far as anybody knows. */
   owners: string[]
   /** The provider shows it, whosever it is. */
-  there: boolean
+  exists: boolean
 }
 
 /** Before anything is locked: it may scan, and asks the provider where no row of ours knows it. */
-export const ownersOf = async (context: EngineContext, actor: Actor, target: string, name: ResourceName): Promise<Whose> => {
+export const ownersOf = async (context: EngineContext, actor: Actor, target: string, name: ResourceName): Promise<Ownership> => {
   const recorded = await context.store.read((session) => recordedOwners(session, target, name))
-  if (recorded.size > 0) return { owners: [...recorded], there: false }
-  const look = await lookFor(context, actor, target, AbortSignal.timeout(lookMs))
-  if (look.kind === 'unknown') return { owners: [], there: false }
-  const { ref } = look
-  const token = look.kind === 'judged' ? (look.token ?? null) : null
+  if (recorded.size > 0) return { owners: [...recorded], exists: false }
+  const lookup = await readLive(context, actor, target, AbortSignal.timeout(readTimeoutMs))
+  if (lookup.kind === 'unknown') return { owners: [], exists: false }
+  const { ref } = lookup
+  const token = lookup.kind === 'judged' ? (lookup.token ?? null) : null
   const owners = await context.store.read(async (session) => {
     if (ref !== null) return ownersOfRefs(session, [ref])
     return token === null ? [] : ownersOfToken(session, token)
   })
-  return { owners, there: true }
+  return { owners, exists: true }
 }

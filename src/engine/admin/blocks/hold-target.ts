@@ -31,7 +31,7 @@ const listed = (names: Iterable<string>): string => [...new Set(names)].toSorted
  * The location is one that a backend is configured for, or one that was ever used (orphans U8).
  * @throws LeaseholdError bad_request with what there is
  */
-export const requirePlace = async (context: EngineContext, { provider: name, location }: ResourceName): Promise<void> => {
+export const requireLocation = async (context: EngineContext, { provider: name, location }: ResourceName): Promise<void> => {
   if (name === swarmProvider) {
     if (await context.store.read((session) => findScope(session, swarmScope(location)))) return
     throw new LeaseholdError('bad_request', `targetID: unknown Swarm id "${location}"; see "leasehold prune status" for the ids`)

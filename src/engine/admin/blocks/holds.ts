@@ -16,7 +16,7 @@ import { resolveLease } from '../../leases/index.ts'
 import { event, type Target } from '../../record.ts'
 import { iso, isoOrNull } from '../../leases/views.ts'
 import { ownersOf } from './hold-owner.ts'
-import { parseResourceName, requirePlace, wasSeen } from './hold-target.ts'
+import { parseResourceName, requireLocation, wasSeen } from './hold-target.ts'
 import { auditOperator } from '../audit/operator-audit.ts'
 import { requireScope } from '../access/scopes.ts'
 
@@ -102,8 +102,8 @@ export const addHold = async (context: EngineContext, actor: Actor, input: HoldI
   if (reason === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is shown wherever the hold blocks a removal')
   const name = input.targetType === 'resource' ? parseResourceName(input.targetID) : null
   // Those of one project hold only what it made: they are not told of places of others.
-  if (name !== null && actor.project === null) await requirePlace(context, name)
-  const { owners, there } = name === null ? { owners: [], there: false } : await ownersOf(context, actor, input.targetID, name)
+  if (name !== null && actor.project === null) await requireLocation(context, name)
+  const { owners, exists } = name === null ? { owners: [], exists: false } : await ownersOf(context, actor, input.targetID, name)
   const { row, seen } = await context.store.write(async (tx) => {
     const target = await targetOf(tx, actor, input, owners)
     const until = input.durationSeconds == null ? null : tx.now + input.durationSeconds * 1000
@@ -131,7 +131,7 @@ export const addHold = async (context: EngineContext, actor: Actor, input: HoldI
       { project: hold.project, scope },
       { action: 'hold.add', hold: hold.id, targetType: hold.target_type, targetID: hold.target_id, reason, until: isoOrNull(until) },
     )
-    return { row: hold, seen: name === null || there || owners.length > 0 || (await wasSeen(tx, input.targetID, name)) }
+    return { row: hold, seen: name === null || exists || owners.length > 0 || (await wasSeen(tx, input.targetID, name)) }
   })
   const warning = seen ? await postponeForHold(context, holdView(row)) : notSeenYet(row.target_id)
   return { ...holdView(row), ...(warning === null ? {} : { warning }) }

@@ -9,7 +9,7 @@ import { appendEvents } from '../../../store/events.ts'
 import { lockInstallation, readInstallation, updateInstallation, type InstallationRow } from '../../../store/installation.ts'
 import { addKey, listKeys } from '../../../store/keys.ts'
 import { readMark } from '../../../store/restore-marker.ts'
-import { readPlace } from '../../../store/location.ts'
+import { readLocation } from '../../../store/location.ts'
 import { wakeHeldRemovals } from '../../../store/removals.ts'
 import { endStops, everywhere, listStops, type StopRow } from '../../../store/stops.ts'
 import type { Session } from '../../../store/store.ts'
@@ -55,7 +55,7 @@ const viewOf = async (session: Session, actor: Actor, place: Place): Promise<Ins
 /** @throws LeaseholdError forbidden */
 export const readInstallationView = async (context: EngineContext, actor: Actor): Promise<InstallationView> => {
   requireOperator(actor)
-  return context.store.read(async (session) => viewOf(session, actor, await readPlace(session)))
+  return context.store.read(async (session) => viewOf(session, actor, await readLocation(session)))
 }
 
 const reasonOf = (text: string): string => {
@@ -86,9 +86,9 @@ export const adoptInstallation = async (
 ): Promise<InstallationView> => {
   requireGlobalAdmin(actor)
   const reason = reasonOf(input.reason)
-  const { place, beside } = await context.store.read(async (session) => ({
-    place: await readPlace(session),
-    beside: await readMark(session),
+  const { place, marker } = await context.store.read(async (session) => ({
+    place: await readLocation(session),
+    marker: await readMark(session),
   }))
   await context.store.write(async (tx) => {
     const row = await lockInstallation(tx)
@@ -97,7 +97,7 @@ export const adoptInstallation = async (
     if (input.original !== 'stopped') throw unconfirmed()
     const epoch = Math.max(row.epoch, ...stops.map((stop) => stop.epoch ?? 0)) + 1
     // What stands beside the file was written by a newer state of it: from here on this one is the newest.
-    const mark = Math.max(row.mark, beside?.mark ?? 0) + 1
+    const mark = Math.max(row.mark, marker?.mark ?? 0) + 1
     await updateInstallation(tx, { epoch, mark, place: JSON.stringify(place), adopted_at: tx.now })
     await resolveAbout(tx, 'installation', [row.installation_id], 'elsewhere')
     await resolveAbout(
@@ -144,7 +144,7 @@ export const forkInstallation = async (
 ): Promise<InstallationView> => {
   requireGlobalAdmin(actor)
   const reason = reasonOf(input.reason)
-  const place = await context.store.read((session) => readPlace(session))
+  const place = await context.store.read((session) => readLocation(session))
   await context.store.write(async (tx) => {
     const row = await lockInstallation(tx)
     const stops = await listStops(tx)
@@ -176,5 +176,5 @@ export const rotateKey = async (context: EngineContext, actor: Actor, input: { r
     ])
     await auditOperator(tx, actor, { project: null, scope: null }, { action: 'installation-rotate-key', key: fresh.id, reason })
   })
-  return context.store.read(async (session) => viewOf(session, actor, await readPlace(session)))
+  return context.store.read(async (session) => viewOf(session, actor, await readLocation(session)))
 }

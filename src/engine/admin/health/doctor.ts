@@ -11,12 +11,12 @@ import type { DoctorCheck, TroubleView } from '../../../model/wire/index.ts'
 import type { Provider } from '../../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../../store/backends.ts'
 import { readInstallation } from '../../../store/installation.ts'
-import { readPlace } from '../../../store/location.ts'
+import { readLocation } from '../../../store/location.ts'
 import { shownReplicas } from '../../../store/replicas.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireOperator, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { countTroubles, forPerson, openFindingsByCode, sweepModes, troubles, visibleCircuits } from './problems.ts'
+import { countTroubles, needingReview, openFindingsByCode, sweepModes, troubledRemovals, visibleCircuits } from './problems.ts'
 import { checkDatabase } from './doctor-database.ts'
 import { checkReplicas } from './doctor-replicas.ts'
 import { visibleFreezes } from '../blocks/freezes.ts'
@@ -44,7 +44,7 @@ const checkFolder = async (folder: string): Promise<DoctorCheck> => {
 }
 
 /** case D9: what it made and we lost the record of is found by nobody. */
-const cannotProve = (provider: Provider): DoctorCheck[] =>
+const cannotListWarning = (provider: Provider): DoctorCheck[] =>
   provider.list === undefined
     ? [
         {
@@ -73,14 +73,14 @@ export const checkProvider = async (context: EngineContext, backends: readonly B
     const checks = await withDeadline(`the ${first.provider} provider check`, deadlineMs, new AbortController().signal, (signal) =>
       provider.doctor(config, { signal, ...(first.scope ? { scope: first.scope } : {}) }),
     )
-    return [...checks, ...cannotProve(provider)].map((check) => ({ ...check, message: `backend ${names}: ${check.message}` }))
+    return [...checks, ...cannotListWarning(provider)].map((check) => ({ ...check, message: `backend ${names}: ${check.message}` }))
   } catch (error) {
     return failed(errorText(error), 'see the coordinator log, and check the configuration of the backend')
   }
 }
 
 /** What the provider makes of it: `{}` and the defaults written out are the same. A configuration that it refuses stands for itself. */
-const meaningOf = (context: EngineContext, { provider, config }: BackendRow): string => {
+const normalisedConfig = (context: EngineContext, { provider, config }: BackendRow): string => {
   try {
     const parsed = context.providers.get(provider)?.parseConfig(JSON.parse(config)) ?? {}
     return JSON.stringify(Object.entries(parsed).toSorted(([a], [b]) => (a < b ? -1 : 1)))
@@ -92,7 +92,7 @@ const meaningOf = (context: EngineContext, { provider, config }: BackendRow): st
 /** Backends that are configured alike are looked at once; deleted ones take no new lease, and nobody would mend them. */
 const checkProviders = async (context: EngineContext, all: readonly BackendRow[]): Promise<DoctorCheck[]> => {
   const backends = all.filter((row) => row.deleted_at === null)
-  const alike = Map.groupBy(backends, (row) => `${row.provider} ${meaningOf(context, row)}`)
+  const alike = Map.groupBy(backends, (row) => `${row.provider} ${normalisedConfig(context, row)}`)
   return (await Promise.all([...alike.values()].map((rows) => checkProvider(context, rows)))).flat()
 }
 
@@ -124,8 +124,8 @@ const checkClocks = async (session: Session, now: number, self: string): Promise
 
 export const checkRemovals = async (session: Session, project: string | null): Promise<DoctorCheck[]> => {
   const { failing, stuck, gaveUp } = await countTroubles(session, project)
-  const rows = await troubles(session, project)
-  const said = (row: TroubleView | undefined): string =>
+  const rows = await troubledRemovals(session, project)
+  const describe = (row: TroubleView | undefined): string =>
     row ? `${row.removalID} of ${row.name}: ${row.error ?? 'no reason recorded'}` : 'not among the latest failures'
   const failed = rows.find((row) => row.state !== 'gave-up')
   const tried: DoctorCheck =
@@ -134,7 +134,7 @@ export const checkRemovals = async (session: Session, project: string | null): P
       : {
           name: 'removals',
           level: stuck > 0 ? 'error' : 'warning',
-          message: `${counted(failing, 'removal is', 'removals are')} failing and being retried; ${stuck} stuck (${stuckAfter} or more consecutive failures, failing for an hour, or account unreachable); latest: ${said(failed)}`,
+          message: `${counted(failing, 'removal is', 'removals are')} failing and being retried; ${stuck} stuck (${stuckAfter} or more consecutive failures, failing for an hour, or account unreachable); latest: ${describe(failed)}`,
           remedy: 'fix the cause; see "leasehold admin lease-audit", and run "leasehold explain" on the removal',
         }
   if (gaveUp === 0) return [tried]
@@ -143,7 +143,7 @@ export const checkRemovals = async (session: Session, project: string | null): P
     {
       name: 'given-up removals',
       level: 'error',
-      message: `${counted(gaveUp, 'removal', 'removals')} ran out of retries without verifying deletion; latest: ${said(rows.find((row) => row.state === 'gave-up'))}`,
+      message: `${counted(gaveUp, 'removal', 'removals')} ran out of retries without verifying deletion; latest: ${describe(rows.find((row) => row.state === 'gave-up'))}`,
       remedy:
         'delete the resource manually (Leasehold detects this), or fix the cause and run "leasehold stop" on its lease; see "leasehold admin instances --state terminating"',
     },
@@ -154,14 +154,14 @@ const checkFindings = async (session: Session, project: string | null): Promise<
   const byCode = await openFindingsByCode(session, project)
   const open = Object.values(byCode).reduce((sum, n) => sum + n, 0)
   if (open === 0) return ok('findings', 'no open findings')
-  const mine = forPerson(byCode)
-  const rest = open - mine.reduce((sum, [, n]) => sum + n, 0)
-  const listed = mine.map(([code, n]) => `${n} ${code}`).join(', ')
+  const forReview = needingReview(byCode)
+  const rest = open - forReview.reduce((sum, [, n]) => sum + n, 0)
+  const listed = forReview.map(([code, n]) => `${n} ${code}`).join(', ')
   return {
     name: 'findings',
     level: 'warning',
     message:
-      mine.length === 0
+      forReview.length === 0
         ? `${open} open; no manual review needed`
         : `manual review needed for ${listed}${rest === 0 ? '' : `; ${rest} more open`}`,
     remedy: 'run "leasehold findings --state open", then "leasehold explain" on each finding',
@@ -174,12 +174,12 @@ const checkSweeps = async (session: Session, context: EngineContext, actor: Acto
     .filter((one) => one.canList && one.backends > 0)
     .map((one) => {
       const every = briefDuration(one.intervalSeconds * 1000)
-      const says = {
+      const effect = {
         report: 'orphans are reported but not deleted',
         delete: `orphans are deleted after a grace period of ${briefDuration(one.graceSeconds * 1000)}`,
         off: 'sweeps are disabled',
       }[one.mode]
-      return ok(`${one.provider}: sweep mode`, `${one.mode} (${one.origin})${one.mode === 'off' ? '' : `, every ${every}`}: ${says}`)
+      return ok(`${one.provider}: sweep mode`, `${one.mode} (${one.origin})${one.mode === 'off' ? '' : `, every ${every}`}: ${effect}`)
     })
 
 const checkCircuits = async (session: Session, actor: Actor, now: number): Promise<DoctorCheck[]> =>
@@ -217,7 +217,7 @@ export const checkInstallation = async (session: Session, actor: Actor): Promise
     }
   const row = await readInstallation(session)
   if (!row || row.place === null) return ok(name, 'the database location has not been recorded yet')
-  const verdict = comparePlaces(JSON.parse(row.place) as Place, await readPlace(session))
+  const verdict = comparePlaces(JSON.parse(row.place) as Place, await readLocation(session))
   if (verdict.kind === 'same')
     return ok(name, `the database location is unchanged (installation ${row.installation_id}, epoch ${row.epoch})`)
   if (verdict.kind === 'elsewhere')

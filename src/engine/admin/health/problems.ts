@@ -43,7 +43,7 @@ const isOutOfReach = sql<boolean>`coalesce(stopped, '') like '%"unreached":%'`
 const isTroubled = sql<boolean>`(failures > 0 or ${isOutOfReach})`
 
 /** Removals that failed and are tried on, and those that were given up: newest failure first. */
-export const troubles = async (session: Session, project: string | null): Promise<TroubleView[]> => {
+export const troubledRemovals = async (session: Session, project: string | null): Promise<TroubleView[]> => {
   const rows = await session.db
     .selectFrom('removals')
     .selectAll()
@@ -107,7 +107,7 @@ export const openFindingsByCode = async (session: Session, project: string | nul
 }
 
 /** Of these codes nothing gets better by itself. */
-export const forPerson = (byCode: Readonly<Record<string, number>>): [FindingCode, number][] =>
+export const needingReview = (byCode: Readonly<Record<string, number>>): [FindingCode, number][] =>
   (Object.keys(findingCodes) as FindingCode[]).flatMap((code) =>
     needsPerson.has(code) && (byCode[code] ?? 0) > 0 ? [[code, byCode[code] ?? 0] as [FindingCode, number]] : [],
   )

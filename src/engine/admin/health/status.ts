@@ -10,7 +10,7 @@ import { requireFull, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { lockMs } from '../../pipeline.ts'
 import { iso } from '../../leases/views.ts'
-import { forPerson, openFindingsByCode, sweepModes, troubles, visibleCircuits } from './problems.ts'
+import { needingReview, openFindingsByCode, sweepModes, troubledRemovals, visibleCircuits } from './problems.ts'
 import { countWaiting, visibleBudgets } from './budgets.ts'
 import { visibleFreezes } from '../blocks/freezes.ts'
 import { visibleStops } from '../blocks/installation.ts'
@@ -71,9 +71,9 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
       budgets: await visibleBudgets(session, context, actor, now),
       waiting: await countWaiting(session, project),
       sweeps: await sweepModes(session, context, actor),
-      troubles: await troubles(session, project),
+      troubles: await troubledRemovals(session, project),
       findingsByCode,
-      forPerson: forPerson(findingsByCode).map(([code]) => code),
+      forPerson: needingReview(findingsByCode).map(([code]) => code),
       review: await readReviewQueue(session, context, project, now),
       replicas: (await shownReplicas(session, context.replicaId, now)).map((row) => ({
         id: row.id,

@@ -18,7 +18,7 @@ import { failingOf, isUnreached, leftText } from '../../remove/row.ts'
 import { iso, isoOrNull } from '../../leases/views.ts'
 import { ownSince } from '../health/problems.ts'
 import { eachBounded } from '../bounded.ts'
-import { lookAt, type Look, type Subject } from './resource-check.ts'
+import { checkResource, type ResourceCheck, type Subject } from './resource-check.ts'
 
 export interface AuditInput {
   state?: string[]
@@ -34,7 +34,7 @@ type Closed = Parameters<typeof lookAtLeft>[1]
 const width = 8
 const wholeMs = 50_000
 
-interface Case {
+interface AuditedLease {
   lease: LeaseRow
   removal: RemovalRow | undefined
   /** A person closed it, and nothing has proved since that nothing of it is left. */
@@ -64,7 +64,7 @@ const closedOf = (
   return { removal, attempt, config: parsed, backendMissing: config === undefined }
 }
 
-const load = async (session: Session, leases: readonly LeaseRow[]): Promise<Case[]> => {
+const load = async (session: Session, leases: readonly LeaseRow[]): Promise<AuditedLease[]> => {
   const instances = new Map(
     (
       await instancesByIds(
@@ -107,7 +107,7 @@ const load = async (session: Session, leases: readonly LeaseRow[]): Promise<Case
   })
 }
 
-const debtOf = ({ lease, removal, closed }: Case, now: number): string[] => {
+const debtOf = ({ lease, removal, closed }: AuditedLease, now: number): string[] => {
   const open = removal !== undefined && !isOverRemoval(removal.state)
   const overdue = lease.release_deletes === 0 && lease.retain_until !== null && lease.retain_until <= now
   const debts = [
@@ -121,28 +121,28 @@ const debtOf = ({ lease, removal, closed }: Case, now: number): string[] => {
   return debts.length > 0 ? debts : ['state']
 }
 
-const standsOf = (removal: RemovalRow | undefined): string | null => {
+const stuckReason = (removal: RemovalRow | undefined): string | null => {
   if (removal?.state === 'gave-up') return 'retries exhausted: deletion is no longer attempted'
   if (removal !== undefined && isUnreached(removal)) return `stuck: ${removal.error ?? 'its account is unreachable'}`
   return removal !== undefined && failsOn(failingOf(removal)) ? `stuck after ${counted(removal.failures, 'failure')} in a row` : null
 }
 
 /** What is left of it need not be what the lease was known by: its whole group is looked at, whatever of it was on record when it was closed (leases R50). */
-const lookAtAll = async (context: EngineContext, { subject, closed }: Case, end: AbortSignal): Promise<Look> => {
-  const first = await lookAt(context, subject, end)
+const checkGroup = async (context: EngineContext, { subject, closed }: AuditedLease, end: AbortSignal): Promise<ResourceCheck> => {
+  const first = await checkResource(context, subject, end)
   if (closed === undefined) return first
   const group = await lookAtLeft(context, closed, end)
-  const isThere = group.stands === true || first.cloudStatus === 'found'
+  const exists = group.stands === true || first.cloudStatus === 'found'
   const isUnknown = group.stands === null || first.cloudStatus === 'error'
   // What is on its way out counts as missing.
-  if (!isThere && !isUnknown) return first.cloudStatus === 'missing' ? first : { cloudStatus: 'missing', cloudState: null, message: null }
+  if (!exists && !isUnknown) return first.cloudStatus === 'missing' ? first : { cloudStatus: 'missing', cloudState: null, message: null }
   const { closed_by: by, closed_reason: reason } = closed.removal
   const own = first.cloudStatus === 'found' && subject.identity !== null ? [leftText(subject.identity)] : []
   const names = [...new Set([...group.there.map(leftText), ...own])].join(', ')
-  const what = isThere ? `still exists, delete it manually: ${names}` : `may still exist: ${names}`
-  const unknown = group.unknown ?? (isThere ? null : first.message)
+  const what = exists ? `still exists, delete it manually: ${names}` : `may still exist: ${names}`
+  const unknown = group.unknown ?? (exists ? null : first.message)
   return {
-    cloudStatus: isThere ? 'found' : 'error',
+    cloudStatus: exists ? 'found' : 'error',
     cloudState: first.cloudStatus === 'found' ? first.cloudState : null,
     message: `${by} closed its removal: ${reason ?? 'no reason recorded'}; ${what}${unknown === null ? '' : ` (${unknown})`}`,
   }
@@ -151,10 +151,10 @@ const lookAtAll = async (context: EngineContext, { subject, closed }: Case, end:
 /** Closed, and looked at: nothing of it is there any more, and it owes nothing else. */
 const isSettled = (row: AuditRow): boolean => row.cloudStatus === 'missing' && row.debt.every((one) => one === 'removal-closed')
 
-const auditRow = (subject: Case, look: Look, now: number): AuditRow => {
+const auditRow = (subject: AuditedLease, check: ResourceCheck, now: number): AuditRow => {
   const { lease, removal } = subject
   const open = removal !== undefined && !isOverRemoval(removal.state) ? removal : undefined
-  const stuck = standsOf(open)
+  const stuck = stuckReason(open)
   return {
     leaseID: lease.id,
     slug: lease.slug,
@@ -169,9 +169,9 @@ const auditRow = (subject: Case, look: Look, now: number): AuditRow => {
     cleanupAttempts: open?.failures ?? 0,
     cleanupError: open?.error ?? null,
     cleanupRetryAt: isoOrNull(open?.retry_at ?? null),
-    cloudStatus: look.cloudStatus,
-    cloudState: look.cloudState,
-    message: look.message ?? stuck,
+    cloudStatus: check.cloudStatus,
+    cloudState: check.cloudState,
+    message: check.message ?? stuck,
   }
 }
 
@@ -199,6 +199,6 @@ export const auditLeases = async (context: EngineContext, actor: Actor, input: A
     )
   })
   const end = AbortSignal.timeout(wholeMs)
-  const rows = await eachBounded(cases, width, async (one) => auditRow(one, await lookAtAll(context, one, end), now))
+  const rows = await eachBounded(cases, width, async (one) => auditRow(one, await checkGroup(context, one, end), now))
   return states === null ? rows.filter((row) => !isSettled(row)) : rows
 }

@@ -28,9 +28,9 @@ export const adminDelete = async (
   const released = await adminRelease(context, actor, key, true)
   const end = performance.now() + ms
   for (;;) {
-    const left = end - performance.now()
+    const remainingMs = end - performance.now()
     // Listen before looking: a change between the two is not missed.
-    const change = left > 0 && !signal.aborted ? context.signals.nextChange(released.id, Math.min(pollMs, left)) : undefined
+    const change = remainingMs > 0 && !signal.aborted ? context.signals.nextChange(released.id, Math.min(pollMs, remainingMs)) : undefined
     const lease = await getLease(context, actor, released.id)
     if (lease.cleanup.state === 'gone' || !change) return lease
     await change

@@ -29,13 +29,13 @@ import { auditOperator } from '../audit/operator-audit.ts'
 import { getRemoval, removalNotFound } from './removals.ts'
 
 const reasonOf = (reason: string): string => {
-  const said = reason.trim()
-  if (said === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
-  return said
+  const details = reason.trim()
+  if (details === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
+  return details
 }
 
 /** What the audit keeps of it, beside removal, fingerprint and reason. */
-type Said = { action: string } & Record<string, unknown>
+type AuditDetails = { action: string } & Record<string, unknown>
 
 interface Locked {
   row: RemovalRow
@@ -73,18 +73,18 @@ const requireSame = (row: RemovalRow, fingerprint: string): void => {
 }
 
 /** Who says what of which removal: asks for role and reason, locks everything, has it written, and shows what has become of it. */
-const say = async (
+const applyReview = async (
   context: EngineContext,
   actor: Actor,
   { id, reason, fingerprint }: { id: string; reason: string; fingerprint?: string },
-  write: (tx: Tx, locked: Locked, reason: string) => Promise<Said>,
+  write: (tx: Tx, locked: Locked, reason: string) => Promise<AuditDetails>,
 ): Promise<RemovalView> => {
   requireApprover(actor)
   const why = reasonOf(reason)
   const row = await context.store.write(async (tx) => {
     const locked = await lockAll(tx, actor, id)
     const { row: removal } = locked
-    const said = await write(
+    const details = await write(
       tx,
       {
         ...locked,
@@ -95,7 +95,7 @@ const say = async (
       why,
     )
     const about = { project: removal.project, scope: removal.scope, ref: removal.ref, removalId: removal.id }
-    await auditOperator(tx, actor, about, { removal: removal.id, fingerprint: fingerprintOf(removal), ...said, reason: why })
+    await auditOperator(tx, actor, about, { removal: removal.id, fingerprint: fingerprintOf(removal), ...details, reason: why })
     await resolveWaiting(tx, [removal])
     return removal
   })
@@ -115,7 +115,7 @@ export const acknowledgeAbsence = (
   id: string,
   input: { fingerprint: string; reason: string },
 ): Promise<RemovalView> =>
-  say(context, actor, { id, ...input }, async (tx, { row: removal, targets, requireSame: same }, reason) => {
+  applyReview(context, actor, { id, ...input }, async (tx, { row: removal, targets, requireSame: same }, reason) => {
     const stopped = stoppedOf(removal)
     if (!asksWhy(stopped) || isOverRemoval(removal.state))
       throw new LeaseholdError(
@@ -123,13 +123,13 @@ export const acknowledgeAbsence = (
         `removal ${id} has no missing resource to acknowledge; "leasehold admin removals show ${id}" shows its next step`,
       )
     same()
-    const said = stopped.missing.map((one): Acknowledged => ({ ...one, by: actor.name, reason, at: tx.now }))
+    const details = stopped.missing.map((one): Acknowledged => ({ ...one, by: actor.name, reason, at: tx.now }))
     await tx.db
       .updateTable('removals')
       .set((set) => ({
         ...unlocked(tx.now),
         lock_fence: set('lock_fence', '+', 1),
-        acknowledged: JSON.stringify([...acknowledgedOf(removal), ...said]),
+        acknowledged: JSON.stringify([...acknowledgedOf(removal), ...details]),
         stopped: null,
         error: null,
         failures: 0,
@@ -188,7 +188,7 @@ const endInstance = async (tx: Tx, removal: RemovalRow): Promise<void> => {
 }
 
 /** What a person is told to end by hand: asked of the provider before anything is written, and never longer than a person waits. */
-const lookBefore = async (context: EngineContext, actor: Actor, id: string): Promise<Seen | null> => {
+const readRemaining = async (context: EngineContext, actor: Actor, id: string): Promise<Seen | null> => {
   const [work] = await loadRemovals(context.store, [id])
   // Refused below, and an answer of its provider changes nothing of that.
   if (!work || !seesProject(actor, work.removal.project) || isOverRemoval(work.removal.state)) return null
@@ -198,13 +198,13 @@ const lookBefore = async (context: EngineContext, actor: Actor, id: string): Pro
   return seeLeft(context, work, new AbortController().signal)
 }
 
-const leftSaid = (removal: RemovalRow, attempt: AttemptRow | undefined): string => {
+const remainingText = (removal: RemovalRow, attempt: AttemptRow | undefined): string => {
   const left = leftTexts(removal, attempt)
   if (left.length > 0) return left.join(', ')
   return stoppedOf(removal)?.seen === undefined ? 'unknown' : 'nothing that the provider shows'
 }
 
-const close = async (tx: Tx, actor: Actor, locked: Locked, reason: string, seen: Seen | null): Promise<Said> => {
+const close = async (tx: Tx, actor: Actor, locked: Locked, reason: string, seen: Seen | null): Promise<AuditDetails> => {
   const { row: before, lease, targets } = locked
   const removal = { ...before, ...seenOf(before, seen) }
   await tx.db
@@ -235,7 +235,7 @@ const close = async (tx: Tx, actor: Actor, locked: Locked, reason: string, seen:
     await appendEvents(tx, [event(tx, 'lease.failed', failure, { project: lease.project, actor: actor.name, targets })])
   }
   const attempt = await attemptById(tx, removal.attempt_id)
-  const payload = { reason, left: leftSaid(removal, attempt) }
+  const payload = { reason, left: remainingText(removal, attempt) }
   await appendEvents(tx, [event(tx, 'removal.closed', payload, { project: removal.project, actor: actor.name, targets })])
   return {
     action: 'close-removal',
@@ -258,8 +258,8 @@ export const closeRemoval = async (
 ): Promise<RemovalView> => {
   requireApprover(actor)
   reasonOf(input.reason)
-  const seen = await lookBefore(context, actor, id)
-  return say(context, actor, { id, ...input }, async (tx, locked, reason) => {
+  const seen = await readRemaining(context, actor, id)
+  return applyReview(context, actor, { id, ...input }, async (tx, locked, reason) => {
     await requireIdle(tx, locked.row)
     locked.requireSame()
     return close(tx, actor, locked, reason, seen)
@@ -271,7 +271,7 @@ export const closeRemoval = async (
  * @throws LeaseholdError removal_not_stopped: it was called meanwhile, or is over
  */
 export const withdrawRemoval = (context: EngineContext, actor: Actor, id: string, why: string): Promise<RemovalView> =>
-  say(context, actor, { id, reason: why }, async (tx, locked, reason) => {
+  applyReview(context, actor, { id, reason: why }, async (tx, locked, reason) => {
     if (!isUntouched(locked.row))
       throw new LeaseholdError('removal_not_stopped', `removal ${id} has already called the provider, or has finished`)
     return close(tx, actor, locked, reason, null)

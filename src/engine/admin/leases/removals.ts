@@ -22,7 +22,7 @@ import { failingOf, fingerprintOf, goneOf, identitiesOf, leftOf, leftTexts, plan
 import { byHand } from '../../remove/left.ts'
 import { iso, isoOrNull } from '../../leases/views.ts'
 
-const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted, attempt, config }: Beside): RemovalStanding => ({
+const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted, attempt, config }: Related): RemovalStanding => ({
   id: row.id,
   state: row.state,
   cause: row.cause,
@@ -60,7 +60,7 @@ const membersOf = (row: RemovalRow): RemovalView['members'] => {
   }))
 }
 
-interface Beside {
+interface Related {
   lease: LeaseRow | undefined
   attempt: AttemptRow | undefined
   own: InstallationRow | undefined
@@ -69,7 +69,7 @@ interface Beside {
 }
 
 /** What is told with each: its lease, its attempt, and whose this database is. */
-const beside = async (session: Session, rows: readonly RemovalRow[]): Promise<(row: RemovalRow) => Beside> => {
+const loadRelated = async (session: Session, rows: readonly RemovalRow[]): Promise<(row: RemovalRow) => Related> => {
   const leaseRows = await rowsIn(
     session,
     'leases',
@@ -96,9 +96,9 @@ const beside = async (session: Session, rows: readonly RemovalRow[]): Promise<(r
   })
 }
 
-const view = (context: EngineContext, row: RemovalRow, told: Beside, now: number): RemovalView => {
-  const { lease, attempt } = told
-  const standing = standingOf(context, row, told)
+const view = (context: EngineContext, row: RemovalRow, related: Related, now: number): RemovalView => {
+  const { lease, attempt } = related
+  const standing = standingOf(context, row, related)
   return {
     id: row.id,
     state: row.state,
@@ -145,8 +145,8 @@ export const listRemovals = async (
   const views = await context.store.read(async (session) => {
     const project = await requireKnown(context, session, actor, { project: input.project })
     const rows = await unfinishedRemovals(session, project)
-    const told = await beside(session, rows)
-    return rows.map((row) => view(context, row, told(row), now))
+    const related = await loadRelated(session, rows)
+    return rows.map((row) => view(context, row, related(row), now))
   })
   return views
     .filter((one) => input.stuck !== true || one.stuck)
@@ -167,7 +167,7 @@ export const getRemoval = async (context: EngineContext, actor: Actor, id: strin
   return context.store.read(async (session) => {
     const [row] = await removalsByIds(session, [id])
     if (!row || !seesProject(actor, row.project)) throw removalNotFound(id)
-    const told = await beside(session, [row])
-    return view(context, row, told(row), now)
+    const related = await loadRelated(session, [row])
+    return view(context, row, related(row), now)
   })
 }

@@ -5,18 +5,18 @@ import { absenceCountsFrom, tooYoung } from '../../../model/absence.ts'
 import type { Ref } from '../../../model/ids.ts'
 import type { AuditRow } from '../../../model/wire/index.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../../providers/contract.ts'
-import { tellAccount, type OfBackend } from '../../account.ts'
+import { reportAccount, type BackendKey } from '../../account.ts'
 import type { EngineContext } from '../../context.ts'
 import { consistencyWindowEnd } from '../../consistency-window.ts'
 
-export interface Look {
+export interface ResourceCheck {
   cloudStatus: AuditRow['cloudStatus']
   cloudState: string | null
   message: string | null
 }
 export interface Subject {
   provider: string
-  of: OfBackend
+  of: BackendKey
   config: Record<string, unknown>
   ref: Ref | null
   /** The account that its attempts were for; null: nothing was ever attempted. */
@@ -30,17 +30,17 @@ export interface Subject {
 }
 
 const longestCallMs = 15_000
-const failed = (message: string): Look => ({ cloudStatus: 'error', cloudState: null, message })
-const missing = (state: string | null, message: string | null): Look => ({ cloudStatus: 'missing', cloudState: state, message })
+const failed = (message: string): ResourceCheck => ({ cloudStatus: 'error', cloudState: null, message })
+const missing = (state: string | null, message: string | null): ResourceCheck => ({ cloudStatus: 'missing', cloudState: state, message })
 
 /** What is already going counts as missing, as a terminated machine does (leases R50). */
-const byExistence = (found: FoundResource): Look =>
+const byExistence = (found: FoundResource): ResourceCheck =>
   found.existence === 'exists'
     ? { cloudStatus: 'found', cloudState: found.providerState, message: null }
     : missing(found.providerState, null)
 
 /** Nothing found says nothing of what was made just now (I5). */
-const notFound = (until: number | null, why: string): Look => (until === null ? missing(null, why) : failed(tooYoung(until)))
+const notFound = (until: number | null, why: string): ResourceCheck => (until === null ? missing(null, why) : failed(tooYoung(until)))
 
 const readIdentity = async (
   until: number | null,
@@ -48,7 +48,7 @@ const readIdentity = async (
   subject: Subject,
   identity: ResourceIdentity,
   signal: AbortSignal,
-): Promise<Look> => {
+): Promise<ResourceCheck> => {
   const answer = await provider.read(identity, subject.config, { signal })
   switch (answer.kind) {
     case 'present':
@@ -62,11 +62,17 @@ const readIdentity = async (
   }
 }
 
-const findByRef = async (until: number | null, provider: Provider, subject: Subject, ref: Ref, signal: AbortSignal): Promise<Look> => {
+const findByRef = async (
+  until: number | null,
+  provider: Provider,
+  subject: Subject,
+  ref: Ref,
+  signal: AbortSignal,
+): Promise<ResourceCheck> => {
   const answer = await provider.find(ref, subject.config, { signal })
   if (answer.kind === 'incomplete') return failed(errorText(answer.why))
-  const looks = answer.found.map(byExistence)
-  return looks.find((look) => look.cloudStatus === 'found') ?? looks[0] ?? notFound(until, `no resource has the ref ${ref}`)
+  const checks = answer.found.map(byExistence)
+  return checks.find((check) => check.cloudStatus === 'found') ?? checks[0] ?? notFound(until, `no resource has the ref ${ref}`)
 }
 
 /** What another account does not have is not missing (leases R50, orphans R100, case leases 19). Null: it is the right one. */
@@ -75,16 +81,16 @@ const wrongAccount = async (
   provider: Provider,
   { scope, config, of }: Subject,
   signal: AbortSignal,
-): Promise<Look | null> => {
+): Promise<ResourceCheck | null> => {
   if (scope === null) return null
   const account = await provider.scope(config, { signal })
   if (account.kind === 'unknown') return failed(`cannot read the account: ${errorText(account.error)}`)
   if (account.scope === scope) return null
-  await tellAccount(context, of, account.scope, scope)
+  await reportAccount(context, of, account.scope, scope)
   return failed(`this coordinator's credentials are for ${account.scope}, not ${scope}`)
 }
 
-const look = async (context: EngineContext, provider: Provider, subject: Subject, signal: AbortSignal): Promise<Look> => {
+const check = async (context: EngineContext, provider: Provider, subject: Subject, signal: AbortSignal): Promise<ResourceCheck> => {
   const { identity, ref, deadlineAt } = subject
   const wrong = await wrongAccount(context, provider, subject, signal)
   if (wrong !== null) return wrong
@@ -98,7 +104,7 @@ const look = async (context: EngineContext, provider: Provider, subject: Subject
 }
 
 /** @param signal ends the look; what it then does not know is `error` */
-export const lookAt = async (context: EngineContext, subject: Subject, signal: AbortSignal): Promise<Look> => {
+export const checkResource = async (context: EngineContext, subject: Subject, signal: AbortSignal): Promise<ResourceCheck> => {
   const provider = context.providers.get(subject.provider)
   if (!provider) return failed(`this coordinator has no provider "${subject.provider}"`)
   if (signal.aborted) return failed('not checked: the audit timed out')
@@ -107,7 +113,7 @@ export const lookAt = async (context: EngineContext, subject: Subject, signal: A
       `reading from ${subject.provider}`,
       Math.min(longestCallMs, provider.callDeadlineSeconds * 1000),
       signal,
-      (inner) => look(context, provider, subject, inner),
+      (inner) => check(context, provider, subject, inner),
     )
   } catch (error) {
     return failed(signal.aborted && !(error instanceof DeadlineError) ? 'not fully checked: the audit timed out' : errorText(error))

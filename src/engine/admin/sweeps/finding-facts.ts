@@ -4,20 +4,20 @@ import { rowsIn } from '../../../store/bulk.ts'
 import type { FindingRow } from '../../../store/findings.ts'
 import type { LeaseRow } from '../../../store/leases.ts'
 import type { Session } from '../../../store/store.ts'
-import type { ShownMember } from '../../member-snapshot.ts'
+import type { MemberSnapshot } from '../../member-snapshot.ts'
 
 export const nothingKnown: ReportFacts = { owner: null, kinds: null, labels: null }
 
 interface Evidence {
-  members?: ShownMember[]
+  members?: MemberSnapshot[]
   ref?: unknown
   lease?: unknown
 }
 
 const evidenceOf = (row: FindingRow): Evidence => JSON.parse(row.evidence) as Evidence
 const refOf = (row: FindingRow): string | null => {
-  const told = evidenceOf(row).ref
-  return row.ref ?? (typeof told === 'string' ? told : null)
+  const recorded = evidenceOf(row).ref
+  return row.ref ?? (typeof recorded === 'string' ? recorded : null)
 }
 
 /** By the ledger, which remembers the lease of a ref for ever; else by what the finding is about. */

@@ -9,7 +9,7 @@ import { listFindings as list, type FindingFilter, type FindingRow } from '../..
 import type { Session } from '../../../store/store.ts'
 import { requireFull, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { judgementOf, providerOfTarget } from '../../explain/verdicts.ts'
+import { storedVerdictOf, providerOfTarget } from '../../explain/verdicts.ts'
 import { quarantineOf } from '../../sweep/findings.ts'
 import { requireKnown, requireLabel } from '../../validate-filters.ts'
 import { conditionsOf, marked } from '../../report-marks.ts'
@@ -32,7 +32,7 @@ const viewOf = (context: EngineContext, row: FindingRow, price: FindingView['pri
   project: row.project,
   backend: row.backend,
   ref: row.ref,
-  reason: judgementOf(row)?.verdict.reason ?? null,
+  reason: storedVerdictOf(row)?.verdict.reason ?? null,
   quarantine: quarantineView(context, row),
   price,
   target: { type: row.target_type, id: row.target_id, name: row.target_name },

@@ -10,7 +10,7 @@ import { refuseBackend } from '../../validate-filters.ts'
 import { event } from '../../record.ts'
 import { auditOperator } from '../audit/operator-audit.ts'
 
-export interface LetPassInput {
+export interface OverrideInput {
   project?: string
   backend: string
   reason: string
@@ -20,7 +20,7 @@ export interface LetPassInput {
  * The pass is used up by the next listing, whatever that one counts.
  * @throws LeaseholdError forbidden, bad_request, not_found when no implausible counts stand there
  */
-export const letCountsPass = async (context: EngineContext, actor: Actor, input: LetPassInput): Promise<void> => {
+export const overrideInventoryCheck = async (context: EngineContext, actor: Actor, input: OverrideInput): Promise<void> => {
   requireOperator(actor)
   const reason = input.reason.trim()
   if (reason === '') throw new LeaseholdError('bad_request', 'letPass: give a reason; it is recorded in the audit log')
@@ -36,10 +36,10 @@ export const letCountsPass = async (context: EngineContext, actor: Actor, input:
         `backend "${backend.name}" has no failed inventory check to override; "leasehold sweep list" shows recent sweeps`,
       )
     const counts = JSON.parse(finding.evidence) as Expectation
-    const pass: LetPass = { by: actor.name, reason, numbers: countsText(counts) }
+    const override: LetPass = { by: actor.name, reason, numbers: countsText(counts) }
     await tx.db
       .updateTable('cleanups')
-      .set({ let_pass: JSON.stringify(pass) })
+      .set({ let_pass: JSON.stringify(override) })
       .where('id', '=', id)
       .execute()
     const targets = [

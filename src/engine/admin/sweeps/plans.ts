@@ -18,7 +18,7 @@ import { dryRun } from '../../sweep/dry-run.ts'
 import { iso, isoOrNull } from '../../leases/views.ts'
 import { eachBounded } from '../bounded.ts'
 import { auditOperator } from '../audit/operator-audit.ts'
-import { askFor, backendsFor, workFor, type SweepInput } from './sweeps.ts'
+import { requestSweepOf, backendsFor, workFor, type SweepInput } from './sweeps.ts'
 import { noProject, projectOf } from '../../../model/sweep/plans.ts'
 
 const atOnce = 4
@@ -73,12 +73,9 @@ export const makePlans = async (context: EngineContext, actor: Actor, input: Swe
   const made = await eachBounded(await backendsFor(context, actor, input), atOnce, async (backend) => {
     const work = workFor(context, backend)
     const askedAt = await context.store.now()
-    const { eligible, certificate } = await dryRun(context, work, signal)
+    const { eligible, report } = await dryRun(context, work, signal)
     if (eligible === null)
-      throw new LeaseholdError(
-        'sweep_disabled',
-        `backend "${backend.name}" could not be listed: ${certificate.error ?? certificate.why.join('; ')}`,
-      )
+      throw new LeaseholdError('sweep_disabled', `backend "${backend.name}" could not be listed: ${report.error ?? report.why.join('; ')}`)
     if (eligible.entries.length === 0) return null
     if (eligible.entries.length > mostApprovable)
       throw new LeaseholdError(
@@ -142,14 +139,14 @@ const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string
     return stop === null ? [] : [{ target, stop }]
   })
   if (by.length === 0) return null
-  const said = (some: typeof by, what: string): string[] => {
+  const describe = (some: typeof by, what: string): string[] => {
     const which = [...new Set(some.map((one) => one.stop))].join(', ')
     return some.length === 0 ? [] : [`${some.length} of ${counted(entriesOf(row).length, 'removal')} ${what} ${which}`]
   }
   const isHold = (one: { stop: string }): boolean => one.stop.startsWith('hold ')
-  const kept = said(by.filter(isHold), 'will be dropped from the plan if the requested sweep still finds')
+  const kept = describe(by.filter(isHold), 'will be dropped from the plan if the requested sweep still finds')
   return [
-    ...said(
+    ...describe(
       by.filter((one) => !isHold(one)),
       'cannot start yet: blocked by',
     ),
@@ -191,7 +188,7 @@ export const approvePlan = async (context: EngineContext, actor: Actor, key: str
         removals: removals.map(({ target, rule, fingerprint, ref }) => ({ target, rule, fingerprint, ref })),
       },
     )
-    if (row.project !== noProject) await askFor(tx, [{ project: row.project, name: row.backend }])
+    if (row.project !== noProject) await requestSweepOf(tx, [{ project: row.project, name: row.backend }])
     return (await planById(tx, id)) as PlanRow
   })
   context.signals.wake('sweep')

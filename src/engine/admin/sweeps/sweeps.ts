@@ -10,11 +10,11 @@ import type { Session, Tx } from '../../../store/store.ts'
 import { projectFor, requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { refuseBackend, requireKnown } from '../../validate-filters.ts'
-import { standingOf, subjectsOf } from '../../explain/verdicts.ts'
+import { statusesOf, subjectsOf } from '../../explain/verdicts.ts'
 import { dryRun } from '../../sweep/dry-run.ts'
 import { unenrolledWork, type SweepWork } from '../../sweep/load.ts'
 import { eachBounded } from '../bounded.ts'
-import { certificateOfRow, certificateView, orphanView, pendingView, sweepRowView } from './views.ts'
+import { reportOfRow, reportView, orphanView, pendingView, sweepRowView } from './views.ts'
 
 const pollMs = 500
 const dryRunsAtOnce = 4
@@ -65,7 +65,7 @@ export const backendsFor = async (context: EngineContext, actor: Actor, input: S
 }
 
 /** Every backend is due at once, unless a sweep of it is under way: then again right after that one. @returns when it was asked for */
-export const askFor = async (tx: Tx, backends: readonly Pick<BackendRow, 'project' | 'name'>[]): Promise<number> => {
+export const requestSweepOf = async (tx: Tx, backends: readonly Pick<BackendRow, 'project' | 'name'>[]): Promise<number> => {
   for (const { project, name } of backends) {
     await enrol(tx, project, name, tx.now)
     await tx.db.updateTable('cleanups').set({ requested_at: tx.now }).where('id', '=', `${project}/${name}`).execute()
@@ -78,13 +78,13 @@ const orphansOf = (context: EngineContext, backend: BackendRow, now: number): Pr
   context.store.read(async (session) => {
     const filter = { project: backend.project, state: 'open', codes: ['orphan'], backend: backend.name, limit: mostOrphans } as const
     const subjects = await subjectsOf(session, await listFindings(session, filter))
-    return (await standingOf(session, context, subjects, now)).map((one) => orphanView(one, now))
+    return (await statusesOf(session, context, subjects, now)).map((one) => orphanView(one, now))
   })
 
 /** A listing that began before the request does not answer it. */
 const sweptSince = async (session: Session, backend: BackendRow, since: number): Promise<SweepRow | null> => {
   const [row] = await list(session, { project: backend.project, backend: backend.name, limit: 1 })
-  return row && (certificateOfRow(row)?.startedAt ?? 0) >= since ? row : null
+  return row && (reportOfRow(row)?.startedAt ?? 0) >= since ? row : null
 }
 
 /** The newest report with the backend's open orphans; null if no sweep has started since then. */
@@ -101,9 +101,10 @@ const answerOf = async (
   signal: AbortSignal,
 ): Promise<SweepView> => {
   for (;;) {
-    const left = end - performance.now()
+    const remainingMs = end - performance.now()
     // Listen before looking: a sweep that ends between the two is not missed.
-    const change = left > 0 && !signal.aborted ? context.signals.nextChange(`sweep:${idOf(backend)}`, Math.min(pollMs, left)) : null
+    const change =
+      remainingMs > 0 && !signal.aborted ? context.signals.nextChange(`sweep:${idOf(backend)}`, Math.min(pollMs, remainingMs)) : null
     const latest = await latestSweep(context, backend, since)
     if (latest) return latest
     if (change === null) return pendingView(aboutOf(backend), context.sweepSettings(backend.provider).mode.value)
@@ -134,7 +135,7 @@ export const sweepNow = async (
   signal: AbortSignal,
 ): Promise<SweepView[]> => {
   const end = performance.now() + waitMs
-  const since = await context.store.write((tx) => askFor(tx, backends))
+  const since = await context.store.write((tx) => requestSweepOf(tx, backends))
   context.signals.wake('sweep')
   return Promise.all(backends.map((backend) => answerOf(context, backend, since, end, signal)))
 }
@@ -146,34 +147,34 @@ export const workFor = (context: EngineContext, backend: BackendRow): SweepWork 
   return work
 }
 
-const tryOne = async (context: EngineContext, backend: BackendRow, signal: AbortSignal): Promise<SweepView> => {
+const dryRunOne = async (context: EngineContext, backend: BackendRow, signal: AbortSignal): Promise<SweepView> => {
   const work = workFor(context, backend)
-  const { certificate, orphans } = await dryRun(context, work, signal)
+  const { report, orphans } = await dryRun(context, work, signal)
   const now = await context.store.now()
-  const standing = await context.store.read((session) =>
-    standingOf(
+  const status = await context.store.read((session) =>
+    statusesOf(
       session,
       context,
-      orphans.slice(0, mostOrphans).map(({ judged, quarantine }) => ({
-        verdict: judged.verdict,
+      orphans.slice(0, mostOrphans).map(({ classified, quarantine }) => ({
+        verdict: classified.verdict,
         judgedAt: now,
-        target: judged.target,
-        name: judged.group.members[0]?.name ?? judged.target,
+        target: classified.target,
+        name: classified.group.members[0]?.name ?? classified.target,
         findingId: null,
-        attemptId: (judged.verdict.kind === 'orphan' ? judged.verdict.proofs[0]?.attemptId : undefined) ?? null,
+        attemptId: (classified.verdict.kind === 'orphan' ? classified.verdict.proofs[0]?.attemptId : undefined) ?? null,
         project: backend.project,
-        scope: certificate.scope,
+        scope: report.scope,
         quarantine,
-        plan: certificate.plan,
+        plan: report.plan,
       })),
       now,
     ),
   )
-  return certificateView(
+  return reportView(
     aboutOf(backend),
-    certificate,
+    report,
     null,
-    standing.map((one) => orphanView(one, now)),
+    status.map((one) => orphanView(one, now)),
   )
 }
 
@@ -183,7 +184,7 @@ const tryOne = async (context: EngineContext, backend: BackendRow, signal: Abort
  */
 export const dryRunSweep = async (context: EngineContext, actor: Actor, input: SweepInput, signal: AbortSignal): Promise<SweepView[]> => {
   requireOperator(actor)
-  return eachBounded(await backendsFor(context, actor, input), dryRunsAtOnce, (backend) => tryOne(context, backend, signal))
+  return eachBounded(await backendsFor(context, actor, input), dryRunsAtOnce, (backend) => dryRunOne(context, backend, signal))
 }
 
 const providersOf = async (session: Session, rows: readonly SweepRow[]): Promise<(row: SweepRow) => string | null> => {

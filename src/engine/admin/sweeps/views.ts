@@ -2,12 +2,12 @@
 import { eligibleAt } from '../../../model/sweep/quarantine.ts'
 import type { HeldBackView, SweepOrphanView, SweepView } from '../../../model/wire/index.ts'
 import type { SweepRow } from '../../../store/sweeps.ts'
-import { explainStanding, type Standing } from '../../explain/verdicts.ts'
+import { explainStatus, type OrphanStatus } from '../../explain/verdicts.ts'
 import type { HeldBack } from '../../../model/explain.ts'
-import type { Certificate } from '../../sweep/report.ts'
+import type { SweepReport } from '../../sweep/report.ts'
 import { iso, isoOrNull } from '../../leases/views.ts'
 
-export const heldBackViews = (heldBack: readonly HeldBack[]): HeldBackView[] =>
+export const blockerViews = (heldBack: readonly HeldBack[]): HeldBackView[] =>
   heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) }))
 
 export interface About {
@@ -39,54 +39,49 @@ export const pendingView = (about: About, mode: SweepView['mode']): SweepView =>
   orphans: null,
 })
 
-export const certificateView = (
-  about: About,
-  certificate: Certificate,
-  id: string | null,
-  orphans: SweepOrphanView[] | null,
-): SweepView => ({
+export const reportView = (about: About, report: SweepReport, id: string | null, orphans: SweepOrphanView[] | null): SweepView => ({
   ...about,
   id,
-  scope: certificate.scope,
-  mode: certificate.mode as SweepView['mode'],
+  scope: report.scope,
+  mode: report.mode as SweepView['mode'],
   state: id === null ? 'dry-run' : 'ended',
-  reasons: [...certificate.reasons],
-  startedAt: iso(certificate.startedAt),
-  endedAt: iso(certificate.endedAt),
-  outcome: certificate.outcome as SweepView['outcome'],
-  why: [...certificate.why],
-  error: certificate.error,
-  guard: certificate.guard,
-  cells: certificate.cells.map((cell) => ({
+  reasons: [...report.reasons],
+  startedAt: iso(report.startedAt),
+  endedAt: iso(report.endedAt),
+  outcome: report.outcome as SweepView['outcome'],
+  why: [...report.why],
+  error: report.error,
+  guard: report.guard,
+  cells: report.cells.map((cell) => ({
     ...cell,
     state: cell.state as SweepView['cells'][number]['state'],
     cleanAt: isoOrNull(cell.cleanAt ?? null),
     pageChain: cell.pageChain ?? null,
     probe: cell.probe ?? null,
   })),
-  counts: certificate.counts,
-  verdicts: certificate.verdicts,
+  counts: report.counts,
+  verdicts: report.verdicts,
   // Of certificates that an older version wrote a field may be missing.
-  plan: certificate.plan && { ...certificate.plan, kind: certificate.plan.kind as 'begin', whatToDo: certificate.plan.whatToDo ?? null },
+  plan: report.plan && { ...report.plan, kind: report.plan.kind as 'begin', whatToDo: report.plan.whatToDo ?? null },
   orphans,
 })
 
 /** Null while it has no certificate. */
-export const certificateOfRow = (row: SweepRow): Certificate | null =>
-  row.certificate === null ? null : (JSON.parse(row.certificate) as Certificate)
+export const reportOfRow = (row: SweepRow): SweepReport | null =>
+  row.certificate === null ? null : (JSON.parse(row.certificate) as SweepReport)
 
 export const sweepRowView = (row: SweepRow, provider: string | null, orphans: SweepOrphanView[] | null = null): SweepView => {
   const about = { project: row.project, backend: row.backend, provider }
-  const certificate = certificateOfRow(row)
-  return certificate === null ? pendingView(about, row.mode as SweepView['mode']) : certificateView(about, certificate, row.id, orphans)
+  const report = reportOfRow(row)
+  return report === null ? pendingView(about, row.mode as SweepView['mode']) : reportView(about, report, row.id, orphans)
 }
 
-export const orphanView = (one: Standing, now: number): SweepOrphanView => ({
+export const orphanView = (one: OrphanStatus, now: number): SweepOrphanView => ({
   target: one.target,
   name: one.name,
   reason: one.verdict.reason,
   findingID: one.findingId,
   removalID: one.removal?.id ?? null,
   eligibleAt: one.quarantine === null ? null : iso(eligibleAt(one.quarantine, one.settings.graceMs.value)),
-  heldBack: one.removal === null ? heldBackViews(explainStanding(one, one.target, now).heldBack) : [],
+  heldBack: one.removal === null ? blockerViews(explainStatus(one, one.target, now).heldBack) : [],
 })

@@ -17,13 +17,13 @@ import type { Engine } from '../engine.ts'
 import { leaseFacts } from '../facts.ts'
 import { createAccessRefresh, type AccessRefresh } from '../leases/access.ts'
 import type { PipelineSpec } from '../pipeline.ts'
-import { provisionPipeline, type Furnish } from '../provision/index.ts'
+import { provisionPipeline, type CustomiseRequest } from '../provision/index.ts'
 import { removePipeline } from '../remove/index.ts'
-import { buryDead, register, type Self } from '../background/replica.ts'
+import { releaseDeadReplicas, register, type Self } from '../background/replica.ts'
 import { sealAll } from '../background/seal.ts'
-import { createWhereabouts } from '../installation/location-check.ts'
+import { createLocationCheck } from '../installation/location-check.ts'
 
-export interface DoorOptions {
+export interface RuntimeOptions {
   claims: ClaimStore
   /** Whoever may open the data folder may do everything; this is the name for the records. */
   user: string
@@ -33,7 +33,7 @@ export interface DoorOptions {
   guard: string
 }
 
-export interface Door extends Pick<DoorOptions, 'claims' | 'repoRoot'> {
+export interface DirectRuntime extends Pick<RuntimeOptions, 'claims' | 'repoRoot'> {
   context: EngineContext
   self: Self
   actor: Actor
@@ -45,7 +45,7 @@ export interface Door extends Pick<DoorOptions, 'claims' | 'repoRoot'> {
 }
 
 const asDirect =
-  (guard: string): Furnish =>
+  (guard: string): CustomiseRequest =>
   (request, { lease }, nowMs) => {
     if (lease === null) throw new Error(`${request.name} has no lease, and every direct box needs one`)
     const { id: leaseId, slug, provider } = lease
@@ -56,14 +56,14 @@ const asDirect =
   }
 
 /** @param engine not started, and never to be: its pipelines would work on leases without their claims */
-export const openDoor = async ({ context, self }: Engine, { claims, user, repoRoot, guard }: DoorOptions): Promise<Door> => {
+export const openRuntime = async ({ context, self }: Engine, { claims, user, repoRoot, guard }: RuntimeOptions): Promise<DirectRuntime> => {
   const { store, installation, log } = context
   await store.write(async (tx) => {
     await ensureDefaults(tx)
     await register(tx, self, Date.now() - tx.now)
   })
-  const whereabouts = createWhereabouts(store, installation.installation_id, log, false)
-  await whereabouts.start()
+  const locationCheck = createLocationCheck(store, installation.installation_id, log, false)
+  await locationCheck.start()
   return {
     context,
     self,
@@ -77,7 +77,7 @@ export const openDoor = async ({ context, self }: Engine, { claims, user, repoRo
       // All commands seal under one name, so none waits for another that has exited. The chain's fence keeps them apart.
       await sealAll(store, directAddress)
       await store.write((tx) => markStopped(tx, [self.id]))
-      await whereabouts.stop()
+      await locationCheck.stop()
     },
   }
 }
@@ -89,22 +89,23 @@ const lockWaitMs = 90_000
  * Everything that changes a direct lease runs in here (leases R114).
  * @throws LeaseholdError claim_refused when another command keeps the lock
  */
-export const underClaim = async <T>(door: Door, leaseID: string, work: (file: LockedClaim) => Promise<T>): Promise<T> => {
+export const withClaim = async <T>(runtime: DirectRuntime, leaseID: string, work: (file: LockedClaim) => Promise<T>): Promise<T> => {
   const locked = async (file: LockedClaim): Promise<T> => {
-    await door.context.store.write((tx) => catchUp(tx, Date.now()))
+    await runtime.context.store.write((tx) => catchUp(tx, Date.now()))
     return work(file)
   }
   try {
-    return await door.claims.locked(leaseID, locked, lockWaitMs)
+    return await runtime.claims.locked(leaseID, locked, lockWaitMs)
   } catch (error) {
     throw error instanceof ClaimLockTimeout ? new LeaseholdError('claim_refused', error.message) : error
   }
 }
 
 /** A create whose caller is known to be dead can't be under way any more, so nobody need wait for its deadline. */
-export const buryDeadCommands = (door: Door): Promise<string[]> => door.context.store.write((tx) => buryDead(tx, door.self))
+export const releaseDeadCommands = (runtime: DirectRuntime): Promise<string[]> =>
+  runtime.context.store.write((tx) => releaseDeadReplicas(tx, runtime.self))
 
-export const timeOf = async ({ context: { store } }: Door): Promise<DirectTime> => ({
+export const timeOf = async ({ context: { store } }: DirectRuntime): Promise<DirectTime> => ({
   recorded: await store.now(),
   wall: await store.read((session) => wallTime(session, Date.now())),
 })
