@@ -11,7 +11,7 @@ import { eachStore } from '../support/stores.ts'
 
 const bob = { ...ann, name: 'bob' }
 
-eachStore('caps on leases', (open) => {
+eachStore('lease limits', (open) => {
   const engines: Engine[] = []
   afterEach(async () => {
     for (const engine of engines.splice(0)) await engine.stop(0)
@@ -29,7 +29,7 @@ eachStore('caps on leases', (open) => {
       (error: unknown) => (error instanceof LeaseholdError ? error.code : String(error)),
     )
 
-  it('are for live leases of an owner, refuse one more with nothing reserved, and let it in when one has ended', async () => {
+  it("count an owner's live leases, refuse one more without reserving anything, and admit it once one has ended", async () => {
     const engine = await begin({ leasesPerOwner: 1 })
     const first = await leaseOn(engine)
     expect(await codeOf(createLease(engine.context, ann, {}))).toBe('cap_reached')
@@ -40,13 +40,13 @@ eachStore('caps on leases', (open) => {
         .executeTakeFirstOrThrow(),
     )
     expect(Number(count.n)).toBe(1)
-    // Another owner is not held up, and the released one makes room.
+    // Another owner is not limited, and a release frees a slot.
     expect(await codeOf(createLease(engine.context, bob, {}))).toBe('created')
     await releaseLease(engine.context, ann, first.id, {})
     expect(await codeOf(createLease(engine.context, ann, {}))).toBe('created')
   })
 
-  it('answer a request again that was answered before, however full it is by now', async () => {
+  it('do not refuse the replay of an accepted request', async () => {
     const engine = await begin({ leasesPerProject: 1 })
     const createAttemptID = `cat_${hex(16)}`
     const made = await createLease(engine.context, ann, { createAttemptID })
@@ -54,7 +54,7 @@ eachStore('caps on leases', (open) => {
     expect(await codeOf(putLease(engine.context, ann, `lh_${hex(6)}`, {}))).toBe('cap_reached')
   })
 
-  it('hold for many creates at the same moment', async () => {
+  it('apply to many concurrent creates', async () => {
     const engine = await begin({ leasesPerProject: 3 })
     const codes = await Promise.all(Array.from({ length: 12 }, () => codeOf(createLease(engine.context, ann, {}))))
     expect(codes.filter((code) => code === 'created')).toHaveLength(3)

@@ -1,4 +1,4 @@
-/** Ledger, attempts and removals stay for ever, and nothing that runs again and again reads more of them for that. */
+/** The ledger, attempts and removals are kept forever, so recurring queries must not read more rows as they grow. */
 import { sql, type CompiledQuery } from 'kysely'
 import { afterEach, expect, it } from 'vitest'
 import { readStatus, runDoctor } from '../../src/engine/admin/index.ts'
@@ -17,7 +17,7 @@ import { engines, sweepRounds, t0 } from '../support/sweep-rounds.ts'
 const old = 5_000
 const longAgo = t0 - 365 * 86_400_000
 
-/** As many again of the one box that there was, a year ago; every other one was found by a sweep, and every tenth is another project's. */
+/** Adds year-old copies of the one existing box. Every second one was found by a sweep, and every tenth belongs to another project. */
 const addPast = (store: Store): Promise<void> =>
   store.write(async (tx) => {
     const copies = async (table: 'ledger' | 'attempts' | 'removals', own: (n: number) => object): Promise<void> => {
@@ -48,7 +48,7 @@ const addPast = (store: Store): Promise<void> =>
     if (tx.dialect === 'postgresql') await sql`analyze`.execute(tx.db)
   })
 
-/** PostgreSQL says how many rows it went through. SQLite says its way: all of a table or of a whole index, or all of an account. */
+/** PostgreSQL reports how many rows it scanned. SQLite reports only its plan: a scan of a table, an index or a whole account. */
 const readsThePast = async (store: Store, query: CompiledQuery): Promise<boolean> => {
   const explain = store.dialect === 'sqlite' ? 'explain query plan' : 'explain (analyze, costs off)'
   const { rows } = await store.write(({ db }) => db.executeQuery<Record<string, string>>({ ...query, sql: `${explain} ${query.sql}` }))
@@ -59,7 +59,7 @@ const readsThePast = async (store: Store, query: CompiledQuery): Promise<boolean
   )
 }
 
-eachStore('a database with a long past', (open) => {
+eachStore('a database with a long history', (open) => {
   const world = engines()
   afterEach(() => world.stop())
   const aged = async () => {
@@ -70,7 +70,7 @@ eachStore('a database with a long past', (open) => {
     return w
   }
 
-  it('is not read by a lease, a sweep that deletes, status, doctor or the list of removals', async () => {
+  it('is not scanned by a lease, a deleting sweep, status, doctor or the list of removals', async () => {
     const w = await aged()
     const { context } = w.engine
     await compactOld(context, defaultRetain)
@@ -96,7 +96,7 @@ eachStore('a database with a long past', (open) => {
     expect(await readsThePast(w.store, all)).toBe(true)
   })
 
-  it('counts every removal, before and after the old ones are tallied, also by two at once, and knows every location', async () => {
+  it('counts every removal before and after old ones are tallied, even concurrently, and knows every location', async () => {
     const { store, engine } = await aged()
     const counts = () => store.read(async (session) => [await countRemovals(session, null), await countRemovals(session, 'other')])
     const expected = [{ closed: 1, gone: old }, { gone: old / 10 }]

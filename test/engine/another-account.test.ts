@@ -1,4 +1,7 @@
-/** The credentials of a backend reach another account than that of its boxes: told in every mode, shown as stuck, and nothing is concluded meanwhile. */
+/**
+ * A backend's credentials reach a different account than the one its boxes are in. This is reported in every sweep mode, removals show as
+ * stuck, and nothing is concluded about the boxes.
+ */
 import { expect, it } from 'vitest'
 import { countTroubles } from '../../src/engine/admin/health/problems.ts'
 import { auditLeases, getRemoval } from '../../src/engine/admin/index.ts'
@@ -13,11 +16,11 @@ import { sweepSuite } from '../support/sweep-suite.ts'
 
 const long = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
 
-eachStore('another account behind a backend', (open) => {
+eachStore('a backend whose credentials reach another account', (open) => {
   const suite = sweepSuite(open)
   type World = Awaited<ReturnType<typeof suite.world>>
 
-  /** Another account, which has nothing of ours. @returns gives the first one back */
+  /** Switches to an account without managed resources. @returns a function that switches back */
   const swap = ({ provider }: World): (() => void) => {
     const scope = provider.scope.bind(provider)
     const there = [...provider.boxes]
@@ -34,7 +37,7 @@ eachStore('another account behind a backend', (open) => {
     w.store.read(({ db }) => db.selectFrom('attempts').selectAll().orderBy('opened_at', 'desc').executeTakeFirstOrThrow())
   const later = (w: World, what: string, holds: () => Promise<boolean>) => elapseUntil(w.engine, 2_000, what, holds)
 
-  it('a removal of the old one is stuck with the account that is missing, in mode off too, calls nothing, and goes on by itself once that is reached (orphans U16, R100, case leases 19)', async () => {
+  it('a removal is stuck and names the missing account, even in mode off, makes no call, and resumes once that account is reachable', async () => {
     const w = await suite.world('off')
     const lease = await leaseOn(w.engine, long)
     const back = swap(w)
@@ -62,7 +65,7 @@ eachStore('another account behind a backend', (open) => {
     await later(w, 'that is over', async () => (await codes(w)).length === 0)
   })
 
-  it('a removal that this process reached its account for a moment ago is not gone because it is not found in the other one (orphans U16, leases R46)', async () => {
+  it('not-found in the other account does not verify a deletion, even if this process reached the right account just before', async () => {
     const w = await suite.world('off')
     const first = await leaseOn(w.engine, long)
     const second = await leaseOn(w.engine, long)
@@ -88,7 +91,7 @@ eachStore('another account behind a backend', (open) => {
     expect(w.provider.boxes.size).toBe(0)
   })
 
-  it('the twin: in its own account it goes, and nobody is told of any (orphans U16)', async () => {
+  it('control: in the right account the box is deleted and no finding is raised', async () => {
     const w = await suite.world('off')
     const lease = await leaseOn(w.engine, long)
     await releaseLease(w.engine.context, ann, lease.id, { delete: true })
@@ -97,7 +100,7 @@ eachStore('another account behind a backend', (open) => {
     expect(await codes(w)).toEqual([])
   })
 
-  it('a look at what leases owe tells of it too (orphans R100, leases R50)', async () => {
+  it('a lease audit reports the mismatch too', async () => {
     const w = await suite.world('off')
     const lease = await leaseOn(w.engine, long)
     await auditLeases(w.engine.context, root, { state: ['active'], limit: 10 })
@@ -108,7 +111,7 @@ eachStore('another account behind a backend', (open) => {
     expect(await codes(w)).toEqual(['scope-stranded'])
   })
 
-  it('a lease whose create was never answered ends in time, its attempt stays open for the old one, and what it made there is taken back (leases R5, R7, orphans U16)', async () => {
+  it('a lease with an unanswered create ends on time, its attempt stays open for the original account, and the box there is deleted', async () => {
     const w = await suite.world('off')
     w.provider.onCreate = (request) => {
       w.provider.make(request)
@@ -132,7 +135,7 @@ eachStore('another account behind a backend', (open) => {
     expect(await leaseWhen(w.engine, lease.id, () => true)).toMatchObject({ state: 'failed', provisioningResourceMayExist: false })
   })
 
-  it('the twin: in its own account nothing is found, so the attempt is over (leases R8)', async () => {
+  it('control: in the right account nothing is found, so the attempt is closed', async () => {
     const w = await suite.world('off')
     w.provider.onCreate = () => ({ kind: 'uncertain', message: 'HTTP 500', resource: null })
     const { lease } = await createLease(w.engine.context, ann, { ttlSeconds: 60, idleTimeoutSeconds: 60 })
@@ -141,10 +144,10 @@ eachStore('another account behind a backend', (open) => {
     expect(await leaseWhen(w.engine, lease.id, () => true)).toMatchObject({ provisioningResourceMayExist: false })
   })
 
-  it('a lease of which nothing was asked yet ends in time too, and nothing is made anywhere (leases R5, orphans R93)', async () => {
+  it('a lease without any create call also ends on time, and nothing is created in either account', async () => {
     const w = await suite.world('off')
     await leaseOn(w.engine, long)
-    // Although this very process made a box in the other one a moment ago.
+    // This process created a box in the original account a moment ago.
     swap(w)
     const { engine } = w
     const { lease } = await createLease(engine.context, ann, { backend: 'local', ttlSeconds: 60, idleTimeoutSeconds: 60 })

@@ -1,4 +1,4 @@
-/** A process that follows applications alone: it takes no lease, works on none, and lists no cloud. */
+/** A process that only syncs applications: it accepts no leases, processes none and lists no cloud. */
 import { afterEach, expect, it } from 'vitest'
 import { silentLog } from '../../src/engine/context.ts'
 import { createEngine, type Engine } from '../../src/engine/engine.ts'
@@ -10,7 +10,7 @@ import type { Store } from '../../src/store/store.ts'
 import { eachStore } from '../support/stores.ts'
 import { sweepsAs } from '../support/sweep-settings.ts'
 
-eachStore('a process for applications alone', (open) => {
+eachStore('an applications-only process', (open) => {
   const engines: Engine[] = []
   afterEach(async () => {
     for (const engine of engines.splice(0)) await engine.stop(0)
@@ -29,7 +29,7 @@ eachStore('a process for applications alone', (open) => {
     return engine
   }
 
-  it('refuses a lease under any key, and says whom to ask', async () => {
+  it('refuses a lease under any key, and says where to request it', async () => {
     const [store, provider] = [await open(), scriptedProvider()]
     await whole(store, provider)
     const alone = await forApplications(store, provider)
@@ -41,14 +41,14 @@ eachStore('a process for applications alone', (open) => {
     await expect(putLease(alone.context, ann, `lh_${hex(6)}`, {})).rejects.toMatchObject(refused)
   })
 
-  it('leaves to a coordinator on the same database what is asked of that one, and its sweeps', async () => {
+  it('leaves leases and sweeps to a coordinator on the same database', async () => {
     const [store, provider] = [await open(), scriptedProvider()]
     const coordinator = await whole(store, provider)
     const alone = await forApplications(store, provider)
     const { lease } = await createLease(coordinator.context, ann, {})
     await alone.start()
     for (const name of ['provision', 'sweep'] as const) alone.context.signals.wake(name)
-    // Whatever it began would be let end.
+    // Any work that it had started would finish here.
     await store.now()
     await alone.stop(10_000)
     expect(provider.calls).toEqual([])

@@ -11,7 +11,7 @@ import { until } from '../support/until.ts'
 
 const t0 = Date.UTC(2026, 5, 1, 12)
 
-eachStore('the record of what was deleted (I7)', (_open, database) => {
+eachStore('the audit trail of deletions (I7)', (_open, database) => {
   const engines: Engine[] = []
   afterEach(async () => {
     for (const engine of engines.splice(0)) await engine.stop(0)
@@ -35,7 +35,7 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
   const bodies = (rows: readonly AuditRecord[]): Record<string, unknown>[] =>
     rows.map((row) => JSON.parse(row.body) as Record<string, unknown>)
 
-  it('the intent is committed before the call, with the identity, what was read, the cause and the fence; the outcome names it', async () => {
+  it('the intent is committed before the call, with identity, fresh read, cause and fence; the outcome refers to it', async () => {
     const provider = scriptedProvider()
     const { engine, store, db } = await started(provider)
     const lease = await leaseOn(engine)
@@ -59,7 +59,7 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
     expect(bodies(rows)[1]).toEqual({ kind: 'gone', requestId: null })
   })
 
-  it('an intent that can not be written stops the call', async () => {
+  it('an intent that cannot be written prevents the call', async () => {
     const provider = scriptedProvider()
     let full = false
     const { engine, store } = await started(provider, {
@@ -82,7 +82,7 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
     full = true
     await releaseLease(engine.context, ann, lease.id, {})
     await expect(drain(engine)).rejects.toThrow('disk full')
-    // The row comes back when its lock ends, and it is tried again in vain.
+    // The row is retried when its lock expires, and fails again.
     await setClock(store, t0 + 30_000)
     await expect(drain(engine)).rejects.toThrow('disk full')
     expect(provider.count('remove')).toBe(0)
@@ -93,11 +93,11 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
     expect((await records(store)).map((row) => row.kind)).toEqual(['intent', 'outcome'])
   })
 
-  it('a worker that stalls in the middle of its call is overtaken: nothing is deleted twice, and both calls have their records (I3)', async () => {
+  it('a worker that stalls in its call loses the row: nothing is deleted twice, and both calls are recorded (I3)', async () => {
     const provider = scriptedProvider()
     const { engine: slow, db } = await started(provider, { live: true })
     const lease = await leaseOn(slow)
-    // A neighbour with the same name is made in the very gap: what the stalled call then finds is not what was bound.
+    // A resource with the same name is created during the stall, so the stalled call finds one that the removal did not bind.
     const deleted: string[] = []
     const stalled = gate()
     provider.onRemove = async (resource) => {
@@ -130,13 +130,13 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
     expect(new Set(outcomes.map((row) => row.intent_id))).toEqual(new Set(intents.map((row) => row.id)))
     expect(outcomes).toHaveLength(2)
     expect(bodies(outcomes.filter((row) => row.intent_id === intents[0]?.id))).toEqual([{ kind: 'gone', requestId: 'late' }])
-    // The late answer changed nothing else.
+    // The late response changed nothing else.
     expect(await getLease(quick.context, ann, lease.id)).toEqual(before)
     expect(deleted).toHaveLength(1)
     expect(provider.boxes.get(neighbour.resource.nativeId)).toEqual(neighbour)
   })
 
-  it('after a crash between the call and its outcome the intent stays, and the absence that is found explains it', async () => {
+  it('after a crash between the call and its outcome the intent remains, and a verified absence explains it', async () => {
     const provider = scriptedProvider()
     const { engine: dead, db } = await started(provider, { live: true })
     const lease = await leaseOn(dead)
@@ -151,7 +151,7 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
     await setClock(store, t0 + 30_000)
     const engine = await on(store, provider)
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')
-    // Deleted, with a record that says so; and not called again for what is not there.
+    // The deletion is recorded, and the call is not repeated for the absent box.
     expect((await records(store)).map((row) => row.kind)).toEqual(['intent'])
     expect(provider.count('remove')).toBe(1)
     const [proof] = await store.read(({ db: kysely }) =>
@@ -160,7 +160,7 @@ eachStore('the record of what was deleted (I7)', (_open, database) => {
     expect(proof?.message).toContain('not in the list')
   })
 
-  it('every kind of answer is kept, without secrets', async () => {
+  it('every kind of provider response is recorded, without secrets', async () => {
     const provider = scriptedProvider()
     const { engine, store } = await started(provider)
     const answers = [

@@ -18,7 +18,7 @@ const t0 = Date.UTC(2026, 5, 1, 12)
 const iso = (ms: number): string => new Date(ms).toISOString()
 const hour = 3_600_000
 
-eachStore('a coordinator that was away', (open) => {
+eachStore('a coordinator after downtime', (open) => {
   const engines: Engine[] = []
   let provider: Scripted
   beforeEach(() => {
@@ -34,7 +34,7 @@ eachStore('a coordinator that was away', (open) => {
     await setClock(store, t0)
     return store
   }
-  /** Comes back as another process would: a replica of its own on the same database. */
+  /** Starts a new replica on the same database, like a restarted process. */
   const comesBack = async (store: Store, watchClocks = false): Promise<Engine> => {
     const engine = await makeEngine(store, provider, { watchClocks })
     engines.push(engine)
@@ -52,7 +52,7 @@ eachStore('a coordinator that was away', (open) => {
     for (const pipeline of ['expire', 'remove'] as const) engine.context.signals.wake(pipeline)
   }
 
-  it('for an hour has ended nothing that was beating before; what was past its end before that does end (decisions 1)', async () => {
+  it('of an hour expires no lease that was being renewed, but expires those that were overdue before', async () => {
     const store = await fresh()
     const before = await comesBack(store)
     const beating = await leaseOn(before)
@@ -74,25 +74,25 @@ eachStore('a coordinator that was away', (open) => {
     expect(await get(beating)).toMatchObject({ state: 'active', expiresAt: iso(back + 120_000) })
     expect(await get(capped)).toMatchObject({ state: 'active', expiresAt: iso(t0 + 3_690_000) })
     expect((await get(later)).expiresAt).toBe(later.expiresAt)
-    // Twins: the one whose lifetime ran out, and the one that was past its idle end before.
+    // Controls: the lease whose TTL ran out, and the one that was already past its idle timeout.
     expect((await leaseWhen(after, lifetimeOver.id, (view) => view.cleanup.state === 'gone')).state).toBe('expired')
     expect(await leaseWhen(after, idle.id, (view) => view.cleanup.state === 'gone')).toMatchObject({
       state: 'expired',
       expiresAt: iso(t0 + 10_000),
     })
-    // Its holder is back as well: it beats, and goes on as if nothing had been.
+    // The holder is back too: its heartbeat renews the lease as usual.
     expect((await createHeartbeat(after.context)(ann, beating.id, {})).expiresAt).toBe(
       iso(back + 1_800_000 < t0 + 5_400_000 ? back + 1_800_000 : t0 + 5_400_000),
     )
     const told = await events(store, 'clock.downtime')
-    // The third is the one whose lifetime is over: its idle end moved to that, and no further.
+    // The third is the lease whose TTL ran out: its idle deadline moved only as far as the TTL.
     expect(told.map((row) => JSON.parse(row.payload) as unknown)).toEqual([{ gapSeconds: 3600, moved: 3 }])
-    // Who does not come back in time ends like anybody else.
+    // A lease whose holder does not return in time expires as usual.
     await at(after, t0 + 3_690_000)
     expect((await leaseWhen(after, capped.id, (view) => view.cleanup.state === 'gone')).state).toBe('expired')
   })
 
-  it('revives no lease whose removal was opened before it went: its beats are refused after as before (leases R20-R22, I9)', async () => {
+  it('revives no lease whose removal was opened before the downtime: its heartbeats are still refused (I9)', async () => {
     const store = await fresh()
     const before = await comesBack(store)
     const lease = await leaseOn(before, { idleTimeoutSeconds: 10 })
@@ -100,7 +100,7 @@ eachStore('a coordinator that was away', (open) => {
     await at(before, t0 + 10_000)
     await leaseWhen(before, lease.id, (view) => view.cleanup.state === 'failed')
     await goesAway(before)
-    // The last mark lies before the lease's end, as it does when a process is killed within 10 s of it.
+    // The last liveness mark precedes the lease's expiry, as when a process is killed within 10 s of it.
     await store.write((tx) =>
       tx.db
         .updateTable('replicas')
@@ -115,7 +115,7 @@ eachStore('a coordinator that was away', (open) => {
     })
   })
 
-  it('moves no end for which a removal is being opened at that very moment (leases R22, I10)', async () => {
+  it('does not extend a lease whose removal is being opened concurrently (I10)', async () => {
     const store = await fresh()
     const engine = await comesBack(store)
     const [ending, other] = [await leaseOn(engine, { idleTimeoutSeconds: 10 }), await leaseOn(engine, { idleTimeoutSeconds: 10 })]
@@ -144,7 +144,7 @@ eachStore('a coordinator that was away', (open) => {
       opened.open()
       return extendIdleDeadlines(tx, t0, t0 + 10_000, t0 + 130_000)
     })
-    // On PostgreSQL it waits for the row by now; on SQLite for its turn.
+    // By now it waits for the row on PostgreSQL, or for the write lock on SQLite.
     if (store.dialect === 'postgresql') {
       await opened.promise
       await until(
@@ -164,14 +164,14 @@ eachStore('a coordinator that was away', (open) => {
     expect((await row(other.id)).expires_at).toBe(t0 + 130_000)
   })
 
-  it('moves nothing when another replica was alive all the time (decisions 1)', async () => {
+  it('extends nothing if another replica was alive throughout', async () => {
     const store = await fresh()
     const first = await comesBack(store)
     const lease = await leaseOn(first, { idleTimeoutSeconds: 1_000 })
     const other = await comesBack(store)
     await goesAway(first)
     await goesAway(other)
-    // The other one's last mark is five seconds old.
+    // The other replica's last liveness mark is five seconds old.
     const back = t0 + hour
     await store.write(async (tx) => {
       await tx.db
@@ -189,7 +189,7 @@ eachStore('a coordinator that was away', (open) => {
     expect(await events(store, 'clock.downtime')).toEqual([])
   })
 
-  it('that restarts every 300 s never lengthens a lifetime: a lease of 600 s ends at 600 s (case G4)', async () => {
+  it('never extends a TTL: with a restart every 300 s, a lease of 600 s ends at 600 s', async () => {
     const store = await fresh()
     let engine = await comesBack(store)
     const lease = await leaseOn(engine, { ttlSeconds: 600, idleTimeoutSeconds: 120 })
@@ -208,7 +208,7 @@ eachStore('a coordinator that was away', (open) => {
     expect(ended).toMatchObject({ state: 'expired', expiresAt: iso(t0 + 600_000), endedAt: iso(t0 + 600_000) })
   })
 
-  it('a process that stood still for an hour, as a suspended machine does, moves the deadlines before it answers a beat or ends a lease', async () => {
+  it('a process that was suspended for an hour moves the deadlines before it handles a heartbeat or expires a lease', async () => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
     const store = await fresh()
     const engine = await comesBack(store, true)
@@ -221,7 +221,7 @@ eachStore('a coordinator that was away', (open) => {
     stoodStill = hour
     vi.setSystemTime(Date.now() + hour)
     await setClock(store, t0 + hour)
-    // The beat comes first: it is the one that notices.
+    // The heartbeat comes first, so it has to detect the gap.
     expect((await createHeartbeat(engine.context)(ann, lease.id, {})).state).toBe('active')
     for (const pipeline of ['expire', 'remove'] as const) engine.context.signals.wake(pipeline)
     expect((await leaseWhen(engine, ended.id, (view) => view.cleanup.state === 'gone')).state).toBe('expired')
@@ -229,7 +229,7 @@ eachStore('a coordinator that was away', (open) => {
     expect(await events(store, 'clock.downtime')).toHaveLength(1)
   })
 
-  it('a clock that runs ahead of the monotonic one pauses expiry at once, raises one event, and expiry goes on when they agree', async () => {
+  it('a clock that jumps ahead of the monotonic clock pauses expiry at once, with one event, until they agree again', async () => {
     vi.useFakeTimers({ toFake: ['Date', 'setInterval', 'clearInterval'] })
     const store = await fresh()
     const engine = await comesBack(store, true)
@@ -238,14 +238,14 @@ eachStore('a coordinator that was away', (open) => {
     const marked = async (): Promise<void> => {
       await vi.advanceTimersByTimeAsync(10_000)
     }
-    /** The clock that is watched: the wall's where we work by the monotonic one, else the database's. */
+    /** Moves the watched clock: the wall clock on SQLite, where work is timed monotonically, and otherwise the database's. */
     const jump = async (ms: number): Promise<void> => {
       vi.setSystemTime(wall + (store.dialect === 'sqlite' ? ms : 0))
       await at(engine, t0 + ms)
     }
     await jump(600_000)
     expect(engine.liveness.paused(t0 + 600_000)).not.toBeNull()
-    /** A beat that falls into one that is still under way is not a beat of its own: beats go on until it is seen. */
+    /** A liveness mark that overlaps a running one is merged into it, so this marks until the event appears. */
     const markedUntil = (code: string): Promise<unknown> =>
       until(async () => {
         await marked()
@@ -255,17 +255,17 @@ eachStore('a coordinator that was away', (open) => {
     await marked()
     await marked()
     expect((await getLease(engine.context, ann, lease.id)).state).toBe('active')
-    // The event can be read a little before it is on the disk, and it is believed when it is.
+    // The event is readable shortly before it is durable, and the jump is confirmed only then.
     await until(() => engine.liveness.paused(), 'it is believed')
     expect(engine.liveness.paused()).toMatch(/clock ran \d+ s ahead of the monotonic one/)
     expect(await events(store, 'clock.jumped')).toHaveLength(1)
     expect(provider.count('remove')).toBe(0)
-    // Set right again: within five minutes of the monotonic one they agree, and the lease goes on until its own end.
+    // With the clock back within five minutes of the monotonic one, the lease continues until its own expiry.
     await jump(0)
     await markedUntil('clock.agreed')
     await until(() => engine.liveness.paused() === null, 'expiry goes on')
     expect((await getLease(engine.context, ann, lease.id)).state).toBe('active')
-    // Twin: a clock that is not five minutes ahead ends it at its end.
+    // Control: a clock less than five minutes ahead expires the lease on time.
     vi.setSystemTime(wall)
     await store.write(async (tx) => {
       await tx.db
@@ -277,7 +277,7 @@ eachStore('a coordinator that was away', (open) => {
     expect((await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')).state).toBe('expired')
   })
 
-  it('is told apart from others by its own record, and leaves it stopped', async () => {
+  it('has its own replica record, and marks it as stopped on shutdown', async () => {
     const store = await fresh()
     const engine = await createEngine({ store, providers: [provider], log: silentLog, version: '9.9', watchClocks: false })
     await engine.start()

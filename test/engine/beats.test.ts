@@ -10,10 +10,10 @@ import type { Actor } from '../../src/engine/actor.ts'
 import { statementsOf } from '../support/statements.ts'
 import { advance, eachStore } from '../support/stores.ts'
 
-eachStore('the beats of a lease', (open) => {
+eachStore('heartbeats', (open) => {
   const started = startedEngines(open)
 
-  it('what is wrong with the way into its box is a warning that the next read shows, and no beat fails of it (leases R25)', async () => {
+  it('a problem with access to the box is a warning on the next read, and fails no heartbeat', async () => {
     const hold = gate()
     const { engine, provider } = await started(scriptedProvider(), { live: true })
     let warning: string | null = 'the door sticks'
@@ -26,7 +26,7 @@ eachStore('the beats of a lease', (open) => {
     expect(await beat(ann, lease.id, {})).toMatchObject({ state: 'active', accessWarning: null })
     hold.open()
     await leaseWhen(engine, lease.id, (view) => view.accessWarning === 'the door sticks')
-    // Another process has asked nothing yet.
+    // Another process has not checked access yet.
     warning = null
     expect((await createHeartbeat(engine.context)(ann, lease.id, {})).accessWarning).toBe('the door sticks')
     await leaseWhen(engine, lease.id, (view) => view.accessWarning === null)
@@ -35,7 +35,7 @@ eachStore('the beats of a lease', (open) => {
     await leaseWhen(engine, lease.id, (view) => view.accessWarning?.endsWith(': HTTP 503') === true)
   })
 
-  it('a warning about the way in is not written on a lease that ended meanwhile (leases R25)', async () => {
+  it('an access warning is not written to a lease that has ended meanwhile', async () => {
     const [called, hold] = [gate(), gate()]
     const { engine, provider } = await started(scriptedProvider(), { live: true })
     provider.refreshAccess = async () => {
@@ -55,14 +55,14 @@ eachStore('the beats of a lease', (open) => {
     expect((await getLease(engine.context, ann, lease.id)).accessWarning).toBeNull()
   })
 
-  it('a beat calls no provider, and costs as many statements among many leases as alone (leases R28)', async () => {
+  it('a heartbeat calls no provider, and its statement count does not grow with the number of leases', async () => {
     const { engine, provider } = await started()
     const { store } = engine.context
     const beat = createHeartbeat(engine.context)
     const lease = await leaseOn(engine)
     const beaten = (): Promise<string[]> => statementsOf(store, () => beat(ann, lease.id, {}))
     const calls = provider.calls.length
-    // What never changes of a lease is read with its first beat, and known after.
+    // A lease's immutable fields are read on its first heartbeat, then cached.
     await beaten()
     const alone = await beaten()
     for (let i = 0; i < 20; i++) await createLease(engine.context, ann, {})
@@ -71,7 +71,7 @@ eachStore('the beats of a lease', (open) => {
     expect(provider.calls.length).toBe(calls)
   })
 
-  it('what another replica changed since this one last beat is seen, and counts (leases R20-R23)', async () => {
+  it('a change by another replica since the last heartbeat is respected', async () => {
     const { engine } = await started()
     const [here, there] = [createHeartbeat(engine.context), createHeartbeat(engine.context)]
     const lease = await leaseOn(engine, { idleTimeoutSeconds: 1_800 })
@@ -85,7 +85,7 @@ eachStore('the beats of a lease', (open) => {
     await expect(there(ann, lease.id, {})).rejects.toMatchObject({ code: 'lease_ended' })
   })
 
-  it('knowing a lease opens it to nobody and outlives no end of it (leases R20, R21)', async () => {
+  it('a cached lease is still checked for ownership and expiry', async () => {
     const { engine } = await started()
     const beat = createHeartbeat(engine.context)
     const lease = await leaseOn(engine, { idleTimeoutSeconds: 600 })
@@ -97,12 +97,12 @@ eachStore('the beats of a lease', (open) => {
     await expect(beat(ann, lease.id, {})).rejects.toMatchObject({ code: 'lease_expired' })
   })
 
-  it('a beat that was begun before the end, and is written after a removal was opened, moves nothing (leases R20, R22, R40)', async () => {
+  it('a heartbeat that began before expiry and is written after a removal was opened extends nothing', async () => {
     const { engine, provider } = await started()
     const { store } = engine.context
     const lease = await leaseOn(engine, { idleTimeoutSeconds: 600 })
     const row = async () => (await store.read((session) => leaseById(session, lease.id))) as LeaseRow
-    /** As one whose transaction began then, and that waited for the rows of its batch since. */
+    /** Simulates a heartbeat whose transaction began at `at` and has been waiting for its batch's rows since. */
     const begunAt = (at: number, known: LeaseRow) =>
       store.write((tx) => applyToKnown(Object.create(tx, { now: { value: at } }) as Tx, [{ actor: ann, id: known.id }], () => known))
     const known = await row()

@@ -11,7 +11,7 @@ import { eachStore } from '../support/stores.ts'
 eachStore('a create between two attempts', (open) => {
   const started = startedEngines(open)
 
-  it('goes on when the leftover of an earlier one is proved gone just then (case D1)', async () => {
+  it("continues if the deletion of an earlier attempt's leftover is verified at that moment", async () => {
     const { engine } = await started()
     const { store } = engine.context
     const lease = await leaseOn(engine, { createAttemptID: `cat_${hex(16)}` })

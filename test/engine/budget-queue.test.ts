@@ -5,7 +5,7 @@ import { eachStore } from '../support/stores.ts'
 const account = { provider: 'cloud', scope: 'cloud:1' }
 
 eachStore('steps that wait for a rate budget', (open) => {
-  /** For each of so many deletes: null if it was admitted, or else when it should come back. */
+  /** For each of `count` deletes: null if it was admitted, otherwise the time to retry. */
   const admitMany = (budgets, count: number): Promise<(number | null)[]> =>
     Promise.all(
       Array.from({ length: count }, () =>

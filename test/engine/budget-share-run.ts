@@ -12,7 +12,7 @@ const { sweepsOff } = await import('../../src/model/settings/sweep.ts')
 const { createAzureProvider } = await import('../../src/providers/azure/index.ts')
 await import('@azure-rest/core-client')
 
-// The jitter of waits, seeded.
+// Seeds the jitter of waits.
 let seed = 1
 Math.random = () => (seed = (seed * 48_271) % 2_147_483_647) / 2_147_483_647
 

@@ -1,4 +1,4 @@
-/** What a throttled account costs: time, and nothing else. On the scripted provider, with a clock that stands still. */
+/** Throttling must cost only time. Uses the scripted provider and a frozen clock. */
 import { expect, it } from 'vitest'
 import { getRemoval, readStatus } from '../../src/engine/admin/index.ts'
 import { createBudgets } from '../../src/engine/budget/budgets.ts'
@@ -45,7 +45,7 @@ eachStore('a throttled account', (open, database) => {
       )
     )[0]
 
-  it('puts a create off until its provider wants to be asked again, and the lease does not fail', async () => {
+  it("defers a create until the provider's retry time, without failing the lease", async () => {
     const { store, provider, engine } = await begin()
     provider.onCreate = () => ({ kind: 'rejected', code: 'throttled', message: 'too many requests', rate: throttled(30_000) })
     const { lease } = await createLease(engine.context, ann, {})
@@ -63,13 +63,13 @@ eachStore('a throttled account', (open, database) => {
     await elapse(store, 31_500)
     expect((await leaseWhen(engine, lease.id, (one) => one.state === 'active')).waitsUntil).toBeUndefined()
     expect([provider.count('create'), provider.boxes.size]).toEqual([2, 1])
-    // The twin: refused for another reason, the lease fails at once.
+    // Control: any other rejection fails the lease at once.
     provider.onCreate = () => ({ kind: 'rejected', code: 'denied', message: 'no' })
     await elapse(store, 60_000)
     expect(await leaseOn(engine)).toMatchObject({ state: 'failed', failureCode: 'denied' })
   })
 
-  it('puts a deletion off and counts no failure, keeps intent and answer on record, and asks no more often than it may', async () => {
+  it('defers a deletion without counting a failure, records intent and response, and retries no sooner than allowed', async () => {
     const { store, provider, engine } = await begin()
     const lease = await leaseOn(engine)
     provider.onRemove = () => ({ kind: 'retryLater', why: 'too many requests', afterSeconds: null, rate: throttled(20_000) })
@@ -95,7 +95,7 @@ eachStore('a throttled account', (open, database) => {
     expect(provider.count('remove')).toBe(2)
   })
 
-  it('makes nothing of a read that was refused for its rate: no proof, no failure', async () => {
+  it('treats a throttled read as neither proof nor failure', async () => {
     const { store, provider, engine } = await begin()
     const lease = await leaseOn(engine)
     provider.onRead = () => ({ kind: 'unknown', error: 'too many requests', rate: throttled(10_000) })
@@ -104,14 +104,14 @@ eachStore('a throttled account', (open, database) => {
     expect((await status(engine)).waiting.removals, 'the removal waits').toBe(1)
     expect(await removalOf(store, lease.id)).toMatchObject({ failures: 0, error: null, state: 'preparing' })
     expect(provider.count('remove')).toBe(0)
-    // Creates have a budget of their own: a new lease is made meanwhile.
+    // Creates have their own budget, so a new lease succeeds meanwhile.
     expect(await leaseOn(engine)).toMatchObject({ state: 'active' })
     provider.onRead = undefined
     await elapse(store, 15_000)
     await leaseWhen(engine, lease.id, (one) => one.cleanup.state === 'gone')
   })
 
-  it('puts off a create that was let in just before another one was refused: nothing was called, so nothing is uncertain', async () => {
+  it('defers a create admitted just before another was throttled: no call was made, so its outcome is not uncertain', async () => {
     const { store, provider, engine } = await begin()
     const { budgets } = engine.context
     const admit = budgets.admit.bind(budgets)
@@ -143,7 +143,7 @@ eachStore('a throttled account', (open, database) => {
   it.each([
     ['before', 'onRead', 1],
     ['in the middle of', 'onClear', 2],
-  ] as const)('has a box wait that meets it %s its wipe, and takes it back into its fleet afterwards', async (_when, hook, clears) => {
+  ] as const)('delays a box that is throttled %s its wipe, and returns it to its fleet afterwards', async (_when, hook, clears) => {
     const { store, provider, engine } = await begin(wipingProvider())
     await fleetOf(engine, 1)
     const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 3600 })
@@ -164,7 +164,7 @@ eachStore('a throttled account', (open, database) => {
     expect(provider.count('clear')).toBe(clears)
   })
 
-  it('has the boxes of a fleet read no faster than its rate, and all of them in the end', async () => {
+  it('reads all boxes of a fleet, no faster than its rate', async () => {
     const { store, provider, engine } = await begin()
     await fleetOf(engine, 6)
     await elapse(store, 299_999)
@@ -190,7 +190,7 @@ eachStore('a throttled account', (open, database) => {
     ).toBe(true)
   })
 
-  it('is known to the other replicas too, which ask for nothing meanwhile', async () => {
+  it('is known to the other replicas, which make no calls meanwhile', async () => {
     const db = await database()
     const [one, two] = [await db.open(), await db.open()]
     await setClock(one, t0)
@@ -202,7 +202,7 @@ eachStore('a throttled account', (open, database) => {
     await expect(second.admit(account, 'delete')).resolves.toBeUndefined()
   })
 
-  it('with a setting: replicas share it, and creates have a share that deletions can not use up', async () => {
+  it('with a configured rate: replicas share it, and deletions cannot use up the share of creates', async () => {
     const db = await database()
     const [one, two] = [await db.open(), await db.open()]
     await setClock(one, t0)
@@ -222,12 +222,12 @@ eachStore('a throttled account', (open, database) => {
     const creates = await admitted('create', 60)
     expect(creates).toBeGreaterThanOrEqual(5)
     expect(deletions + creates).toBeLessThanOrEqual(20)
-    // Time alone gives it back.
+    // The budget refills with time.
     await advance(one, 1_000)
     expect(await admitted('create', 60)).toBeGreaterThanOrEqual(8)
   })
 
-  it('where nothing limits an account, a call writes nothing, and a beat asks for nothing', async () => {
+  it('without a limit, a call writes nothing and a heartbeat requests no budget', async () => {
     const { engine, store } = await begin()
     const lease = await leaseOn(engine)
     const budgets = createBudgets(store, () => null)

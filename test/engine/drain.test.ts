@@ -20,7 +20,7 @@ eachStore('a coordinator that starts with many expired leases', (_open, database
     return engine
   }
 
-  it('drains two thousand of them in pages, and a heartbeat gets through at once (case G10)', { timeout: 60_000 }, async () => {
+  it('drains two thousand of them in pages, and serves a heartbeat at once', { timeout: 60_000 }, async () => {
     const provider = scriptedProvider()
     const db = await database()
     const store = await db.open()
@@ -29,7 +29,7 @@ eachStore('a coordinator that starts with many expired leases', (_open, database
     const model = await leaseOn(first)
     await first.stop()
     engines.splice(0)
-    // As many again as it takes, each with its own box.
+    // Copies of the lease, each with its own box.
     const count = 2000
     const { attempt, instance, lease, issued } = await store.read(async ({ db: kysely }) => ({
       issued: await kysely.selectFrom('ledger').selectAll().executeTakeFirstOrThrow(),
@@ -78,7 +78,7 @@ eachStore('a coordinator that starts with many expired leases', (_open, database
             },
           }
         })
-        // A ref that nobody issued would stop everything (decisions 6).
+        // A ref that is missing from the ledger would pause all removals.
         await tx.db
           .insertInto('ledger')
           .values(part.map((one) => ({ ...issued, ref: one.instance.ref, owner_id: one.instance.id })))

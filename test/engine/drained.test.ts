@@ -1,4 +1,4 @@
-/** What may still turn up needs its backend's configuration, and the account that it was really made in (orphans R34, R40, U16). */
+/** A resource that may still appear needs its backend's configuration and the account in which it was created. */
 import { afterEach, expect, it } from 'vitest'
 import { createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import type { ScopeId } from '../../src/model/ids.ts'
@@ -24,7 +24,7 @@ eachStore('a backend', (open) => {
   const deleteBackend = (w: SweepWorld) =>
     w.store.write((tx) => tx.db.updateTable('backends').set({ deleted_at: tx.now, is_default: 0 }).execute())
 
-  it('that was deleted is kept while an attempt of it is under way, and for as long as what it made may surface late', async () => {
+  it('that was deleted is kept while one of its attempts is open, and while its resources may still appear late', async () => {
     const w = await world({ live: true })
     await leaseOn(w.engine, long)
     w.provider.boxes.clear()
@@ -45,18 +45,18 @@ eachStore('a backend', (open) => {
     hold.open()
     let looks = 0
     await until(async () => {
-      // Whose call it was may have lost its lock by the leap of the clock: then somebody takes the row over once that has run out.
+      // The clock jump may have expired the caller's lock. The row is then taken over once the current lock expires.
       if (++looks % 20 === 0) await w.advance(2)
       return (await w.store.read(({ db }) => db.selectFrom('attempts').select('id').where('outcome', '=', 'open').execute())).length === 0
     }, 'the attempt has ended')
     await w.sweep(60)
     expect(await backends(w)).toEqual(['local'])
-    // The twin: nothing is open, and nothing can surface any more.
+    // Control: no attempt is open, and nothing can appear any more.
     await w.sweep(3600)
     expect(await backends(w)).toEqual([])
   })
 
-  it('whose account changed under it has its box recorded where it was really made', async () => {
+  it('whose account changed records its box in the account where it was created', async () => {
     const w = await world()
     await leaseOn(w.engine, long)
     w.provider.onCreate = (request) => {
@@ -70,7 +70,7 @@ eachStore('a backend', (open) => {
     }
     const lease = await leaseOn(w.engine, long)
     expect(lease.scope).toBe('scripted:elsewhere')
-    // And so nobody looks for it, or takes it back, in the other account.
+    // So the box is neither looked up nor deleted in the other account.
     const calls = w.provider.count('remove')
     await releaseLease(w.engine.context, ann, lease.id, {})
     await leaseWhen(w.engine, lease.id, (view) => view.cleanup.state === 'preparing')

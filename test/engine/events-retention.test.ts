@@ -23,7 +23,7 @@ interface Line {
   event: unknown
 }
 
-eachStore('how long events are kept', (open) => {
+eachStore('event retention', (open) => {
   const engines: Engine[] = []
   afterEach(async () => {
     for (const engine of engines.splice(0)) await engine.stop(0)
@@ -50,7 +50,7 @@ eachStore('how long events are kept', (open) => {
     await engine.start()
     return { store, engine, lines: () => lines.filter((line) => line.event !== undefined) }
   }
-  /** A lease from its create to the proof of its removal. */
+  /** Runs a lease from creation to verified deletion. */
   const wholeLease = async (engine: Engine): Promise<string> => {
     const lease = await leaseOn(engine)
     await releaseLease(engine.context, ann, lease.id, {})
@@ -65,7 +65,7 @@ eachStore('how long events are kept', (open) => {
   const life = ['lease.created', 'lease.active', 'lease.released']
   const deletion = ['removal.opened', 'removal.gone']
 
-  it('past their time they go, with their targets; one millisecond before they stay (orphans R86)', async () => {
+  it('events and their targets are deleted at the end of the retention period, and not a millisecond earlier', async () => {
     const { store, engine } = await started()
     await wholeLease(engine)
     expect((await codes(store)).toSorted()).toEqual([...life, ...deletion].toSorted())
@@ -82,7 +82,7 @@ eachStore('how long events are kept', (open) => {
     ).toBe(2)
   })
 
-  it('audit records and the events of a deletion are kept for ever, at any setting (orphans R86)', async () => {
+  it('audit records and deletion events are kept forever, whatever the setting', async () => {
     const { store, engine } = await started(-1)
     const lease = await wholeLease(engine)
     const audit = await count(store, 'audit')
@@ -95,7 +95,7 @@ eachStore('how long events are kept', (open) => {
     expect(told.map((one) => one.event.code)).toEqual(deletion)
   })
 
-  it.each([0, -1])('a time of %d stores none, and each is logged once all the same (orphans R86)', async (ttlMs) => {
+  it.each([0, -1])('a retention of %d stores no events, but still logs each once', async (ttlMs) => {
     const { store, engine, lines } = await started(ttlMs)
     await wholeLease(engine)
     await until(() => lines().some((line) => line.event === 'removal.gone'), 'the last event is logged')
@@ -109,7 +109,7 @@ eachStore('how long events are kept', (open) => {
     expect(lines().filter((line) => line.event === 'removal.gone')).toHaveLength(1)
   })
 
-  it('stored ones are logged too: what needs a look at its level, the rest for those who ask', async () => {
+  it('stored events are logged too: problems at their own level, the rest at debug', async () => {
     const { engine, store, lines } = await started()
     await wholeLease(engine)
     await until(() => lines().some((line) => line.event === 'removal.gone'), 'the last event is logged')
@@ -121,7 +121,7 @@ eachStore('how long events are kept', (open) => {
     expect(lines()).toHaveLength((await codes(store)).length)
   })
 
-  it('what was not committed is not logged', async () => {
+  it('an uncommitted event is not logged', async () => {
     const { engine, lines } = await started(0)
     const failing = engine.context.store.write(async (tx) => {
       await appendEvents(tx, [event(tx, 'lease.cancelled', {}, { project: 'default', targets: [] })])
@@ -131,10 +131,10 @@ eachStore('how long events are kept', (open) => {
     expect(lines()).toEqual([])
   })
 
-  it('a transaction that had to run again is logged once', async () => {
+  it('the event of a retried transaction is logged once', async () => {
     const { engine, lines, store } = await started(0)
     let runs = 0
-    // What PostgreSQL does after a deadlock: nothing was written, and the body runs anew.
+    // As on PostgreSQL after a deadlock: nothing is written, and the body runs again.
     const again: Store = {
       dialect: store.dialect,
       description: store.description,
@@ -159,7 +159,7 @@ eachStore('how long events are kept', (open) => {
     expect(lines().map((line) => line.event)).toEqual(['lease.cancelled'])
   })
 
-  it('numbers go on from the newest, also when all of its like have gone: a follower misses nothing', async () => {
+  it('sequence numbers continue from the newest event even after expiry, so a follower misses nothing', async () => {
     const { store } = await started()
     const add = (n: number) =>
       store.write((tx) =>
@@ -168,7 +168,7 @@ eachStore('how long events are kept', (open) => {
           Array.from({ length: n }, () => event(tx, 'lease.cancelled', {}, { project: 'default', targets: [] })),
         ),
       )
-    // More than a page, read in between so that they have numbers.
+    // More than a page. Reading them in between assigns their sequence numbers.
     await add(1500)
     const last = (await feed(store, 1499)).at(-1)?.event.seq as number
     expect(last).toBe(1500)
@@ -177,23 +177,23 @@ eachStore('how long events are kept', (open) => {
     expect((await feed(store)).map((one) => one.event.seq)).toEqual([1500])
     await add(2)
     expect((await feed(store, last)).map((one) => one.event.seq)).toEqual([1501, 1502])
-    // The old newest is no exception once there is a newer one.
+    // The newest event is exempt only until there is a newer one.
     await expireEvents({ store }, 30 * dayMs)
     expect((await feed(store)).map((one) => one.event.seq)).toEqual([1501, 1502])
   })
 
-  it('what a pass has looked at and kept is not read again by the next', async () => {
+  it('events that one pass has examined and kept are not read by the next', async () => {
     const { store, engine } = await started(0)
     await wholeLease(engine)
     await advance(store, dayMs)
     const end = await expireEvents({ store }, 0)
     expect(end).not.toBe('')
     expect(await expireEvents({ store }, 0, end, never)).toBe(end)
-    // Asked to stop, it looks at nothing.
+    // A pass that is asked to stop reads nothing.
     expect(await expireEvents({ store }, 0, '', () => true)).toBe('')
   })
 
-  it('a coordinator that starts removes what is too old by itself', async () => {
+  it('a starting coordinator deletes expired events', async () => {
     const first = await started()
     await wholeLease(first.engine)
     await first.engine.stop(0)

@@ -1,4 +1,4 @@
-/** A box that somebody has, keeps or holds does not end by its own clock, and none is given out for more life than it has. */
+/** The backstop never stops a box that is leased, retained or held, and no box is leased for longer than its backstop allows. */
 import { afterEach, expect, it } from 'vitest'
 import { addHold, adoptInstallation } from '../../src/engine/admin/index.ts'
 import type { Engine } from '../../src/engine/engine.ts'
@@ -15,14 +15,14 @@ import { until } from '../support/until.ts'
 const daySeconds = 86_400
 const unavailable = (): Promise<void> => Promise.reject(new Error('HTTP 503'))
 
-/** Boxes with clocks as Docker's have them: moved in order, and started anew by a wipe. */
+/** Boxes whose backstops behave like Docker's: moves are ordered, and a wipe restarts them. */
 const clockedBoxes = () => {
   const provider = wipingProvider()
   const clocks = new Map<string | null, { endsAt: number; order: number; lifetimeMs: number }>()
   const boxes = {
     provider,
     now: t0,
-    /** The seconds of each move that has ended, either way. */
+    /** The seconds of each finished move, successful or not. */
     tried: [] as number[],
     beforeMove: async (_seconds: number): Promise<void> => {},
     secondsLeft: (lease: LeaseView): number => ((clocks.get(lease.cloudID)?.endsAt ?? 0) - boxes.now) / 1000,
@@ -55,7 +55,7 @@ const giveBack = async (engine: Engine, lease: LeaseView): Promise<void> => {
   await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'returned')
 }
 
-eachStore('the clock of a box of a fleet', (_open, database) => {
+eachStore("the backstop of a fleet's box", (_open, database) => {
   const undo: (() => Promise<void>)[] = []
   afterEach(async () => {
     for (const step of undo.splice(0).toReversed()) await step()
@@ -74,7 +74,7 @@ eachStore('the clock of a box of a fleet', (_open, database) => {
   const stopNewest = async (): Promise<void> => undo.pop()?.()
 
   it.each([true, false])(
-    'is moved after its wipe, or nobody is given it, whatever was recorded of it before (moved: %s)',
+    'must be extended after a wipe before the box is leased, whatever was recorded earlier (extended: %s)',
     async (moves) => {
       const boxes = clockedBoxes()
       const engine = await started(boxes, await database())
@@ -92,7 +92,7 @@ eachStore('the clock of a box of a fleet', (_open, database) => {
     },
   )
 
-  it('that is retained 20 s before its end is tried again in time when a call fails (leases R37)', async () => {
+  it('is retried in time if a call fails for a box retained 20 s before its end', async () => {
     const boxes = clockedBoxes()
     const engine = await started(boxes, await database())
     await fleetOf(engine, 0)
@@ -107,7 +107,7 @@ eachStore('the clock of a box of a fleet', (_open, database) => {
     await expect.poll(() => boxes.secondsLeft(lease)).toBe(daySeconds)
   })
 
-  it('that is held is not set back by the call for its lease, which comes late (I10)', async () => {
+  it('of a held box is not shortened by a late call for its lease (I10)', async () => {
     const boxes = clockedBoxes()
     const engine = await started(boxes, await database())
     await fleetOf(engine, 1)
@@ -127,7 +127,7 @@ eachStore('the clock of a box of a fleet', (_open, database) => {
     expect(boxes.secondsLeft(lease)).toBe(daySeconds)
   })
 
-  it('is moved by a restored database once it is adopted, though the original had gone on with it (decisions 6)', async () => {
+  it('is extended by a restored database after adoption, although the original had kept using the box', async () => {
     const boxes = clockedBoxes()
     const db = await database()
     const before = await started(boxes, db)
@@ -144,7 +144,7 @@ eachStore('the clock of a box of a fleet', (_open, database) => {
     boxes.now += 3_600_000
     const restored = await started(boxes, backup)
     await leaseWhen(restored, lease.id, (view) => view.cleanup.state === 'held')
-    // The twin: until then the clock is the original's.
+    // Control: until adoption the original controls the backstop.
     expect(boxes.secondsLeft(lease)).toBe(3600 + 300)
     await adoptInstallation(restored.context, root, { reason: 'the original is gone', original: 'stopped' })
     await expect.poll(() => boxes.secondsLeft(lease)).toBe(daySeconds)

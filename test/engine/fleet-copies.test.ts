@@ -1,4 +1,4 @@
-/** Fleets of a database that may be a copy, beside the one that it may be a copy of: two coordinators, one cloud (decisions 6). */
+/** Fleets in a database that may be a copy, running beside its original: two coordinators, one cloud. */
 import { afterEach, expect, it } from 'vitest'
 import { adoptInstallation, createFleet, listFleets, listHolds, scaleFleet } from '../../src/engine/admin/index.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
@@ -13,7 +13,7 @@ import { eventsOf, instancesOf } from '../support/fleets.ts'
 import { eachStore } from '../support/stores.ts'
 
 const hourSeconds = 3600
-/** Two engines, and clocks that are moved step by step. */
+/** Long, because these tests run two engines and advance their clocks in steps. */
 const patience = 120_000
 
 const makeDefault = (one: Case) =>
@@ -32,12 +32,12 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
   const cases = openCases()
   const undo: (() => Promise<void>)[] = []
   afterEach(async () => {
-    // Nobody uses its store any more.
+    // Its store is no longer in use.
     await cases.close()
     for (const step of undo.splice(0).toReversed()) await step()
   })
 
-  /** The original goes on, and its copy is started beside it; the one box was nobody's when it was copied. */
+  /** Starts a copy beside the running original. The only box was idle when the copy was made. */
   const twins = async () => {
     const db = await database()
     const before = await cases.open(await db.open())
@@ -54,10 +54,10 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     const startCopy = async (): Promise<Case> => {
       const store = await copy.open()
       undo.push(() => store.close())
-      // Without sweeps: what they list of the original would stop it a second time, and later.
+      // No sweeps: listing the original's resources would pause the copy again, at a later time.
       const one = await cases.open(store, { path, mode: 'off', start: false })
       await makeDefault(one)
-      // The clock stands still: what it made at once would be of the very millisecond of its stop.
+      // The clock is frozen, so a box created right away would have the same timestamp as the pause.
       await store.write((tx) => tx.db.updateTable('fleets').set({ paused_at: tx.now }).execute())
       await startEngine(one.engine)
       return one
@@ -67,42 +67,38 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
   const deadlineOf = (one: Case, { ref }: LeaseView): number | undefined =>
     one.cloud.database.all<{ deadline_at: number }>('select deadline_at from resources where ref = ?', ref)[0]?.deadline_at
 
-  it(
-    'gives out no box from before the stop and moves no clock of one, so nothing of the original’s leases ends (decisions 6)',
-    { timeout: patience },
-    async () => {
-      const { original, startCopy, box } = await twins()
-      const { lease } = await createLease(original.engine.context, ann, { fleet: 'ci', ttlSeconds: 3600, idleTimeoutSeconds: 3600 })
-      expect(lease.instanceID).toBe(box)
-      await drain(original.engine)
-      const id = lease.cloudID as string
-      const then = deadlineOf(original, lease)
-      const copy = await startCopy()
-      await copy.advance(60)
-      await scaleFleet(copy.engine.context, root, 'ci', { paused: false })
-      await drain(copy.engine)
-      expect((await fleetIn(copy))?.ready, 'the copy has a fresh box ready instead').toBe(1)
-      expect(await fleetIn(copy)).toMatchObject({
-        ready: 1,
-        setAside: 1,
-        setAsideWhy: expect.stringContaining('may be a copy') as string,
-      })
-      const told = await explainKey(copy.engine.context, root, 'default/ci', new AbortController().signal)
-      expect(JSON.stringify(told)).toContain('Set aside, so neither leased nor counted: a pause on deletions')
-      for (let i = 0; i < 2; i++) {
-        const other = await createLease(copy.engine.context, ann, { fleet: 'ci', ttlSeconds: 60, idleTimeoutSeconds: 60 })
-        expect(other.lease.instanceID).not.toBe(box)
-        // The first one had the fresh box; what is behind it may be there already, or is made.
-        if (other.lease.state === 'provisioning') expect(other.warnings.join()).toMatch(/1 box that is excluded from leasing \(.*deletions/)
-      }
-      expect(deadlineOf(original, lease)).toBe(then)
-      for (const each of [copy, original]) await each.advance(120)
-      await drain(copy.engine)
-      expect([original.isRunning(id), (await original.leaseView(lease.id)).state]).toEqual([true, 'active'])
-    },
-  )
+  it("neither leases nor rearms a box from before the pause, so the original's leases are safe", { timeout: patience }, async () => {
+    const { original, startCopy, box } = await twins()
+    const { lease } = await createLease(original.engine.context, ann, { fleet: 'ci', ttlSeconds: 3600, idleTimeoutSeconds: 3600 })
+    expect(lease.instanceID).toBe(box)
+    await drain(original.engine)
+    const id = lease.cloudID as string
+    const then = deadlineOf(original, lease)
+    const copy = await startCopy()
+    await copy.advance(60)
+    await scaleFleet(copy.engine.context, root, 'ci', { paused: false })
+    await drain(copy.engine)
+    expect((await fleetIn(copy))?.ready, 'the copy has a fresh box ready instead').toBe(1)
+    expect(await fleetIn(copy)).toMatchObject({
+      ready: 1,
+      setAside: 1,
+      setAsideWhy: expect.stringContaining('may be a copy') as string,
+    })
+    const told = await explainKey(copy.engine.context, root, 'default/ci', new AbortController().signal)
+    expect(JSON.stringify(told)).toContain('Set aside, so neither leased nor counted: a pause on deletions')
+    for (let i = 0; i < 2; i++) {
+      const other = await createLease(copy.engine.context, ann, { fleet: 'ci', ttlSeconds: 60, idleTimeoutSeconds: 60 })
+      expect(other.lease.instanceID).not.toBe(box)
+      // The first lease got the new box. The next box is either ready or still being created.
+      if (other.lease.state === 'provisioning') expect(other.warnings.join()).toMatch(/1 box that is excluded from leasing \(.*deletions/)
+    }
+    expect(deadlineOf(original, lease)).toBe(then)
+    for (const each of [copy, original]) await each.advance(120)
+    await drain(copy.engine)
+    expect([original.isRunning(id), (await original.leaseView(lease.id)).state]).toEqual([true, 'active'])
+  })
 
-  it('the twin: what it made since is its own, is given out and has its clock moved', { timeout: patience }, async () => {
+  it('control: a box created after the pause is leased and rearmed', { timeout: patience }, async () => {
     const { original, startCopy, box } = await twins()
     await original.stop()
     const copy = await startCopy()
@@ -119,7 +115,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     expect(deadlineOf(copy, lease), 'its clock is that of the lease').toBe(armed)
   })
 
-  it('leaves the clock of what a release retained as it is, while it may be a copy', { timeout: patience }, async () => {
+  it('does not rearm a retained box', { timeout: patience }, async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     await releaseLease(one.engine.context, ann, lease.id, { delete: false })
@@ -143,14 +139,14 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
     await one.store.write((tx) => addStop(tx, { scope: '*', code: 'elsewhere', why: 'a test says so', evidence: '{}', epoch: null }))
     await lookedAt(7200)
     expect(await lookedAt(7200)).toBe(then)
-    // The twin: once a person has said that this one goes on, it is moved again.
+    // Control: after adoption the box is rearmed again.
     await adopt(one)
     await lookedAt(7200)
     await drain(one.engine)
     expect(deadlineOf(one, lease) ?? 0, 'its clock is moved').toBeGreaterThan(then)
   })
 
-  it('adopted it gives nobody a box from before the stop that it has not wiped (decisions 6)', { timeout: patience }, async () => {
+  it('after adoption, wipes a box from before the pause before leasing it', { timeout: patience }, async () => {
     const { original, startCopy, box } = await twins()
     const { lease } = await createLease(original.engine.context, ann, { fleet: 'ci', ttlSeconds: 3600, idleTimeoutSeconds: 3600 })
     expect(lease.instanceID).toBe(box)
@@ -174,13 +170,13 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
   })
 
   it(
-    'adopted it holds a box whose holder here has said nothing since, for as long as another may have it, and no longer',
+    'after adoption, holds a box without a heartbeat since the pause, only as long as the original could have leased it',
     { timeout: patience },
     async () => {
       const { original, startCopy } = await twins()
       await original.stop()
       const copy = await startCopy()
-      // As if it had been taken before the copy was made: what the copy knows of it is no younger than its stop.
+      // Simulates a lease from before the copy: its last activity is no later than the pause.
       const silent = await taken(copy)
       const heard = await taken(copy)
       await copy.advance(60)
@@ -189,7 +185,7 @@ eachStore('a fleet whose database may be a copy', (open, database) => {
       const holds = await listHolds(copy.engine.context, root)
       expect(holds).toMatchObject([{ targetType: 'instance', targetID: silent.instanceID, createdBy: 'system' }])
       expect(Date.parse(holds[0]?.until ?? '') - (await copy.store.now())).toBe(24 * hourSeconds * 1000)
-      // Both are over: one goes, the other stays with what is in it.
+      // Both leases expire: one box is deleted, the other is kept with its contents.
       await copy.advance(900)
       await copy.gone(heard.cloudID)
       const held = await eventually(copy.engine, 'its removal is held', async () => {

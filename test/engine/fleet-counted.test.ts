@@ -9,7 +9,7 @@ import { gate, scriptedProvider } from '../support/scripted-provider.ts'
 import { eachStore, setClock } from '../support/stores.ts'
 import { briefly } from '../support/until.ts'
 
-eachStore('a fleet that is being counted', (open) => {
+eachStore('a fleet that is being reconciled', (open) => {
   const counted = async () => {
     const store = await open()
     await setClock(store, t0)
@@ -20,12 +20,12 @@ eachStore('a fleet that is being counted', (open) => {
     return context
   }
 
-  it('is among the locks of its replica', async () => {
+  it("is listed among its replica's locks", async () => {
     const { replicas } = await readStatus(await counted(), root, { version: 'test', expiryPaused: null })
     expect(replicas).toMatchObject([{ locksOf: [{ pipeline: 'fleet', count: 1 }] }])
   })
 
-  it('is counted again at once for a box that ended meanwhile', async () => {
+  it('is reconciled again at once if a box ended meanwhile', async () => {
     const context = await counted()
     const written = gate()
     let told = false

@@ -1,4 +1,4 @@
-/** What of a fleet has ended stays so, whoever was looking at it just then (I9). */
+/** A fleet's box that has ended stays ended, even if a worker was processing it at that moment (I9). */
 import { expect, it } from 'vitest'
 import { scaleFleet } from '../../src/engine/admin/index.ts'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
@@ -12,10 +12,10 @@ import { until } from '../support/until.ts'
 
 const minute = 60_000
 
-eachStore('a box of a fleet that has ended', (open) => {
+eachStore('an ended box of a fleet', (open) => {
   const started = startedEngines(open)
 
-  it('is not made again by the look at it that was under way when it was given up (I9)', async () => {
+  it('is not recreated by a worker that was processing it when it ended (I9)', async () => {
     const { engine, provider } = await started(scriptedProvider(), { live: true })
     const { store } = engine.context
     await fleetOf(engine, 1)
@@ -37,7 +37,7 @@ eachStore('a box of a fleet that has ended', (open) => {
     const created = provider.count('create')
     await advance(store, 30 * minute)
     engine.context.signals.wake('provision')
-    // The twin, and the sign that the pipeline has looked: a box that is wanted is made.
+    // Control, which also shows that the pipeline ran: a wanted box is created.
     await scaleFleet(engine.context, root, 'ci', { size: 1 })
     await fleetWhen(engine, 'another is ready', (fleet) => fleet.ready === 1)
     const rows = await instancesOf(store)
@@ -45,7 +45,7 @@ eachStore('a box of a fleet that has ended', (open) => {
     expect(provider.count('create')).toBe(created + 1)
   })
 
-  it('is not made again either where an older version left it due (I9)', async () => {
+  it('is not recreated if an older version left it due (I9)', async () => {
     const { engine, provider } = await started()
     const { store } = engine.context
     await fleetOf(engine, 1)
@@ -62,10 +62,10 @@ eachStore('a box of a fleet that has ended', (open) => {
   })
 })
 
-eachStore('a box of a fleet that was given back', (open) => {
+eachStore('a box returned to its fleet', (open) => {
   const started = startedEngines(open)
 
-  it('is ready again also after a lease that was shorter than those of the fleet: its clock is moved before anybody calls it too old', async () => {
+  it("is ready again after a lease shorter than the fleet's TTL: its backstop is extended before its age is checked", async () => {
     const { engine, provider } = await started(wipingProvider())
     await fleetOf(engine, 1)
     const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 60 })

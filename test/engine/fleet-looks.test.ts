@@ -1,4 +1,4 @@
-/** What a fleet does with a box that a fresh look does not show as ours any more, or that a person says "not this" of. */
+/** How a fleet treats a box that is on hold, or that a fresh read no longer shows as managed by this installation. */
 import { expect, it } from 'vitest'
 import { addHold, createFleet, listFindings, removeHold } from '../../src/engine/admin/index.ts'
 import { createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'
@@ -13,7 +13,7 @@ import { until } from '../support/until.ts'
 
 const theirs = { ref: 'aaaaaaaaaaaa', installation: 'theirs00', attempt: 'e'.repeat(32), mac: null }
 
-/** Somebody wrote other tags on it. @returns those that it had */
+/** Replaces the box's tags. @returns the previous tags */
 const retag = (provider: Scripted, id: string, tags: typeof theirs) => {
   const box = provider.boxes.get(id)
   if (!box) throw new Error(`there is no box ${id}`)
@@ -21,10 +21,10 @@ const retag = (provider: Scripted, id: string, tags: typeof theirs) => {
   return box.tags as never
 }
 
-eachStore('a look at a fleet’s box', (open) => {
+eachStore("checking a fleet's box", (open) => {
   const started = startedEngines(open)
 
-  it('wipes nothing whose tags say that it is another installation’s: it is told, set aside, and neither given out nor removed (I6)', async () => {
+  it('a box tagged for another installation is reported and set aside, and is not wiped, leased or deleted (I6)', async () => {
     const { engine, provider } = await started(wipingProvider())
     const { context } = engine
     await fleetOf(engine, 1)
@@ -45,7 +45,7 @@ eachStore('a look at a fleet’s box', (open) => {
     expect((await fleetNamed(engine))?.setAsideWhy).toMatch(/cannot be verified/)
     expect((await getLease(context, ann, lease.id)).cleanup.state).toBe('wiping')
 
-    // The twin: once its tags are what they were, it is wiped and given out again, and the finding ends.
+    // Control: with its tags restored, the box is wiped and leased again, and the finding is resolved.
     retag(provider, box, before)
     await advance(context.store, 120_000)
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'returned')
@@ -58,7 +58,7 @@ eachStore('a look at a fleet’s box', (open) => {
   it.each([
     ['tags', (provider: Scripted, id: string) => void retag(provider, id, theirs)],
     ['identity', (provider: Scripted) => void (provider.onRead = () => ({ kind: 'replaced', why: 'another immutable id' }))],
-  ])('does not give out one that waits and is not ours any more by its %s, and tells it (I6)', async (_what, change) => {
+  ])('an idle box with changed %s is reported and not leased (I6)', async (_what, change) => {
     const { engine, provider } = await started(wipingProvider())
     const { context } = engine
     await fleetOf(engine, 1)
@@ -81,7 +81,7 @@ eachStore('a look at a fleet’s box', (open) => {
     ])
   })
 
-  it('a failed read says nothing of a box that is to be wiped: it waits, and is wiped once it can be read', async () => {
+  it('a failed read postpones a wipe until the box can be read', async () => {
     const { engine, provider } = await started(wipingProvider())
     const { context } = engine
     await fleetOf(engine, 1)
@@ -98,7 +98,7 @@ eachStore('a look at a fleet’s box', (open) => {
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'returned')
   })
 
-  it('wipes nothing, and ends nothing, that was made so short a while ago that a not-found may be nothing (I5)', async () => {
+  it('a box that is not found within the consistency window is neither wiped nor ended (I5)', async () => {
     const { engine, provider } = await started(wipingProvider('scripted', { visibilitySeconds: 10 }))
     const { context } = engine
     await fleetOf(engine, 1)
@@ -111,14 +111,14 @@ eachStore('a look at a fleet’s box', (open) => {
     }
     await eventually(engine, 'it is put off', isPutOff)
     expect([provider.count('clear'), (await getLease(context, ann, lease.id)).cleanup.state]).toEqual([0, 'wiping'])
-    // The twin: still not found when that counts, it has ended, and its removal proves it.
+    // Control: if it is still not found after the window, the box ends and its removal verifies that.
     await advance(context.store, 121_000)
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')
     expect([provider.count('clear'), provider.count('remove')]).toEqual([0, 0])
   })
 
   it.each(['instance', 'resource'] as const)(
-    'does not give out one with a hold on its %s, makes another in its place, and takes it back into use when the hold has ended',
+    'a box with a hold on its %s is replaced instead of leased, and is used again when the hold ends',
     async (targetType) => {
       const { engine, provider } = await started(wipingProvider())
       const { context } = engine
@@ -140,7 +140,7 @@ eachStore('a look at a fleet’s box', (open) => {
     },
   )
 
-  it('a clock that was moved late for the last holder does not stay that of the next (I3)', async () => {
+  it('a late backstop update for the previous lease does not persist for the next one (I3)', async () => {
     const { engine, provider } = await started(wipingProvider(), { live: true })
     const { context } = engine
     await fleetOf(engine, 1)

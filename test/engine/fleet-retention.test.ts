@@ -11,10 +11,10 @@ import { advance, eachStore } from '../support/stores.ts'
 
 const day = 86_400_000
 
-eachStore('a lease that gave its box back to a fleet', (open) => {
+eachStore('a lease that returned its box to a fleet', (open) => {
   const started = startedEngines(open)
 
-  it('is compacted after its time and is still known; one that keeps its box, or is held, stays (I2, I10, leases R11)', async () => {
+  it('is compacted after the retention period and stays known, unless it retains its box or is held (I2, I10)', async () => {
     const { engine } = await started(wipingProvider())
     const { context } = engine
     await fleetOf(engine, 3)

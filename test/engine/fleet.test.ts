@@ -15,7 +15,7 @@ const hour = 3_600_000
 eachStore('a fleet', (open, database) => {
   const started = startedEngines(open)
 
-  it('keeps as many boxes ready as it is to, each with its ref in the ledger before it is made (orphans R3, I1)', async () => {
+  it('keeps its size in ready boxes, and records each ref in the ledger before the create (I1)', async () => {
     const { engine, provider } = await started()
     const refs: boolean[] = []
     provider.onCreate = async (request) => {
@@ -32,7 +32,7 @@ eachStore('a fleet', (open, database) => {
       expect(row).toMatchObject({ state: 'idle', lease_id: null, fleet: 'ci', dead_at: t0 + 24 * hour })
   })
 
-  it('gives a ready box to a lease at once, without a call to the provider, and makes another', async () => {
+  it('leases a ready box at once, without a provider call, and creates a replacement', async () => {
     const { engine, provider } = await started()
     await fleetOf(engine, 1)
     const [ready] = await instancesOf(engine.context.store)
@@ -43,7 +43,7 @@ eachStore('a fleet', (open, database) => {
     expect(provider.count('create')).toBe(2)
   })
 
-  it('with none ready makes one for the lease, as any other lease has it', async () => {
+  it('creates a box for the lease as usual if none is ready', async () => {
     const { engine } = await started()
     await fleetOf(engine, 0)
     const lease = await leaseOn(engine, { fleet: 'ci' })
@@ -52,7 +52,7 @@ eachStore('a fleet', (open, database) => {
     expect(row).toMatchObject({ fleet: 'ci', lease_id: lease.id, served: 1 })
   })
 
-  it('the same request key gets the same box again, and no second one', async () => {
+  it('the same idempotency key returns the same box, not a second one', async () => {
     const { engine } = await started()
     await fleetOf(engine, 2)
     const input = { fleet: 'ci', createAttemptID: `cat_${hex(16)}` }
@@ -62,9 +62,9 @@ eachStore('a fleet', (open, database) => {
     await fleetWhen(engine, 'one is taken', (fleet) => fleet.taken === 1)
   })
 
-  it('a box with less life left than the ttl of the lease is not given out, and one with just enough is', async () => {
+  it("leases a box only if its remaining lifetime covers the lease's TTL", async () => {
     const provider = scriptedProvider()
-    // One whose clock can't be moved ages.
+    // A box ages if its backstop cannot be extended.
     delete provider.rearm
     const { engine } = await started(provider)
     await fleetOf(engine, 1, { ttlSeconds: 3600 })
@@ -78,7 +78,7 @@ eachStore('a fleet', (open, database) => {
     expect(lease.instanceID).toBe(ready?.id)
   })
 
-  it('a box that was not seen alive lately is not given out', async () => {
+  it('does not lease a box that was not seen alive recently', async () => {
     const { engine, provider } = await started()
     await fleetOf(engine, 1)
     const [ready] = await instancesOf(engine.context.store)
@@ -88,7 +88,7 @@ eachStore('a fleet', (open, database) => {
     expect(lease.instanceID).not.toBe(ready?.id)
   })
 
-  it('the dead-man clock is that of the lease while one has the box, and 24 h from the last word while nobody has', async () => {
+  it('the backstop follows the lease while the box is leased, and is 24 h from the last update while it is idle', async () => {
     const { engine, provider } = await started(wipingProvider())
     await fleetOf(engine, 1)
     const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 600 })
@@ -103,7 +103,7 @@ eachStore('a fleet', (open, database) => {
     expect(provider.rearmed.at(-1)).toMatchObject({ seconds: 86_400 })
   })
 
-  it('replaces a box that died, and one that can no longer give what the fleet promises', async () => {
+  it("replaces a box that died, or that can no longer cover the fleet's TTL", async () => {
     const provider = scriptedProvider()
     delete provider.rearm
     const { engine } = await started(provider)
@@ -121,7 +121,7 @@ eachStore('a fleet', (open, database) => {
     expect((await eventsOf(engine.context.store, 'removal.opened')).map((one) => one['cause'])).toEqual(['fleet-died', 'fleet-old'])
   })
 
-  it('scaled down it removes what is too many by the ordered removals, and never what a lease has', async () => {
+  it('scaling down deletes surplus boxes through removals, and never a leased box', async () => {
     const { engine, provider } = await started()
     await fleetOf(engine, 3)
     const { lease } = await createLease(engine.context, ann, { fleet: 'ci' })
@@ -135,7 +135,7 @@ eachStore('a fleet', (open, database) => {
     expect(new Set(causes.map((one) => `${one.cause} ${one.lease_id} ${one.state}`))).toEqual(new Set(['fleet-surplus null gone']))
   })
 
-  it('deleted it is drained: what waits or is under way goes, leases go on and their boxes go with them', async () => {
+  it('deleting it removes idle and pending boxes; leases continue, and their boxes are deleted when they end', async () => {
     const provider = wipingProvider()
     const { engine } = await started(provider, { live: true })
     await fleetOf(engine, 2)
@@ -164,7 +164,7 @@ eachStore('a fleet', (open, database) => {
     await expect(createLease(engine.context, ann, { fleet: 'ci' })).rejects.toMatchObject({ code: 'not_found' })
   })
 
-  it('is held after three boxes that ended young without having served anybody, tells a person, and goes on at their word (case M2)', async () => {
+  it('pauses with a finding after three boxes ended early and unused, and continues when an operator resumes it', async () => {
     const { engine, provider } = await started()
     const { store } = engine.context
     provider.onCreate = () => ({ kind: 'rejected', code: 'quota', message: 'the quota is used up' })
@@ -186,20 +186,20 @@ eachStore('a fleet', (open, database) => {
     await advance(store, hour)
     await fleetWhen(engine, 'it is still held', (fleet) => fleet.state === 'held')
     expect(provider.count('create')).toBe(made)
-    // Its word ends it: time alone does not.
+    // Only an explicit resume ends the pause, not time.
     provider.onCreate = undefined
     await scaleFleet(engine.context, root, 'ci', { paused: false })
     await fleetWhen(engine, 'it is ready', (fleet) => fleet.state === 'running' && fleet.ready === 1)
     expect((await listFindings(engine.context, root, { limit: 10 })).map((one) => one.state)).toEqual(['resolved'])
   })
 
-  it('what its create made before a crash is adopted, although nobody waits for an answer (decisions 3, orphans R7)', async () => {
+  it('adopts a box created before a crash, although no client is waiting for it', async () => {
     const db = await database()
     const [first, second] = [await db.open(), await db.open()]
     await setClock(first, t0)
     const provider = scriptedProvider()
     const called = gate()
-    // It was made, and the process died with the answer: no apply ever came.
+    // The box was created, but the process died before it recorded the response.
     provider.onCreate = async (request) => {
       provider.make(request)
       called.open()
@@ -211,7 +211,7 @@ eachStore('a fleet', (open, database) => {
     await called.promise
     await dying.stop(0)
     provider.onCreate = undefined
-    // As another replica finds it: the lock of the dead one has run out.
+    // Another replica finds the row once the dead one's lock has expired.
     await advance(second, 31_000)
     const engine = await manualEngine(second, provider)
     await fleetWhen(engine, 'it is ready', (fleet) => fleet.ready === 1)
@@ -219,7 +219,7 @@ eachStore('a fleet', (open, database) => {
     expect(await eventsOf(second, 'fleet.box-ready')).toMatchObject([{ adopted: true }])
   })
 
-  it('of two replicas that ask for the one ready box at the same moment exactly one gets it', async () => {
+  it('exactly one of two replicas gets the only ready box when both request it at once', async () => {
     const db = await database()
     const stores = [await db.open(), await db.open()]
     await setClock(stores[0] as (typeof stores)[number], t0)
@@ -234,7 +234,7 @@ eachStore('a fleet', (open, database) => {
       const made = await Promise.all([one, other, one, other].map((engine) => createLease(engine.context, ann, { fleet: 'ci' })))
       expect(made.filter(({ lease }) => lease.instanceID === ready?.id)).toHaveLength(1)
       expect(new Set(made.map(({ lease }) => lease.instanceID)).size).toBe(4)
-      // The same box, ready once more.
+      // Makes the same box ready again.
       await one.context.store.write(async (tx) => {
         await tx.db
           .updateTable('instances')
@@ -246,7 +246,7 @@ eachStore('a fleet', (open, database) => {
   })
 })
 
-eachStore('a box of a fleet that is given back', (open) => {
+eachStore('a box returned to its fleet', (open) => {
   const started = startedEngines(open)
   const leased = async (provider = wipingProvider(), { live = false, ...input }: { keep?: boolean; live?: boolean } = {}) => {
     const { engine } = await started(provider, { live })
@@ -256,7 +256,7 @@ eachStore('a box of a fleet that is given back', (open) => {
     return { engine, provider, lease, leaseToken }
   }
 
-  it('is wiped, and ready again once a listing shows nothing of its holder', async () => {
+  it('is wiped, and is ready again once a listing shows no trace of its holder', async () => {
     const { engine, provider, lease } = await leased()
     const released = await releaseLease(engine.context, ann, lease.id, {})
     expect(released).toMatchObject({ state: 'released', releaseDeletesServer: null })
@@ -271,7 +271,7 @@ eachStore('a box of a fleet that is given back', (open) => {
     expect(JSON.parse(audit[0]?.body ?? '{}')).toMatchObject({ call: 'wipe', lease: lease.id })
   })
 
-  it('has a new slug, token and holder the next time, and the former one has no way in any more', async () => {
+  it('gets a new slug, token and holder with its next lease, and the former holder loses access', async () => {
     const { engine, lease, leaseToken, provider } = await leased()
     expect(await accessTo(engine.context, ann, lease.id)).toEqual({
       access: expect.objectContaining({ kind: 'session' }) as object,
@@ -290,7 +290,7 @@ eachStore('a box of a fleet that is given back', (open) => {
     expect(again?.lease.slug).not.toBe(lease.slug)
     expect(again?.leaseToken).not.toBe(leaseToken)
     await expect(accessTo(engine.context, ann, lease.id)).rejects.toMatchObject({ code: 'lease_not_ready' })
-    // Nothing that the former one still says of its lease touches the box.
+    // Requests for the former lease do not affect the box.
     await releaseLease(engine.context, ann, lease.id, { delete: true })
     await drain(engine)
     expect(await getLease(engine.context, ann, lease.id)).toMatchObject({ state: 'released', cleanup: { state: 'returned' } })
@@ -315,7 +315,7 @@ eachStore('a box of a fleet that is given back', (open) => {
       'the listing is incomplete',
       (p: ReturnType<typeof wipingProvider>) => (p.onLeftovers = () => ({ kind: 'incomplete', why: 'denied' })),
     ],
-  ])('is removed and replaced, and never given out, where %s', async (_what, lie) => {
+  ])('is removed and replaced, and never leased again, if %s', async (_what, lie) => {
     const { engine, provider, lease } = await leased()
     lie(provider)
     await releaseLease(engine.context, ann, lease.id, {})
@@ -327,7 +327,7 @@ eachStore('a box of a fleet that is given back', (open) => {
     await fleetWhen(engine, 'it is replaced', (fleet) => fleet.ready === 1)
   })
 
-  it('goes, and another is made, where its provider can not wipe (leases R30)', async () => {
+  it('is deleted and replaced if its provider cannot wipe', async () => {
     const { engine, provider, lease } = await leased(scriptedProvider())
     await releaseLease(engine.context, ann, lease.id, {})
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')
@@ -335,7 +335,7 @@ eachStore('a box of a fleet that is given back', (open) => {
     await fleetWhen(engine, 'another is ready', (fleet) => fleet.ready === 1)
   })
 
-  it('is removed with `delete: true`, whatever its fleet would do', async () => {
+  it("is removed with `delete: true`, whatever the fleet's policy", async () => {
     const { engine, provider, lease } = await leased()
     await releaseLease(engine.context, ann, lease.id, { delete: true })
     await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')
@@ -345,7 +345,7 @@ eachStore('a box of a fleet that is given back', (open) => {
   it.each([
     ['with `delete: false`', false, { delete: false }],
     ['when its lease has keep', true, {}],
-  ] as const)('is retained %s (leases R37)', async (_what, keep, input) => {
+  ] as const)('is retained %s', async (_what, keep, input) => {
     const { engine, provider, lease } = await leased(wipingProvider(), { keep })
     const after = await releaseLease(engine.context, ann, lease.id, input)
     expect(after).toMatchObject({ state: 'released', releaseDeletesServer: false, cleanup: { state: 'none' } })
@@ -354,14 +354,14 @@ eachStore('a box of a fleet that is given back', (open) => {
     expect(provider.boxes.has(lease.cloudID as string)).toBe(true)
   })
 
-  it('is removed when its lease expired: nobody gave it back', async () => {
+  it('is removed if its lease expired without a release', async () => {
     const { engine, provider, lease } = await leased()
     await advance(engine.context.store, 1_800_000)
     await leaseWhen(engine, lease.id, (view) => view.state === 'expired' && view.cleanup.state === 'gone')
     expect(provider.count('clear')).toBe(0)
   })
 
-  it('goes when its holder asks for that while it is being wiped (leases R32)', async () => {
+  it('is deleted if its holder requests that during the wipe', async () => {
     const provider = wipingProvider()
     const [called, hold] = [gate(), gate()]
     provider.onClear = async () => {
@@ -379,7 +379,7 @@ eachStore('a box of a fleet that is given back', (open) => {
     expect(provider.boxes.has(lease.cloudID as string)).toBe(false)
   })
 
-  it('is not touched while a hold is on it, and wiped once that is gone (I10)', async () => {
+  it('is not touched while on hold, and is wiped once the hold is removed (I10)', async () => {
     const { engine, provider, lease } = await leased()
     const hold = await addHold(engine.context, root, { targetType: 'lease', targetID: lease.id, reason: 'looking' })
     await releaseLease(engine.context, ann, lease.id, {})

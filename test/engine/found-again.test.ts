@@ -1,4 +1,4 @@
-/** Between a sweep's verdict and its removal anything may happen: what changed is not taken back, and what somebody holds neither. */
+/** An orphan that changes or is put on hold between a sweep's verdict and its removal is not deleted. */
 import { afterEach, expect, it } from 'vitest'
 import { addHold } from '../../src/engine/admin/index.ts'
 import { reportFinding, resolveAbout } from '../../src/engine/record.ts'
@@ -8,7 +8,7 @@ import { root } from '../support/engine.ts'
 import { eachStore } from '../support/stores.ts'
 import { sweepWorld, type SweepWorld } from '../support/sweep-world.ts'
 
-eachStore('what a sweep found', (open) => {
+eachStore('an orphan found by a sweep', (open) => {
   const worlds: SweepWorld[] = []
   afterEach(async () => {
     for (const world of worlds.splice(0)) await world.engine.stop(0)
@@ -20,7 +20,7 @@ eachStore('what a sweep found', (open) => {
   }
   const removal = (w: SweepWorld) =>
     w.store.read(({ db }) => db.selectFrom('removals').selectAll().where('cause', 'like', 'orphan.%').orderBy('opened_at').execute())
-  /** An orphan whose removal is open and has failed once, because its fresh read did. */
+  /** Creates an orphan whose open removal has failed once, on its fresh read. */
   const opened = async (w: SweepWorld) => {
     const orphan = await w.orphan()
     w.provider.onRead = () => ({ kind: 'unknown', error: 'HTTP 500' })
@@ -41,28 +41,25 @@ eachStore('what a sweep found', (open) => {
     ['labels', (box: ListedResource): Partial<ListedResource> => ({ labels: { ...box.labels, owner: 'bob' } })],
     ['name', (): Partial<ListedResource> => ({ name: 'bobs-database' })],
     ['attachments', (): Partial<ListedResource> => ({ attachedTo: ['somebody-elses'] })],
-  ])(
-    'and whose %s changed before it was taken back is dropped, and stands its quarantine again (leases R59, case leases 16)',
-    async (_, change) => {
-      const w = await world()
-      const { box } = await opened(w)
-      const calls = w.provider.count('remove')
-      w.provider.boxes.set(box.resource.nativeId, { ...box, ...change(box) })
-      await tryAgain(w)
-      expect(await events(w, 'removal.dropped'), 'it is dropped').toHaveLength(1)
-      await w.sweep(301)
-      expect(w.provider.count('remove')).toBe(calls)
-      expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
-      // The twin: back as it was, and unchanged for as long as any other, it goes.
-      w.provider.boxes.set(box.resource.nativeId, box)
-      await w.sweep(700)
-      expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
-      await w.sweep(700)
-      expect(w.provider.boxes.has(box.resource.nativeId), 'it goes when it has stood again').toBe(false)
-    },
-  )
+  ])('is dropped from its removal and quarantined again if its %s changed', async (_, change) => {
+    const w = await world()
+    const { box } = await opened(w)
+    const calls = w.provider.count('remove')
+    w.provider.boxes.set(box.resource.nativeId, { ...box, ...change(box) })
+    await tryAgain(w)
+    expect(await events(w, 'removal.dropped'), 'it is dropped').toHaveLength(1)
+    await w.sweep(301)
+    expect(w.provider.count('remove')).toBe(calls)
+    expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
+    // Control: restored, and unchanged for a full quarantine, it is deleted.
+    w.provider.boxes.set(box.resource.nativeId, box)
+    await w.sweep(700)
+    expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
+    await w.sweep(700)
+    expect(w.provider.boxes.has(box.resource.nativeId), 'it goes when it has stood again').toBe(false)
+  })
 
-  it('and that would take something else along by now is held back', async () => {
+  it('is blocked if its deletion would now cascade to another resource', async () => {
     const w = await world()
     const { box } = await opened(w)
     w.provider.boxes.set(box.resource.nativeId, { ...box, reportOnly: 'deleting it deletes disk d-9 (cascade option)' })
@@ -73,10 +70,10 @@ eachStore('what a sweep found', (open) => {
     expect(w.provider.count('remove')).toBe(calls)
   })
 
-  it('and that somebody holds by the name of any of its resources stays', async () => {
+  it('is kept if a hold names any of its resources', async () => {
     const w = await world()
     const { box, key } = await opened(w)
-    // As where the attempt never recorded the id: only what the removal has bound names it.
+    // Simulates an attempt that never recorded the id, so only the removal's binding names the resource.
     await w.store.write((tx) =>
       tx.db
         .updateTable('attempts')
@@ -91,7 +88,7 @@ eachStore('what a sweep found', (open) => {
     expect(w.provider.count('remove')).toBe(calls)
   })
 
-  it('in one account or project is not what stands under the same name in another', async () => {
+  it('is distinct from one with the same name in another account or project', async () => {
     const w = await world()
     const about = (project: string, scope: string, message = 'm') => ({
       code: 'orphan' as const,

@@ -16,11 +16,11 @@ import { long, sweepWorld, type SweepWorld } from '../support/sweep-world.ts'
 
 const denied: RemoveOutcome = { kind: 'denied', permission: 'box.delete' }
 
-/** The same provider, which can't list. */
+/** The same provider without `list`. */
 const withoutListing = (scripted: Scripted): Provider =>
   Object.fromEntries(Object.entries(scripted).filter(([name]) => name !== 'list')) as unknown as Provider
 
-eachStore('giving up on what no lease holds', (open) => {
+eachStore('retry limits for removals without a lease', (open) => {
   const worlds: SweepWorld[] = []
   afterEach(async () => {
     for (const world of worlds.splice(0)) await world.engine.stop(0)
@@ -49,7 +49,7 @@ eachStore('giving up on what no lease holds', (open) => {
     await drain(w.engine)
   }
 
-  /** A create whose answer is lost and of which nobody can learn: it is rolled back. */
+  /** Makes a create lose its response with no client left to receive the box, so it is rolled back. */
   const rollback = async (w: SweepWorld, input: CreateInput = {}): Promise<LeaseView> => {
     w.provider.onCreate = (request) => {
       w.provider.make(request)
@@ -69,7 +69,7 @@ eachStore('giving up on what no lease holds', (open) => {
     for (let i = 1; i < 30; i++) await tick(w, 30)
   }
 
-  it('a failing termination is tried every 30 s and no sooner, the last time 14.5 min after the first failure (orphans R88, R89)', async () => {
+  it('a failing termination is retried every 30 s and no sooner, the last time 14.5 min after the first failure', async () => {
     const w = await world()
     w.provider.onRemove = () => denied
     const lease = await rollback(w)
@@ -88,13 +88,13 @@ eachStore('giving up on what no lease holds', (open) => {
     await tick(w, 30)
     expect(w.provider.count('remove')).toBe(30)
     expect(await removal(w)).toMatchObject({ state: 'gave-up', failed_at: (first.first_failed_at as number) + 870_000 })
-    // Nothing calls it again, however long it stands: it is only looked at.
+    // From now on it is only read, never deleted again.
     for (let i = 0; i < 5; i++) await tick(w, 3600)
     expect(w.provider.count('remove')).toBe(30)
     expect(await events(w, 'terminate.')).toHaveLength(1)
   })
 
-  it('a removal that its lease orders is never given up (leases R40, R47)', async () => {
+  it('a removal ordered by its lease is retried indefinitely', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, long)
     w.provider.onRemove = () => denied
@@ -107,7 +107,7 @@ eachStore('giving up on what no lease holds', (open) => {
     expect(await events(w, 'terminate.')).toEqual([])
   })
 
-  it('what is given up stays terminating with its last error, and every view says so; its absence alone ends it (orphans R91, case E1)', async () => {
+  it('with retries exhausted the instance stays terminating, every view shows its last error, and only its absence ends it', async () => {
     const w = await world()
     w.provider.onRemove = () => ({ kind: 'unknown', error: 'connect ENETUNREACH' })
     const lease = await rollback(w)
@@ -123,7 +123,7 @@ eachStore('giving up on what no lease holds', (open) => {
     expect(told).toMatchObject({ verdict: 'orphan', reason: 'orphan.gave-up' })
     expect(JSON.stringify(told)).toContain('ENETUNREACH')
     expect(await findings(w)).toMatchObject([{ code: 'removal-needs-person', target_id: row.id }])
-    // A person ends it by hand: that is found out by a look.
+    // A read detects the manual deletion.
     w.provider.boxes.clear()
     await tick(w, 60)
     expect(await instance(w)).toMatchObject({ state: 'terminated', gave_up_at: row.gave_up_at })
@@ -131,7 +131,7 @@ eachStore('giving up on what no lease holds', (open) => {
     expect(await findings(w)).toEqual([])
   })
 
-  it('a success in between stops everything (case orphan 11)', async () => {
+  it('a successful retry ends the retries', async () => {
     const w = await world()
     w.provider.onRemove = () => denied
     const lease = await rollback(w)
@@ -146,7 +146,7 @@ eachStore('giving up on what no lease holds', (open) => {
     expect(await events(w, 'terminate.')).toEqual([])
   })
 
-  it('a deletion that is accepted and slow has the same clock, is given up without being called failed, and ends late by its absence (orphans R90, case orphan 11)', async () => {
+  it('a slow accepted deletion has the same time limit, is not called failed when that ends, and finishes once the box is absent', async () => {
     const w = await world()
     w.provider.onRemove = (resource) => {
       const box = w.provider.boxes.get(resource.nativeId) as ListedResource
@@ -170,9 +170,9 @@ eachStore('giving up on what no lease holds', (open) => {
     expect(await instance(w)).toMatchObject({ state: 'terminated' })
   })
 
-  it('acceptances and failures in turn share one clock (orphans R90)', async () => {
+  it('alternating acceptances and failures share one time limit', async () => {
     const w = await world()
-    // Accepted and never begun: it fails after five minutes, and is asked for again.
+    // Accepted but never started: it counts as failed after five minutes and is requested again.
     w.provider.onRemove = () => ({ kind: 'accepted', requestId: null })
     await rollback(w)
     const begun = (await removal(w)).accepted_at as number
@@ -187,20 +187,20 @@ eachStore('giving up on what no lease holds', (open) => {
   const cases = (['delete', 'report', 'off'] as const).flatMap((mode) =>
     ([true, false] as const).flatMap((lists) =>
       (['nothing', 'hold', 'keep', 'keep label'] as const)
-        // The whole matrix is the model's; here a keep only where it makes the difference.
+        // The model tests cover the full matrix. Here `keep` is included only where it changes the result.
         .filter((protection) => !protection.startsWith('keep') || (mode === 'delete' && lists))
         .map((protection) => ({ mode, lists, protection })),
     ),
   )
   it.each(cases)(
-    'mode $mode, listing $lists, protected by $protection: one event, which promises cleanup only where it comes (orphans R96, R97)',
+    'mode $mode, listing $lists, protected by $protection: one event, which promises cleanup only if it will happen',
     async (given) => {
       const { mode, lists, protection } = given
       const w = await world({ mode, ...(lists ? {} : { provider: withoutListing }) })
       w.provider.onRemove = () => denied
       const input = protection === 'keep' ? { keep: true } : protection === 'keep label' ? { labels: { 'team/keep': 'yes' } } : {}
       const lease = await rollback(w, input)
-      // The last try is an hour late, as after an outage; a hold that comes while it is under way is too late for it, and in time for the sweeps.
+      // The last retry is an hour late, as after an outage. A hold added during it is too late for that call, but in time for sweeps.
       w.provider.onRemove = async () => {
         if (protection === 'hold')
           await addHold(w.engine.context, root, {
@@ -223,19 +223,19 @@ eachStore('giving up on what no lease holds', (open) => {
               message: mentions(...facts, 'manually', `box ${lease.ref}-1`, 'scripted:one'),
             },
       ])
-      // What nobody retries stands as a finding; what is promised to a sweep does not.
+      // A finding is raised only if no sweep will retry.
       expect((await findings(w)).map((row) => row.code)).toEqual(retries ? [] : ['removal-needs-person'])
     },
   )
 
-  it('in delete mode sweeps pass it over within the margin, then go on with the same removal, for as long as that fails (orphans R55, R91, R98, R99)', async () => {
+  it('in delete mode sweeps skip it within the margin, then resume the same removal for as long as it fails', async () => {
     const w = await world({ mode: 'delete', graceMs: 60_000 })
     w.provider.onRemove = () => denied
     const lease = await rollback(w)
     await giveUp(w)
     const key = `process/here/${lease.ref}-1`
     const before = await removals(w)
-    // Nothing but the margin counted from the give-up stands against it.
+    // Only the margin since the retries ran out blocks it.
     expect((await w.sweep(5)).verdicts).toEqual({ 'settling.changed': 1 })
     expect((await w.sweep(1)).verdicts).toEqual({ 'orphan.gave-up': 1 })
     expect((await w.sweep(60)).plan?.removals).toEqual([key])
@@ -254,14 +254,14 @@ eachStore('giving up on what no lease holds', (open) => {
     expect(await findings(w)).toEqual([])
   })
 
-  it('a person may close what was given up: recorded with who and why, never as proved, and what turns up later is an orphan with a removal of its own (orphans R91)', async () => {
+  it('an operator can close an exhausted removal: actor and reason are recorded, it is not verified, and a later sighting is a new orphan', async () => {
     const w = await world({ mode: 'report' })
     const { context } = w.engine
     w.provider.onRemove = () => denied
     const lease = await rollback(w)
     const pat: Actor = { name: 'pat', role: 'approver', project: null, onlyLease: null }
     const { id } = await removal(w)
-    // What is still tried can't be closed: it would go on at the provider.
+    // A removal that is still retried cannot be closed: it would continue at the provider.
     await expect(closeRemoval(context, pat, id, { reason: 'r' })).rejects.toMatchObject({ code: 'removal_not_stopped', status: 409 })
     await giveUp(w)
     expect(await listRemovals(context, root, { stuck: true, limit: 10 })).toMatchObject([
@@ -270,7 +270,7 @@ eachStore('giving up on what no lease holds', (open) => {
     w.settings.mode = 'delete'
     expect((await getRemoval(context, root, id)).nextStep).toContain('a sweep to resume it')
     w.settings.mode = 'report'
-    // In report mode nobody goes on with it, however long it stands.
+    // In report mode nothing resumes it.
     for (let i = 0; i < 3; i++) await w.sweep(3600)
     expect(await removals(w)).toMatchObject([{ state: 'gave-up' }])
     for (const actor of [ann, { ...ann, role: 'operator' as const }])
@@ -309,7 +309,7 @@ eachStore('giving up on what no lease holds', (open) => {
     const calls = w.provider.count('remove')
     for (let i = 0; i < 3; i++) await tick(w, 3600)
     expect(w.provider.count('remove')).toBe(calls)
-    // It was there all the time: found by a sweep, it stands its quarantine like any other.
+    // The box still exists. A sweep finds it and quarantines it like any orphan.
     w.provider.onRemove = undefined
     w.settings.mode = 'delete'
     await w.sweep(3600)
@@ -318,7 +318,7 @@ eachStore('giving up on what no lease holds', (open) => {
     expect((await getLease(context, root, lease.id)).cleanup).toMatchObject({ state: 'closed', mayBeLeft: null })
   })
 
-  it('while it is still tried a sweep leaves it alone, in every mode (orphans R54)', async () => {
+  it('sweeps ignore a removal that is still being retried, in every mode', async () => {
     const w = await world({ mode: 'delete', graceMs: 1 })
     w.provider.onRemove = () => denied
     await rollback(w)
@@ -326,7 +326,7 @@ eachStore('giving up on what no lease holds', (open) => {
     expect(await removals(w)).toHaveLength(1)
   })
 
-  it('without its backend it is given up at once, and a person is told (orphans R92)', async () => {
+  it('a removal without its backend stops retrying at once, and is reported', async () => {
     const w = await world({ mode: 'delete' })
     w.provider.onRemove = () => denied
     const lease = await rollback(w)
@@ -341,7 +341,7 @@ eachStore('giving up on what no lease holds', (open) => {
     expect(w.provider.calls).toHaveLength(calls)
   })
 
-  it('somebody who asks for it again gets the whole budget again, and is told once more at its end', async () => {
+  it('a manual retry gets the full retry budget, and is reported again when that runs out', async () => {
     const w = await world()
     w.provider.onRemove = () => denied
     const lease = await rollback(w)
@@ -360,10 +360,10 @@ eachStore('giving up on what no lease holds', (open) => {
     expect(await instance(w)).toMatchObject({ state: 'terminated' })
   })
 
-  it('an instance is not terminated while something of an earlier attempt stands; the proof of that ends it (orphans R93)', async () => {
+  it("an instance is not terminated until the deletion of an earlier attempt's leftover is verified", async () => {
     const w = await world()
     w.provider.onRemove = () => denied
-    // The first create leaves half a box, for a client that can still learn of it; the second is refused.
+    // The first create leaves a partial box while the client is still waiting. The second is rejected.
     w.provider.onCreate = (request) => {
       if (request.attemptNumber > 1) return { kind: 'rejected', code: 'quota', message: 'no more boxes' }
       const made = w.provider.make(request)

@@ -19,7 +19,7 @@ const intervalMs = 900_000
 const backends = 450
 const batches = 3
 
-/** Every call of the provider, whichever it is. */
+/** Records every provider call. */
 const counted = (provider: Provider): { provider: Provider; calls: string[] } => {
   const calls: string[] = []
   const watched = new Proxy(provider, {
@@ -36,7 +36,7 @@ const counted = (provider: Provider): { provider: Provider; calls: string[] } =>
   return { provider: watched, calls }
 }
 
-eachStore('what idle backends cost', (open) => {
+eachStore('the cost of idle backends', (open) => {
   const engines: Engine[] = []
   afterEach(async () => {
     for (const engine of engines.splice(0)) await engine.stop(0)
@@ -65,7 +65,7 @@ eachStore('what idle backends cost', (open) => {
     }
   }
 
-  it('a part of one query and one row written for each backend and interval, and no provider call (orphans R35, R39)', async () => {
+  it('is a share of one query and one row write per backend and interval, and no provider call', async () => {
     const { store, engine, calls } = await world()
     const first = ofCleanups(
       await statementsOf(store, async () => {
@@ -88,7 +88,7 @@ eachStore('what idle backends cost', (open) => {
     for (const row of await rows(store)) expect(row.due_at).toBeGreaterThanOrEqual(t0 + 3 * intervalMs)
   })
 
-  it('and the one in whose project something happened is listed, beside all the others that still cost nothing more', async () => {
+  it('stays the same when one backend is listed because of activity in its project', async () => {
     const { store, engine, calls } = await world()
     await store.write((tx) => tx.db.updateTable('ledger').set({ owner_closed_at: tx.now }).where('project', '=', 'idle-7').execute())
     await engine.start()
@@ -99,9 +99,9 @@ eachStore('what idle backends cost', (open) => {
     expect(calls.filter((name) => name === 'list')).toHaveLength(10)
   })
 
-  it('what was locked or asked for since it was looked at is not put off', async () => {
+  it('a row that was locked or requested since it was read is not postponed', async () => {
     const { store, engine } = await world()
-    // The first of any batch.
+    // Sorts first in any batch.
     await store.write((tx) =>
       tx.db
         .updateTable('cleanups')
@@ -132,7 +132,7 @@ eachStore('what idle backends cost', (open) => {
     expect(after.get(asked.id)?.due_at).toBe(t0 - 5)
     expect(after.get(locked.id)).toMatchObject({ lock_owner: 'somebody', lock_fence: 1, due_at: t0 + 30_000 })
     expect(after.get(plain.id)).toMatchObject({ due_at: t0 + intervalMs, lock_fence: 1 })
-    // The asked one is left for the lock, and the rest of its batch is not.
+    // The requested row is left for a worker to lock. The rest of its batch is settled.
     expect(await settleIdle(engine.context, t0)).toBe('lock')
     expect((await rows(store)).filter((row) => row.lock_fence === 1)).toHaveLength(2 + 199)
   })

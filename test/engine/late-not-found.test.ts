@@ -1,4 +1,4 @@
-/** A not-found says something of the time when it was asked for, however late it is heard. */
+/** A not-found describes the time of the request, however late the response arrives. */
 import { expect, it } from 'vitest'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { drain } from '../support/drain.ts'
@@ -8,7 +8,7 @@ import { startedEngines } from '../support/lease-suite.ts'
 import { scriptedProvider } from '../support/scripted-provider.ts'
 import { advance, eachStore } from '../support/stores.ts'
 
-eachStore('a not-found that was asked for before it counts, and is heard after (I5)', (open) => {
+eachStore('a not-found requested within the consistency window and received after it (I5)', (open) => {
   const started = startedEngines(open)
   const lagging = () => started(scriptedProvider('scripted', { visibilitySeconds: 1, createDeadlineSeconds: 5 }))
   /** Longer than the settle time and the deadline, shorter than a lock. */
@@ -17,7 +17,7 @@ eachStore('a not-found that was asked for before it counts, and is heard after (
   it.each([
     ['is there', 1],
     ['is not there', 0],
-  ])('does not prove a box gone, which is read again: it %s', async (_how, removals) => {
+  ])('does not verify a deletion, so the box is read again: it %s', async (_how, removals) => {
     const { engine, provider } = await lagging()
     const lease = await leaseOn(engine)
     if (removals === 0) provider.boxes.clear()
@@ -31,7 +31,7 @@ eachStore('a not-found that was asked for before it counts, and is heard after (
     expect([provider.boxes.size, provider.count('remove')]).toEqual([0, removals])
   })
 
-  it('closes no attempt: the next look does', async () => {
+  it('closes no attempt; the next lookup does', async () => {
     const { engine, provider } = await lagging()
     const { store } = engine.context
     provider.onCreate = () => ({ kind: 'uncertain', message: 'the answer was lost', resource: null })

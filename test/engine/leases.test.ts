@@ -30,7 +30,7 @@ const requestKey = (): string => `cat_${hex(16)}`
 eachStore('a lease', (open) => {
   const started = startedEngines(open)
 
-  it('is active with its box once the provider has answered, with both clocks at their defaults (leases R4, R13-R15)', async () => {
+  it('is active with its box once the provider has responded, with the default TTL and idle timeout', async () => {
     const { engine } = await started()
     const lease = await leaseOn(engine)
     expect(lease).toMatchObject({
@@ -42,7 +42,7 @@ eachStore('a lease', (open) => {
     expect(lease.cloudID).toBe(`${lease.ref}-1`)
   })
 
-  it('keeps ref and instance from the placeholder to the box (orphans R1, R4-R7)', async () => {
+  it('keeps its ref and instance from placeholder to box', async () => {
     const hold = gate()
     const provider = scriptedProvider()
     provider.onCreate = async () => {
@@ -63,7 +63,7 @@ eachStore('a lease', (open) => {
     expect(active).toMatchObject({ state: 'active', ref: lease.ref, instanceID: lease.instanceID })
   })
 
-  it('accepts a heartbeat one millisecond before its end and refuses it at the end (leases R20, case leases 1, case G13)', async () => {
+  it('accepts a heartbeat one millisecond before expiry and refuses it at expiry', async () => {
     const { engine } = await started()
     const beat = createHeartbeat(engine.context)
     const lease = await leaseOn(engine, { idleTimeoutSeconds: 100 })
@@ -78,7 +78,7 @@ eachStore('a lease', (open) => {
     expect(await code(beat(ann, lease.id, {}))).toBe('lease_ended')
   })
 
-  it('ends at createdAt + ttl however busy it is (leases R16, case leases 3)', async () => {
+  it('ends at createdAt + ttl however busy it is', async () => {
     const { engine } = await started()
     const beat = createHeartbeat(engine.context)
     const lease = await leaseOn(engine, { ttlSeconds: 10, idleTimeoutSeconds: 4 })
@@ -94,7 +94,7 @@ eachStore('a lease', (open) => {
     })
   })
 
-  it('a beat that shortens the idle time moves the end at once (leases R23)', async () => {
+  it('a heartbeat that shortens the idle timeout moves the expiry at once', async () => {
     const { engine } = await started()
     const beat = createHeartbeat(engine.context)
     const lease = await leaseOn(engine)
@@ -103,7 +103,7 @@ eachStore('a lease', (open) => {
     expect((await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')).state).toBe('expired')
   })
 
-  it('reading it never touches it (case G6)', async () => {
+  it('is not renewed by a read', async () => {
     const { engine } = await started()
     const lease = await leaseOn(engine, { idleTimeoutSeconds: 60 })
     await setClock(engine.context.store, t0 + 30_000)
@@ -114,7 +114,7 @@ eachStore('a lease', (open) => {
     })
   })
 
-  it('release removes the box and the proof is absence (leases R29, R30)', async () => {
+  it('a release deletes the box and verifies its absence', async () => {
     const { engine, provider } = await started()
     const lease = await leaseOn(engine)
     expect(await releaseLease(engine.context, ann, lease.id, {})).toMatchObject({ state: 'released', releaseDeletesServer: true })
@@ -124,13 +124,13 @@ eachStore('a lease', (open) => {
     const audit = await engine.context.store.read(({ db }) => db.selectFrom('audit').selectAll().orderBy('id').execute())
     expect(audit.map((row) => row.kind)).toEqual(['intent', 'outcome', 'proof'])
     expect(audit[1]?.intent_id).toBe(audit[0]?.id)
-    // Safe to repeat: no state change, no further call (leases R31).
+    // Idempotent: no state change and no further call.
     const before = provider.count('remove')
     expect((await releaseLease(engine.context, ann, lease.id, { delete: true })).state).toBe('released')
     expect(provider.count('remove')).toBe(before)
   })
 
-  it('a kept lease that is released stays as retained, with an owner and a deadline, and goes when told so (leases R32, R37, case leases 7, case G12)', async () => {
+  it('a released `keep` lease is retained with an owner and a deadline, and is deleted on request', async () => {
     const { engine, provider } = await started()
     const lease = await leaseOn(engine, { keep: true })
     const retained = await releaseLease(engine.context, ann, lease.id, {})
@@ -159,14 +159,14 @@ eachStore('a lease', (open) => {
     })
   })
 
-  it('keep exempts from neither clock (leases R36)', async () => {
+  it('`keep` exempts from neither the TTL nor the idle timeout', async () => {
     const { engine } = await started()
     const lease = await leaseOn(engine, { keep: true, idleTimeoutSeconds: 5 })
     await setClock(engine.context.store, t0 + 5_000)
     expect((await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')).state).toBe('expired')
   })
 
-  it('a failed removal is tried again exactly 300 s later, and refused beats clear nothing (leases R22, R40, R41, R47)', async () => {
+  it('a failed removal is retried after exactly 300 s, and refused heartbeats reset nothing', async () => {
     const provider = scriptedProvider()
     provider.onRemove = () => ({ kind: 'unknown', error: 'the API answered 500' })
     const { engine } = await started(provider)
@@ -210,7 +210,7 @@ eachStore('a lease', (open) => {
     await leaseWhen(engine, stuck.id, (view) => view.cleanup.state === 'gone')
   })
 
-  it('the same createAttemptID answers the same lease; another id for it, or another request, is refused (leases R10)', async () => {
+  it('the same createAttemptID returns the same lease, and is refused with another id or another request', async () => {
     const { engine, provider } = await started()
     const createAttemptID = requestKey()
     const first = await createLease(engine.context, ann, { createAttemptID, ttlSeconds: 60 })
@@ -224,7 +224,7 @@ eachStore('a lease', (open) => {
     expect(provider.count('create')).toBe(1)
   })
 
-  it('a fixed id is idempotent, refuses drift, and is never used again (leases R11, R12)', async () => {
+  it('a fixed id is idempotent, refuses a changed request, and is never reused', async () => {
     const { engine, provider } = await started()
     const id = `lh_${hex(6)}`
     await putLease(engine.context, ann, id, { slug: 'web' })
@@ -237,7 +237,7 @@ eachStore('a lease', (open) => {
     expect(provider.count('create')).toBe(1)
   })
 
-  it('a create cancelled before it came leaves a tombstone that wins, and nothing is made (leases R10)', async () => {
+  it('a cancel that arrives before its create leaves a tombstone, and nothing is created', async () => {
     const { engine, provider } = await started()
     const leaseID = `lh_${hex(6)}`
     const createAttemptID = requestKey()
@@ -246,7 +246,7 @@ eachStore('a lease', (open) => {
     expect(provider.count('create')).toBe(0)
   })
 
-  it('a create cancelled while the provider works is taken back when it arrives (leases R6, R10, R33)', async () => {
+  it('a create cancelled during the provider call has its box deleted when it arrives', async () => {
     const hold = gate()
     const provider = scriptedProvider()
     provider.onCreate = async () => {
@@ -267,7 +267,7 @@ eachStore('a lease', (open) => {
     expect(await code(createLease(engine.context, ann, { leaseID, createAttemptID }))).toBe('create_canceled')
   })
 
-  it('a cancel takes back a box that a release had kept (leases R10)', async () => {
+  it('a cancel deletes a box that a release had retained', async () => {
     const { engine, provider } = await started()
     const leaseID = `lh_${hex(6)}`
     const createAttemptID = requestKey()
@@ -280,7 +280,7 @@ eachStore('a lease', (open) => {
     expect(provider.boxes.size).toBe(0)
   })
 
-  it('released with delete: false while it was being made, the box is retained when it arrives (leases R33)', async () => {
+  it('released with delete: false during creation, the box is retained when it arrives', async () => {
     const hold = gate()
     const provider = scriptedProvider()
     provider.onCreate = async () => {
@@ -297,7 +297,7 @@ eachStore('a lease', (open) => {
     expect(await getLease(engine.context, ann, lease.id)).toMatchObject({ state: 'released', cleanup: { state: 'none' } })
   })
 
-  it('released with delete: false while it was being made, and nothing came of it: nothing is retained, and nobody is reminded (leases R33, R37)', async () => {
+  it('released with delete: false during a create that produces nothing, nothing is retained and no reminder is raised', async () => {
     const hold = gate()
     const provider = scriptedProvider()
     provider.onCreate = async () => {
@@ -318,7 +318,7 @@ eachStore('a lease', (open) => {
     expect(findings.filter((finding) => finding.code === 'retained-overdue')).toEqual([])
   })
 
-  it("a cancel of another project's create is told that there is no such lease, and leaves no tombstone", async () => {
+  it("a cancel of another project's create gets not-found, and leaves no tombstone", async () => {
     const { engine, provider } = await started()
     const leaseID = `lh_${hex(6)}`
     await createLease(engine.context, ann, { leaseID, createAttemptID: requestKey() })
@@ -332,7 +332,7 @@ eachStore('a lease', (open) => {
     expect(tombstones.map((row) => row.request_key)).not.toContain(mine)
   })
 
-  it("others' leases are not managed, other projects' are not seen, and an operator manages them", async () => {
+  it("users cannot manage others' leases or see other projects' leases; an operator can manage them", async () => {
     const { engine } = await started()
     const beat = createHeartbeat(engine.context)
     const lease = await leaseOn(engine)
@@ -346,7 +346,7 @@ eachStore('a lease', (open) => {
     expect((await beat(root, lease.slug, {})).id).toBe(lease.id)
   })
 
-  it("a lease's own token beats and releases that lease only (case B9)", async () => {
+  it("a lease's own token can renew and release only that lease", async () => {
     const { engine } = await started()
     const beat = createHeartbeat(engine.context)
     const lease = await leaseOn(engine)

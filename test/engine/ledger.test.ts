@@ -29,17 +29,14 @@ eachStore('the ledger', (open) => {
     return { store, engine, asked, rows: () => store.read(({ db }) => db.selectFrom('ledger').selectAll().orderBy('issued_at').execute()) }
   }
 
-  it.each(['off', 'report', 'delete'] as const)(
-    'issues a ref, and gives it to the provider, in mode %s too (orphans R6, R12)',
-    async (mode) => {
-      const { engine, asked, rows } = await world(mode)
-      const lease = await leaseOn(engine)
-      expect((await rows()).map((row) => row.ref)).toEqual([lease.ref])
-      expect(asked.map((request) => request.ref)).toEqual([lease.ref])
-    },
-  )
+  it.each(['off', 'report', 'delete'] as const)('issues a ref and passes it to the provider, also in mode %s', async (mode) => {
+    const { engine, asked, rows } = await world(mode)
+    const lease = await leaseOn(engine)
+    expect((await rows()).map((row) => row.ref)).toEqual([lease.ref])
+    expect(asked.map((request) => request.ref)).toEqual([lease.ref])
+  })
 
-  it('keeps project, owner and what the owner belongs to, for instances and nothing else, when the owner is over and its row gone (orphans R2, R9, R11, R14, R104)', async () => {
+  it('keeps project, owner and parent, for instances only, after the owner has ended and its row is deleted', async () => {
     const { store, engine, rows } = await world('report')
     const lease = await leaseOn(engine)
     const [before] = await rows()

@@ -13,7 +13,7 @@ const pages = 12
 const pageSize = 50
 
 eachStore('a listing of very many resources', (open) => {
-  it('is asked for its next page only when the slow database is through with the one before, and ends (case M4)', async () => {
+  it('fetches the next page only when the slow database has processed the previous one, and finishes', async () => {
     const store = await open()
     const provider = scriptedProvider('process')
     const engine = await makeEngine(store, provider)
@@ -77,7 +77,7 @@ eachStore('a listing of very many resources', (open) => {
     expect(inspection).toMatchObject({ kind: 'inspected', seen: pages * pageSize })
     expect(underWay).toEqual(Array.from({ length: pages }, () => 0))
     expect(longest).toBe(pageSize)
-    // What is plainly tracked is let go page by page: nothing of it is kept.
+    // Clearly tracked resources are discarded page by page.
     expect(inspection.kind === 'inspected' && inspection.listing.kept).toEqual([])
   })
 })

@@ -1,4 +1,4 @@
-/** A provider that does not show at once what it has made: a not-found soon after the making is waited for, wherever it would be taken for an end. */
+/** An eventually consistent provider: a not-found soon after creation is retried wherever it would otherwise count as deletion. */
 import { afterEach, expect, it } from 'vitest'
 import { auditLeases, getRemoval } from '../../src/engine/admin/index.ts'
 import type { Engine } from '../../src/engine/engine.ts'
@@ -12,10 +12,10 @@ import { advance, eachStore, setClock } from '../support/stores.ts'
 const t0 = Date.UTC(2026, 5, 1, 12)
 const long = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
 const visibilitySeconds = 10
-/** Six times that (decisions, Defaults). */
+/** Six times the visibility delay. */
 const settleSeconds = 60
 
-eachStore('what was made just now', (open) => {
+eachStore('a box that was just created', (open) => {
   const engines: Engine[] = []
   afterEach(async () => {
     for (const engine of engines.splice(0)) await engine.stop(0)
@@ -27,7 +27,7 @@ eachStore('what was made just now', (open) => {
     const engine = await makeEngine(store, provider)
     engines.push(engine)
     await startEngine(engine)
-    /** Of the last look that was waited for. */
+    /** The fence of the last read that the test waited for. */
     let seenFence = 0
     const removal = () => store.read(({ db }) => db.selectFrom('removals').selectAll().executeTakeFirst())
     return {
@@ -35,13 +35,13 @@ eachStore('what was made just now', (open) => {
       provider,
       engine,
       removal,
-      /** Not shown to reads. @returns shows it again */
+      /** Hides the box from reads. @returns a function that shows it again */
       hide: (): (() => void) => {
         provider.onRead = () => ({ kind: 'absent', proof: 'not in the list', contradictions: [] })
         return () => void (provider.onRead = undefined)
       },
       release: (lease: LeaseView) => releaseLease(engine.context, ann, lease.id, { delete: true }),
-      /** Once it was looked at after the last time, some seconds later. */
+      /** Advances the clock and waits until the removal has been processed again. */
       lookedAt: async (seconds_: number) => {
         await advance(store, seconds_ * 1000)
         const row = await eventually(engine, 'it was looked at', async () => {
@@ -54,7 +54,7 @@ eachStore('what was made just now', (open) => {
     }
   }
 
-  it('and is not found is not gone on that: it is looked for again, nothing has failed, and what shows is taken back (I5, leases R46)', async () => {
+  it('is not gone after a not-found: it is read again without a failure, and is deleted when it appears (I5)', async () => {
     const w = await start()
     const lease = await leaseOn(w.engine, long)
     const show = w.hide()
@@ -71,7 +71,7 @@ eachStore('what was made just now', (open) => {
     expect(w.provider.boxes.size).toBe(0)
   })
 
-  it('the twins: what is still not found when that counts is gone, and where all is shown at once it is gone at once', async () => {
+  it('controls: it is gone if still not found after the consistency window, or at once if the provider has no such window', async () => {
     const w = await start()
     const lease = await leaseOn(w.engine, long)
     w.provider.boxes.clear()
@@ -88,7 +88,7 @@ eachStore('what was made just now', (open) => {
     expect((await other.removal())?.state, 'it is gone').toBe('gone')
   })
 
-  it('and went by a call of ours is gone by that, however young it is (leases R46)', async () => {
+  it('is gone after a confirmed delete call, however new it is', async () => {
     const w = await start()
     const lease = await leaseOn(w.engine, long)
     w.provider.onRemove = (resource) => {
@@ -101,7 +101,7 @@ eachStore('what was made just now', (open) => {
     expect(await leaseWhen(w.engine, lease.id, () => true)).toMatchObject({ state: 'released', cleanup: { state: 'gone' } })
   })
 
-  it('and whose call was never answered is not gone by that before it counts (I5, I7)', async () => {
+  it('is not gone within the consistency window if its delete call got no response (I5, I7)', async () => {
     const w = await start()
     const lease = await leaseOn(w.engine, long)
     w.provider.onRemove = () => ({ kind: 'unknown', error: 'HTTP 500' })
@@ -118,7 +118,7 @@ eachStore('what was made just now', (open) => {
     expect(w.provider.boxes.size).toBe(0)
   })
 
-  it('is not called missing by a look at what leases owe, before that counts (I5, leases R50)', async () => {
+  it('is not reported missing by a lease audit within the consistency window (I5)', async () => {
     const w = await start()
     await leaseOn(w.engine, long)
     w.hide()
@@ -127,7 +127,7 @@ eachStore('what was made just now', (open) => {
       cloudStatus: 'error',
       message: expect.stringMatching(/^not found, .*invisible until/) as string,
     })
-    // Its create had 60 s.
+    // The create's deadline was 60 s.
     await advance(w.store, (60 + settleSeconds) * 1000)
     expect(await look()).toMatchObject({ cloudStatus: 'missing', message: 'not in the list' })
   })

@@ -1,4 +1,4 @@
-/** Two replicas on one PostgreSQL: what one does, the other hears of at once rather than at its next look. */
+/** Two replicas on one PostgreSQL database notify each other of changes instead of waiting for the next poll. */
 import { sql } from 'kysely'
 import { expect, inject, it, onTestFinished } from 'vitest'
 import { createSignalRelay } from '../../src/engine/background/replica-signals.ts'
@@ -13,7 +13,7 @@ import { serviceOr } from '../support/services/skip.ts'
 import { until } from '../support/until.ts'
 
 const { url } = inject('postgres')
-/** Longer than any test: whoever resolves earlier has heard something. */
+/** Longer than any test, so only a notification can end a wait. */
 const long = 600_000
 
 serviceOr(
@@ -44,7 +44,7 @@ serviceOr(
     return heard
   }
 
-  it('hear which pipelines may have work and which leases changed, and nobody hears itself twice', async () => {
+  it('are notified of pipelines with work and of changed leases, without receiving their own notifications twice', async () => {
     const { store, other } = await open()
     const [mine, theirs] = [await replica(store, 're_1'), await replica(other, 're_2')]
     const [here, there] = [wakes(mine), wakes(theirs)]
@@ -57,7 +57,7 @@ serviceOr(
     expect(here).toEqual(['provision'])
   })
 
-  it('go on after their connection was cut, and look at everything once, for news may have been lost', async () => {
+  it('reconnect after losing their connection, and recheck everything once because notifications may be lost', async () => {
     const { store, other } = await open()
     const [mine, theirs] = [await replica(store, 're_1'), await replica(other, 're_2')]
     const there = wakes(theirs)
@@ -72,7 +72,7 @@ serviceOr(
     await changed
   })
 
-  it('are not hurt by news that they do not understand', async () => {
+  it('ignore notifications that they cannot parse', async () => {
     const { store, other } = await open()
     const [mine, theirs] = [await replica(store, 're_1'), await replica(other, 're_2')]
     const there = wakes(theirs)
@@ -91,13 +91,13 @@ serviceOr(
     expect(there).toEqual(['remove'])
   })
 
-  it('answer a request that waits on the one for what the other has done', async () => {
+  it('answer a request that waits on one replica for work done by the other', async () => {
     const { store, other } = await open()
     const provider = scriptedProvider()
     const one = await makeEngine(store, provider)
     await one.start()
     onTestFinished(() => one.stop(0))
-    // Serves requests, and takes no rows: only the news can tell it.
+    // Serves requests but processes no rows, so only a notification can wake it.
     const two = await createEngine({ store: other, providers: [provider], log: silentLog, version: 'test', watchClocks: false })
     const newsroom = createSignalRelay(other.news, two.context.replicaId, two.context.signals, silentLog)
     await newsroom.start()

@@ -17,7 +17,7 @@ const t0 = 1_780_000_000_000
 eachStore('a pipeline', (open, database) => {
   const pipelines: Pipeline[] = []
   beforeEach(() => {
-    // Renewals happen when a test says so; everything else runs by the real timers.
+    // The test triggers lock renewals. Everything else uses real timers.
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
   })
   afterEach(async () => {
@@ -46,7 +46,7 @@ eachStore('a pipeline', (open, database) => {
     await setClock(store, t0)
     await store.write((tx) => insertRows(tx, 'removals', count, over))
   }
-  /** What a worker writes at the end, under its fence: how many errors it has seen. */
+  /** A worker's final write under its fence: the number of errors it has seen. */
   const apply = (store: Store, lock: RowLock, text: string): Promise<boolean> =>
     store.write(async (tx) => {
       if ((await stillLocked(tx, 'removals', [lock])).size === 0) return false
@@ -60,7 +60,7 @@ eachStore('a pipeline', (open, database) => {
   const errors = async (store: Store): Promise<(string | null)[]> =>
     (await store.read(({ db }) => db.selectFrom('removals').select('error').orderBy('id').execute())).map((row) => row.error)
 
-  it('processes what is due, each row once, and leaves what is not', async () => {
+  it('processes each due row once, and no other row', async () => {
     const store = await open()
     await withRows(store, 250, (n) => ({ due_at: n % 5 === 0 ? t0 + 1 : n % 7 === 0 ? null : t0 }))
     const seen: string[] = []
@@ -73,7 +73,7 @@ eachStore('a pipeline', (open, database) => {
     expect(seen.toSorted()).toEqual(due.map((n) => `rm_${n}`).toSorted())
   })
 
-  it('a worker that lost its lock applies nothing, and is told so at the next renewal (I3, leases R43, orphans R37)', async () => {
+  it('a worker that lost its lock applies nothing, and learns of the loss at the next renewal (I3)', async () => {
     const db = await database()
     const store = await db.open()
     await withRows(store, 1)
@@ -108,7 +108,7 @@ eachStore('a pipeline', (open, database) => {
     expect(await errors(store)).toEqual(['from the second'])
   })
 
-  it('a row that comes back to the same process, because its lock could not be renewed, aborts the older work on it', async () => {
+  it("retaking a row whose lock could not be renewed aborts the same process's older work on it", async () => {
     const store = await open()
     await withRows(store, 1)
     const slow = gate()
@@ -132,7 +132,7 @@ eachStore('a pipeline', (open, database) => {
     expect(applied.filter(Boolean)).toHaveLength(1)
   })
 
-  it('a lock is renewed while its row is worked on, however long that takes (case G1)', async () => {
+  it('a lock is renewed for as long as its row is processed', async () => {
     const db = await database()
     const store = await db.open()
     await withRows(store, 1)
@@ -146,7 +146,7 @@ eachStore('a pipeline', (open, database) => {
     await until(() => works.length === 1, 'the work begins')
     const lockEnd = async (): Promise<number | null> =>
       (await store.read(({ db: kysely }) => kysely.selectFrom('removals').select('lock_until').executeTakeFirstOrThrow())).lock_until
-    // Six locks long, with a renewal in each of them.
+    // Six lock periods, with a renewal in each.
     for (let step = 1; step <= 9; step++) {
       const now = t0 + step * 20_000
       await setClock(store, now)
@@ -159,7 +159,7 @@ eachStore('a pipeline', (open, database) => {
     await until(async () => (await errors(store))[0] === 'done', 'it is applied')
   })
 
-  it('a process that stood still for as long as its lock stands takes it for lost, although nobody has told it; renewed, it stands again (I3)', async () => {
+  it('a process suspended for a whole lock period treats its lock as lost until a renewal succeeds (I3)', async () => {
     const store = await open()
     await withRows(store, 1)
     const slow = gate()
@@ -179,7 +179,7 @@ eachStore('a pipeline', (open, database) => {
     slow.open()
   })
 
-  it('a row that throws comes back when its lock ends, delays no other, and the log has the reason without its secrets', async () => {
+  it('a row that throws is retried when its lock expires, delays no other, and is logged without secrets', async () => {
     const store = await open()
     await withRows(store, 3)
     const logged: object[] = []
@@ -199,7 +199,7 @@ eachStore('a pipeline', (open, database) => {
     expect(seen.filter((one) => one.startsWith('rm_2'))).toEqual(['rm_2/1', 'rm_2/2'])
   })
 
-  it('does what needs only the database with the fetch, and where that fails does each row by itself', async () => {
+  it('does database-only work together with the fetch, and falls back to single rows if that fails', async () => {
     const store = await open()
     await withRows(store, 5)
     const processed: string[] = []
@@ -234,7 +234,7 @@ eachStore('a pipeline', (open, database) => {
     await expect.poll(() => committed.reduce((sum, one) => sum + one, 0)).toBe(5 - processed.length)
   })
 
-  it('has no more rows in work than it may, and one slow row keeps a place, not the others (leases R45)', async () => {
+  it('respects its concurrency limit, and a slow row occupies only its own slot', async () => {
     const store = await open()
     await withRows(store, 40)
     const slow = gate()
@@ -258,13 +258,13 @@ eachStore('a pipeline', (open, database) => {
     await until(async () => (await errors(store))[0] === 'done', 'the slow one too')
   })
 
-  it('one project’s thousand due rows, each of which hangs, keep no place from another’s', async () => {
+  it('a thousand hanging rows of one project do not starve another project', async () => {
     const store = await open()
     await setClock(store, t0)
     const hung = gate()
     await store.write(async (tx) => {
       for (const name of ['many', 'few']) await insertProject(tx, name)
-      // The other's rows are the last to have come due.
+      // The other project's rows became due last.
       await insertRows(tx, 'removals', 1_010, (n) => ({
         project: n <= 1_000 ? 'many' : 'few',
         due_at: n <= 1_000 ? t0 - 1_010 + n : t0,
@@ -287,7 +287,7 @@ eachStore('a pipeline', (open, database) => {
     await until(() => done.length === 1_010, 'the many are done too', 60_000)
   })
 
-  it('stop takes nothing new and waits for what is in work', async () => {
+  it('stop takes no new rows and waits for running work', async () => {
     const store = await open()
     await withRows(store, 1)
     const slow = gate()
@@ -313,7 +313,7 @@ eachStore('a pipeline', (open, database) => {
     expect(seen).toEqual(['rm_1'])
   })
 
-  it('stop does not wait longer than it is told for a row that hangs', async () => {
+  it('stop waits for a hanging row no longer than its timeout', async () => {
     const store = await open()
     await withRows(store, 1)
     let began = false
@@ -326,7 +326,7 @@ eachStore('a pipeline', (open, database) => {
     expect(await errors(store)).toEqual([null])
   })
 
-  it('while it is paused it takes nothing, and goes on when it is not', async () => {
+  it('takes no rows while paused, and resumes afterwards', async () => {
     const store = await open()
     await withRows(store, 1)
     const pause = { on: true }
@@ -350,7 +350,7 @@ eachStore('a pipeline', (open, database) => {
     await until(async () => (await errors(store))[0] === 'done', 'it goes on')
   })
 
-  it('a database that does not answer for a while ends nothing: it tries again (case A1)', async () => {
+  it('survives a temporary database outage by retrying', async () => {
     const store = await open()
     await withRows(store, 1)
     let down = true

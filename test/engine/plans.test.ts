@@ -31,7 +31,7 @@ eachStore('a plan', (open) => {
     w.engine.context.orphanShareExempt = 1
     return w
   }
-  /** So many orphans, past their quarantine: the next look may take them back. */
+  /** Creates `count` orphans past their quarantine, so the next sweep may delete them. */
   const ripe = async (w: SweepWorld, count: number) => {
     const orphans = []
     for (let i = 0; i < count; i++) orphans.push(await w.orphan())
@@ -42,7 +42,7 @@ eachStore('a plan', (open) => {
   const standing = (w: SweepWorld): number => w.provider.boxes.size
   const audit = (w: SweepWorld) => w.store.read(({ db }) => db.selectFrom('audit').selectAll().where('kind', '=', 'operator').execute())
 
-  it('that is approved and begun while somebody writes it down once more keeps its approval (I8)', async () => {
+  it('keeps its approval if it is approved and started while it is being saved again (I8)', async () => {
     const w = await world()
     await ripe(w, 3)
     const { context } = w.engine
@@ -65,7 +65,7 @@ eachStore('a plan', (open) => {
     ])
   })
 
-  it('beyond the limits is not begun; approved by its hash by another it goes whole, but for what changed since, and nothing is added (I8, case C6, case C7)', async () => {
+  it('beyond the limits starts only when another user approves its hash, skips what changed since, and adds nothing (I8)', async () => {
     const w = await world()
     const orphans = await ripe(w, 6)
     expect(standing(w)).toBe(6)
@@ -73,7 +73,7 @@ eachStore('a plan', (open) => {
     expect(plan).toMatchObject({ state: 'waiting', madeBy: 'system', oursInScope: 6 })
     expect(plan?.removals.map((one) => one.target)).toEqual(orphans.map((one) => one.key).toSorted())
     expect(plan?.removals[0]?.proof.length).toBeGreaterThan(0)
-    // One of them changes, and one more turns up, before it is approved.
+    // Before the approval, one orphan changes and a new one appears.
     const [changed] = orphans
     if (!changed) return
     w.provider.boxes.set(changed.box.resource.nativeId, { ...changed.box, labels: { ...changed.box.labels, team: 'x' } })
@@ -89,7 +89,7 @@ eachStore('a plan', (open) => {
     expect((await audit(w)).map((row) => (JSON.parse(row.body) as { action: string; plan: string }).plan)).toEqual([plan?.id])
   })
 
-  it('names who approved it, why and who made it in the receipt of each removal, for ever; and which hold stopped the others', async () => {
+  it('has its approver, reason and author recorded permanently in each receipt, and names the hold that blocked the others', async () => {
     const w = await world()
     const [first, second] = await ripe(w, 6)
     if (!first || !second) return
@@ -109,7 +109,7 @@ eachStore('a plan', (open) => {
     expect(receiptText(receipt).join('\n')).toMatch(/approved by bea at .*: looked through; plan created by system/)
   })
 
-  it('that is approved while everything is frozen says so, and one that nothing stops says nothing', async () => {
+  it('warns if it is approved during a global freeze, and not if nothing blocks it', async () => {
     const w = await world()
     await ripe(w, 6)
     const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
@@ -119,7 +119,7 @@ eachStore('a plan', (open) => {
     )
   })
 
-  it('is made on demand also within the limits, and begins nothing; it is the same plan as long as it would take back the same', async () => {
+  it('can be created on demand within the limits, starts nothing, and stays the same plan while its deletions are the same', async () => {
     const w = await world()
     const { key } = await w.orphan()
     await w.sweep(700)
@@ -131,7 +131,7 @@ eachStore('a plan', (open) => {
     expect(await w.store.read(({ db }) => db.selectFrom('removals').selectAll().where('state', '<>', 'gone').execute())).toEqual([])
   })
 
-  it('is approved by approvers and admins only, once, in mode delete only, and with four eyes not by its maker', async () => {
+  it('can be approved only by approvers and admins, once, in delete mode, and under fourEyes not by its author', async () => {
     const w = await world('report')
     await ripe(w, 2)
     const [plan] = await makePlans(w.engine.context, root, {}, forever)
@@ -164,7 +164,7 @@ eachStore('a plan', (open) => {
     expect([await approve(run(1, 2)), await approve(run(2, 3))]).toEqual([expect.stringContaining('fourEyes'), 'no refusal'])
   })
 
-  it('that was approved stops in the middle when the mode flips or a freeze comes (I8)', async () => {
+  it('that was approved stops midway on a mode change or a freeze (I8)', async () => {
     const w = await world()
     await ripe(w, 4)
     const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
@@ -182,7 +182,7 @@ eachStore('a plan', (open) => {
     expect(standing(w)).toBe(4 - calls)
   })
 
-  it('that was approved calls nothing where the mode flips while its removals are read (I8)', async () => {
+  it('that was approved makes no delete call if the mode changes during the fresh reads (I8)', async () => {
     const w = await world()
     await ripe(w, 4)
     const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
@@ -198,7 +198,7 @@ eachStore('a plan', (open) => {
     [600, 'waiting', 1],
     [602, 'begun', 0],
   ] as const)(
-    'counts all that were begun in the last day, however large its limit: 601 of %i, and it is %s (I8)',
+    'counts all removals started in the last day, however large its limit: 601 of %i, and it is %s (I8)',
     async (perDay, _state, left) => {
       const w = await world()
       w.engine.context.limits = { perSweep: 10, sharePercent: 100, perDay }
@@ -216,7 +216,7 @@ eachStore('a plan', (open) => {
       expect(waiting.map((one) => one.why)).toEqual(left === 0 ? [] : [expect.stringContaining('601 of the 600 removals')])
     },
   )
-  it('drops a machine that is stopped or started after it was shown, and its quarantine goes on (case C7, leases R59)', async () => {
+  it('drops a machine that was stopped or started after planning, and its quarantine continues', async () => {
     const w = await world()
     const [first, second] = await ripe(w, 2)
     if (!first || !second) return
@@ -236,7 +236,7 @@ eachStore('a plan', (open) => {
     expect(findings[0]?.complete_sightings).toBeGreaterThan(2)
   })
 
-  it('that was approved is taken back while nothing of it was called: its removals are closed, and each orphan is counted from the beginning (I8, leases R59)', async () => {
+  it('that was approved can be cancelled before any call: its removals are closed, and each quarantine restarts (I8)', async () => {
     const w = await world()
     await ripe(w, 5)
     const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
@@ -271,7 +271,7 @@ eachStore('a plan', (open) => {
     expect(await refusal(dropPlan(w.engine.context, bea, id, 'again'))).toMatch(/^plan_not_waiting: .*cancelled any more/)
   })
 
-  it('that waits is taken back, is not approved any more, and comes back only after a quarantine of its own', async () => {
+  it('that is pending can be cancelled, cannot then be approved, and returns only after a new quarantine', async () => {
     const w = await world()
     await ripe(w, 5)
     const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
@@ -289,7 +289,7 @@ eachStore('a plan', (open) => {
     expect((await listPlans(w.engine.context, bea, { limit: 10 }))[0]).toMatchObject({ id, state: 'waiting' })
   })
 
-  it('of which calls were made is not taken back: it goes on (the twin)', async () => {
+  it('cannot be cancelled once calls were made, and continues', async () => {
     const w = await world()
     await ripe(w, 2)
     const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
@@ -299,7 +299,7 @@ eachStore('a plan', (open) => {
     expect(await refusal(dropPlan(w.engine.context, bea, plan?.id ?? '', 'too late'))).toMatch(/^plan_not_waiting/)
   })
 
-  it('whose place a sweep could not see wholly waits for one that does', async () => {
+  it('waits for a complete sweep if the last sweep of its location was incomplete', async () => {
     const w = await world()
     await ripe(w, 2)
     const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })

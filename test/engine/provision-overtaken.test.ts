@@ -7,11 +7,11 @@ import { advance, eachStore } from '../support/stores.ts'
 import { engines, long, sweepRounds } from '../support/sweep-rounds.ts'
 import { until } from '../support/until.ts'
 
-eachStore('a create whose answer comes while its next holder looks for it', (open) => {
+eachStore('a create whose response arrives while the next lock holder is looking it up', (open) => {
   const world = engines()
   afterEach(() => world.stop())
 
-  it.each(['found', 'not found'])('goes on at once, and not when that lock ends: %s (I3)', async (seen) => {
+  it.each(['found', 'not found'])('continues at once, without waiting for that lock to expire: %s (I3)', async (seen) => {
     const { store, provider, engine } = world.keep(await sweepRounds(await open(), { mode: 'off', live: true }))
     const answer = gate<undefined>()
     provider.onCreate = () => answer.promise

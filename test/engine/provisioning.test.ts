@@ -18,7 +18,7 @@ eachStore('provisioning', (_open, database) => {
   afterEach(async () => {
     for (const engine of engines.splice(0)) await engine.stop(0)
   })
-  /** Another coordinator on the same database; the ones before go on, as a stalled process would. */
+  /** Starts another coordinator on the same database. Earlier ones keep running, as a stalled process would. */
   const coordinatorOn = async (store: Store, provider: Scripted): Promise<Engine> => {
     const engine = await makeEngine(store, provider)
     engines.push(engine)
@@ -32,7 +32,7 @@ eachStore('provisioning', (_open, database) => {
     return { first, second: await db.open() }
   }
 
-  /** A coordinator that never comes back from its call to create; `made` is what the provider did all the same. */
+  /** A coordinator whose create call never returns. `made` is what the provider did anyway. */
   const interrupted = async (input: Parameters<typeof createLease>[2], made: (request: CreateRequest, provider: Scripted) => void) => {
     const { first, second } = await fresh()
     const provider = scriptedProvider()
@@ -47,14 +47,14 @@ eachStore('provisioning', (_open, database) => {
     const dead = await coordinatorOn(first, provider)
     const { lease } = await createLease(dead.context, ann, input)
     await until(() => request !== undefined, 'the provider is called')
-    // The dead one's lock ends (30 s), and so does the time that its call may take (60 s).
+    // Past the dead coordinator's lock (30 s) and its call's deadline (60 s).
     await advance(second, 61_000)
     provider.onCreate = undefined
     const engine = await coordinatorOn(second, provider)
     return { engine, provider, lease, answer, store: second }
   }
 
-  it('a machine that was made before the crash is found by its ref and adopted, never made twice (case orphan 1, orphans R7, leases R8)', async () => {
+  it('a machine created before a crash is found by its ref and adopted, never created twice', async () => {
     const { engine, provider, lease } = await interrupted({ createAttemptID: requestKey() }, (request, one) => void one.make(request))
     const adopted = await settledLease(engine.context, lease.id, 10_000)
     expect(adopted).toMatchObject({ state: 'active', ref: lease.ref, cloudID: `${lease.ref}-1` })
@@ -63,7 +63,7 @@ eachStore('provisioning', (_open, database) => {
     expect(provider.boxes.size).toBe(1)
   })
 
-  it('one that nobody can learn of is taken back, without a second create and without residue (case leases 5, decisions 3)', async () => {
+  it('a machine that no client can learn of is deleted, without a second create or leftovers', async () => {
     const { engine, provider, lease } = await interrupted({}, (request, one) => void one.make(request))
     const gone = await leaseWhen(engine, lease.id, (view) => view.cleanup.state === 'gone')
     expect(gone).toMatchObject({ state: 'failed', failureCode: 'create_interrupted', provisioningResourceMayExist: false })
@@ -71,7 +71,7 @@ eachStore('provisioning', (_open, database) => {
     expect(provider.count('create')).toBe(1)
   })
 
-  it('an attempt that made nothing is proved absent by two looks before a second one is made (leases R8, orphans R13)', async () => {
+  it('an attempt that created nothing needs two empty lookups before a second attempt starts', async () => {
     const { engine, provider, lease, store } = await interrupted({ createAttemptID: requestKey() }, () => {})
     await until(async () => {
       await advance(store, 500)
@@ -83,7 +83,7 @@ eachStore('provisioning', (_open, database) => {
     expect(provider.boxes.size).toBe(1)
   })
 
-  it('what surfaces after its absence was concluded is taken back, and the newer box stays (leases R44, orphans R10)', async () => {
+  it('a resource that appears after its attempt was closed as absent is deleted, and the newer box stays', async () => {
     const { engine, provider, lease, store, answer } = await interrupted({ createAttemptID: requestKey() }, () => {})
     await until(async () => {
       await advance(store, 500)
@@ -100,7 +100,7 @@ eachStore('provisioning', (_open, database) => {
     expect((await settledLease(engine.context, lease.id, 0)).state).toBe('active')
   })
 
-  it('an answer that was lost is looked up, and what it made is adopted (leases R7)', async () => {
+  it('after a lost response the box is looked up and adopted', async () => {
     const { first } = await fresh()
     const provider = scriptedProvider()
     provider.onCreate = (request) => {
@@ -116,7 +116,7 @@ eachStore('provisioning', (_open, database) => {
     expect(provider.count('create')).toBe(1)
   })
 
-  it('two resources with the token of one attempt: nothing is adopted, nothing removed, a person is told (leases R9)', async () => {
+  it("two resources with one attempt's token are neither adopted nor deleted, and are reported for review", async () => {
     const { provider, store, engine, lease } = await interrupted({ createAttemptID: requestKey() }, (request, one) => {
       const made = one.make(request)
       const copy = one.boxes.get(made.nativeId)
@@ -129,7 +129,7 @@ eachStore('provisioning', (_open, database) => {
     expect((await settledLease(engine.context, lease.id, 0)).state).toBe('provisioning')
   })
 
-  it('tags alone, without a fact fixed at creation, are a contradiction (orphans R103)', async () => {
+  it('matching tags without an immutable attribute are a contradiction', async () => {
     const { provider, store } = await interrupted({ createAttemptID: requestKey() }, (request, one) => {
       const made = one.make(request)
       const box = one.boxes.get(made.nativeId)
@@ -139,7 +139,7 @@ eachStore('provisioning', (_open, database) => {
     expect(provider.count('remove')).toBe(0)
   })
 
-  it('what carries the ref and can not be told is no absence: nothing is made a second time (leases R9, I5)', async () => {
+  it('an unidentifiable resource with the ref does not count as absence, so there is no second create (I5)', async () => {
     const { provider, store, engine, lease } = await interrupted({ createAttemptID: requestKey() }, (_request, one) => {
       one.onFind = () => ({
         kind: 'complete',
@@ -153,7 +153,7 @@ eachStore('provisioning', (_open, database) => {
     expect((await settledLease(engine.context, lease.id, 0)).state).toBe('provisioning')
   })
 
-  it('a provider that refuses fails the lease, and the ref stays in the ledger, closed (orphans R6, R9, U4)', async () => {
+  it('a rejected create fails the lease, and its ref stays in the ledger, closed', async () => {
     const { first } = await fresh()
     const provider = scriptedProvider()
     provider.onCreate = () => ({ kind: 'rejected', code: 'quota', message: 'no room' })
@@ -164,7 +164,7 @@ eachStore('provisioning', (_open, database) => {
     expect(ledger).toMatchObject([{ ref: lease.ref, owner_closed_at: t0 }])
   })
 
-  it('when the reservation cannot be committed the provider is not called (orphans R8, leases R5)', async () => {
+  it('the provider is not called if the reservation cannot be committed', async () => {
     const { first } = await fresh()
     const provider = scriptedProvider()
     const engine = await coordinatorOn(first, provider)
@@ -185,11 +185,11 @@ eachStore('provisioning', (_open, database) => {
     const rows = await first.read(({ db }) => db.selectFrom('leases').select('id').execute())
     expect(rows).toEqual([])
     expect(provider.count('create')).toBe(0)
-    // The twin: the same engine does create when the commit stands.
+    // Control: the same engine creates a box when the commit succeeds.
     expect((await leaseOn(engine)).state).toBe('active')
   })
 
-  it('released before the provider was asked, it ends without a call (orphans R93)', async () => {
+  it('a lease released before the create call ends without a call', async () => {
     const { first } = await fresh()
     const provider = scriptedProvider()
     const engine = await makeEngine(first, provider)
@@ -201,7 +201,7 @@ eachStore('provisioning', (_open, database) => {
     expect(provider.count('create')).toBe(0)
   })
 
-  it('past its end before it had a box, it fails; what was made meanwhile is found and removed, and it expires (leases R3, R35)', async () => {
+  it('a lease that times out without a box fails; a box created meanwhile is found and deleted, and the lease expires', async () => {
     const { first } = await fresh()
     const provider = scriptedProvider()
     const engine = await makeEngine(first, provider)
@@ -228,7 +228,7 @@ eachStore('provisioning', (_open, database) => {
     expect(provider.boxes.size).toBe(0)
   })
 
-  it('a worker that lost its lock changes no state, and its answer is kept on its own attempt (I3)', async () => {
+  it('a worker that lost its lock changes no state, and its response is recorded on its own attempt (I3)', async () => {
     const { engine, provider, lease, answer, store } = await interrupted(
       { createAttemptID: requestKey() },
       (request, one) => void one.make(request),
@@ -246,7 +246,7 @@ eachStore('provisioning', (_open, database) => {
     expect(provider.count('remove')).toBe(0)
   })
 
-  it('a cancelled create that was interrupted is taken back (leases R10)', async () => {
+  it('the box of a cancelled, interrupted create is deleted', async () => {
     const leaseID = `lh_${hex(6)}`
     const createAttemptID = requestKey()
     const { engine, provider } = await interrupted({ leaseID, createAttemptID }, (request, one) => void one.make(request))

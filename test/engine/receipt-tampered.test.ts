@@ -18,7 +18,7 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     return world
   }
 
-  it('a record that was changed since shows as one that does not hold; before, it held', async () => {
+  it('a modified record fails the verification that it passed before', async () => {
     const w = await start()
     const lease = await released(w)
     await seal(w.store)
@@ -31,7 +31,7 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     expect(one.calls[0]?.answer?.record.chain).toBe('broken')
     expect(one.calls[0]?.intent.chain).toBe('verified')
     expect(one.open[0]).toMatch(/record 2 .*failed verification/)
-    // Somebody who changes what the removal's own row says does not change what was sealed.
+    // Changing the removal's row does not change the sealed records.
     await w.store.write((tx) => tx.db.updateTable('removals').set({ evidence: '{"orderedBy":"nobody"}' }).execute())
     const after = await only(w, lease.id)
     expect(after.orderedBy).toBe('ann')
@@ -42,7 +42,7 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     ['intent', 1, /intent record .* missing$/],
     ['outcome', 2, /accepting the deletion .* missing$/],
     ['proof', 3, /verification record .*#1 is missing$/],
-  ] as const)('where the %s was taken away it says so, and does not claim to know what was done (case M, I7)', async (kind, seq, said) => {
+  ] as const)('reports a deleted %s, and does not claim to know what was done (I7)', async (kind, seq, said) => {
     const w = await start()
     const lease = await released(w)
     await seal(w.store)
@@ -58,7 +58,7 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     expect(receiptText(told).join('\n')).toContain('MISSING: ')
   })
 
-  it('where all of its records were taken away it does not say that nothing was called', async () => {
+  it('does not claim that no call was made if all its records were deleted', async () => {
     const w = await start()
     const lease = await released(w)
     const untouched = await leaseOn(w.engine, long)
@@ -77,11 +77,11 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     const text = receiptText(told).join('\n')
     expect(text).toContain('no provider call is recorded')
     expect(text).not.toMatch(/call was made|already gone|was deleted/)
-    // The twin: where really nothing was called nothing is missing.
+    // Control: if no call was made, no record is missing.
     expect(await receipt(w, untouched.id)).toMatchObject({ whole: true, removals: [{ verdict: 'already-absent', missing: [] }] })
   })
 
-  it('where the rows of its removals were taken away its records still tell that something was done (case M, I7)', async () => {
+  it('shows from the audit records that something was done, even if the removal rows were deleted (I7)', async () => {
     const w = await start()
     const lease = await released(w)
     const untouched = await leaseOn(w.engine, long)
@@ -99,16 +99,16 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     await seal(w.store)
     const verified = await verify(w.store)
     expect(verified).toMatchObject({ ok: false, problem: { what: 'removal-missing', seq: 1 } })
-    // The twin: what nothing was ever ordered for is whole.
+    // Control: the receipt of a lease without any removal is intact.
     expect(await receipt(w, untouched.id)).toMatchObject({
       whole: true,
       summary: expect.stringContaining('no removal'),
     })
   })
 
-  it('where one of several rows was taken away, every name that asks for all of them says so, and of which ref (case M, I7)', async () => {
+  it('reports one deleted row of several, with its ref, under every key that covers them all (I7)', async () => {
     const w = await start({ mode: 'delete', graceMs: 0 })
-    // Two removals of one ref: the release, and a sweep that takes back what turned up again.
+    // Two removals of one ref: the release, and a sweep that deletes the box after it reappeared.
     const { lease, key } = await w.orphan()
     for (let i = 0; i < 3 && w.provider.count('remove') < 2; i++) await w.sweep()
     const rows = () => w.store.read(({ db }) => db.selectFrom('removals').selectAll().orderBy('opened_at').execute())
@@ -118,7 +118,7 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
     ).toHaveLength(2)
     const [first, second] = await rows()
     const names = [lease.id, lease.slug, lease.instanceID, lease.ref as string, key]
-    // The twin: with both rows it is whole.
+    // Control: with both rows the receipt is intact.
     for (const name of names) expect(await receipt(w, name), name).toMatchObject({ whole: true, removals: [{}, {}] })
     for (const gone of [first, second]) {
       if (!gone) throw new Error('there are not two')
@@ -129,13 +129,13 @@ eachStore('the receipt of a deletion whose records were tampered with', (open) =
         expect(told, name).toMatchObject({ whole: false, removals: [{ removalID: left?.id }] })
         expect(told.summary).toMatch(new RegExp(`incomplete.*3 audit records of ${lease.ref}; `))
       }
-      // What is asked for by its own id is that and no more.
+      // A receipt requested by removal id covers only that removal.
       expect(await receipt(w, left?.id ?? '')).toMatchObject({ whole: true, removals: [{}] })
       await w.store.write((tx) => tx.db.insertInto('removals').values(gone).execute())
     }
   })
 
-  it('where a member was cut out of its row it says so, and does not claim to know what was done (case M, I7)', async () => {
+  it('reports a member cut out of its row, and does not claim to know what was done (I7)', async () => {
     const w = await start()
     const lease = await released(w)
     await seal(w.store)

@@ -31,7 +31,7 @@ eachStore('the receipt of a deletion', (open) => {
     return world
   }
 
-  it('says in words why it was ordered, also of what a fleet ordered', async () => {
+  it('describes why the deletion was ordered, also for a fleet', async () => {
     const w = await start()
     const lease = await leaseOn(w.engine, long)
     await releaseLease(w.engine.context, ann, lease.id, {})
@@ -50,7 +50,7 @@ eachStore('the receipt of a deletion', (open) => {
     }
   })
 
-  it('tells who ordered it, the call with its answer, the proof, and where each stands in the chain, by every key that names it', async () => {
+  it('shows the actor, the call and its response, the proof and their chain positions, under every key', async () => {
     const w = await start()
     w.provider.onRemove = (resource) => {
       w.provider.boxes.delete(resource.nativeId)
@@ -102,7 +102,7 @@ eachStore('the receipt of a deletion', (open) => {
     expect(text).not.toContain('note:')
   })
 
-  it('of what was absent already it says that nothing was deleted; the twin that stood there was', async () => {
+  it('says that nothing was deleted if the box was already absent, unlike for a box that existed', async () => {
     const w = await start()
     const lease = await leaseOn(w.engine, long)
     w.provider.boxes.delete(lease.cloudID as string)
@@ -125,7 +125,7 @@ eachStore('the receipt of a deletion', (open) => {
     expect(twin.summary).not.toContain('nothing was deleted')
   })
 
-  it('of what a sweep found it tells verdict, finding, certificate, plan and proofs, also when findings, events and sweeps are gone', async () => {
+  it("shows an orphan's verdict, finding, sweep report, plan and proofs, even after findings, events and sweeps have expired", async () => {
     const w = await start({ mode: 'delete', graceMs: 60_000 })
     const { lease, box, key } = await w.orphan()
     await w.sweep()
@@ -157,7 +157,7 @@ eachStore('the receipt of a deletion', (open) => {
       },
       open: [],
     })
-    // The lease's own removal is told by its keys too, newest first.
+    // The lease's keys also show its own removal, newest first.
     expect((await receipt(w, lease.id)).removals.map((each) => each.cause)).toEqual(['orphan.owner-ended', 'released'])
     await w.store.write(async (tx) => {
       for (const table of ['event_targets', 'events', 'findings', 'sweeps'] as const) await tx.db.deleteFrom(table).execute()
@@ -167,7 +167,7 @@ eachStore('the receipt of a deletion', (open) => {
     expect(receiptText(await receipt(w, key)).join('\n')).toContain(`found by sweep ${sweep.id}`)
   })
 
-  it('after a crash between a call and its record it says what is not known, and does not claim the deletion', async () => {
+  it('after a crash between a call and its record, says what is unknown and does not claim the deletion', async () => {
     const w = await start({ live: true })
     const lease = await leaseOn(w.engine, long)
     w.provider.onRemove = (resource) => {
@@ -186,7 +186,7 @@ eachStore('the receipt of a deletion', (open) => {
     expect(one).toMatchObject({ verdict: 'gone', calls: [{ answer: null }], proofs: [{ record: { chain: 'verified' } }] })
     expect(one.summary).toContain('unknown whether')
     expect(one.open).toEqual([expect.stringContaining(`call at ${iso(t0)} is unknown`)])
-    // The chain says the same: the call without an answer is shown, and the proof explains it.
+    // The audit chain agrees: it shows the call without a response, and the proof explains it.
     expect(await verify(w.store)).toMatchObject({
       ok: true,
       danglingCount: 1,
@@ -194,7 +194,7 @@ eachStore('the receipt of a deletion', (open) => {
     })
   })
 
-  it('while it is under way, held or failing it says what is open and claims nothing', async () => {
+  it('of a running, blocked or failing removal says what is open and claims nothing', async () => {
     const w = await start()
     const [failing, held, untouched] = [await leaseOn(w.engine, long), await leaseOn(w.engine, long), await leaseOn(w.engine, long)]
     w.provider.onRemove = () => ({ kind: 'denied', permission: 'boxes.delete' })
@@ -221,7 +221,7 @@ eachStore('the receipt of a deletion', (open) => {
     })
   })
 
-  it('shows no secret, whatever a provider puts into its words, and no token of an attempt', async () => {
+  it("shows no secret from a provider's messages, and no attempt token", async () => {
     const w = await start({ mode: 'delete', graceMs: 0 })
     const canary = 'canary7Q'
     const { key, box } = await w.orphan()
@@ -251,7 +251,7 @@ eachStore('the receipt of a deletion', (open) => {
     }
   })
 
-  it('is not shown to another project, to a lease’s own token, or of what nothing names', async () => {
+  it("is not shown to another project or a lease's own token, or for an unknown key", async () => {
     const w = await start()
     const lease = await released(w)
     const refused = async (key: string, actor: Actor): Promise<string> =>

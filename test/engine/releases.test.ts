@@ -1,4 +1,4 @@
-/** Two who give one lease up at the same moment. */
+/** Concurrent releases of one lease. */
 import { expect, it } from 'vitest'
 import { getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
@@ -16,7 +16,7 @@ const code = (promise: Promise<unknown>): Promise<string> =>
 eachStore('two releases of one lease', (open) => {
   const started = startedEngines(open)
 
-  it('of two releases at once the second changes nothing: the same answer, or a typed conflict where it wants another thing (case G3)', async () => {
+  it('the second of two concurrent releases changes nothing: it gets the same response, or a typed conflict if it differs', async () => {
     const { engine, provider } = await started(scriptedProvider(), { live: true })
     const same = await leaseOn(engine)
     const differ = await leaseOn(engine)
@@ -33,7 +33,7 @@ eachStore('two releases of one lease', (open) => {
       code(releaseLease(engine.context, ann, differ.id, { delete: true })),
       code(releaseLease(engine.context, ann, differ.id, { delete: false })),
     ])
-    // Whichever came first stands: kept and then taken back after all, or taken back and no longer to be kept.
+    // The first release wins: the box is either retained and then deleted, or deleted and can no longer be retained.
     expect([
       ['no error', 'no error'],
       ['no error', 'cleanup_in_progress'],
@@ -58,7 +58,7 @@ eachStore('two releases of one lease', (open) => {
     const second = await of(differ.id)
     expect([second.removals.length, second.released.length]).toEqual([1, 1])
     await leaseWhen(engine, same.id, (view) => view.cleanup.startedAt !== null)
-    // The one that comes late, with another wish, is refused and moves nothing.
+    // A later release with different options is refused and changes nothing.
     const before = await getLease(engine.context, ann, same.id)
     expect(await code(releaseLease(engine.context, ann, same.id, { delete: false }))).toBe('cleanup_in_progress')
     expect(await getLease(engine.context, ann, same.id)).toEqual(before)

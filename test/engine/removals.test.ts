@@ -67,7 +67,7 @@ eachStore('the removal of a box', (_open, database) => {
   const cleanup = (engine: Engine, lease: LeaseView, state: string): Promise<LeaseView> =>
     leaseWhen(engine, lease.id, (view) => view.cleanup.state === state)
 
-  it('waits while a hold or a freeze stands, and goes on at once when it is lifted; the one beside it goes', async () => {
+  it('waits during a hold or freeze, resumes as soon as it is lifted, and does not delay an unblocked box', async () => {
     const { engine, provider, store } = await started()
     const { context } = engine
     const held = await leaseOn(engine)
@@ -78,7 +78,7 @@ eachStore('the removal of a box', (_open, database) => {
     await gone(engine, beside)
     expect(await cleanup(engine, held, 'held')).toMatchObject({ state: 'released', cleanup: { heldBy: `hold ${hold.id}`, attempts: 0 } })
     expect(provider.calls.filter((call) => call.op === 'remove').map((call) => call.id)).toEqual([beside.cloudID])
-    // The clock stands: nothing but the lifting can have woken it.
+    // The clock is frozen, so only lifting the hold can have woken the removal.
     await removeHold(context, root, hold.id)
     expect((await gone(engine, held)).cleanup.heldBy).toBeNull()
 
@@ -91,12 +91,12 @@ eachStore('the removal of a box', (_open, database) => {
       await removeFreeze(context, root, scope)
       await gone(engine, frozen)
     }
-    // Once for each that was held, however often it was looked at.
+    // One event per blocked removal, however often it was checked.
     expect(await events(store, 'removal.held')).toHaveLength(3)
     expect(provider.boxes.size).toBe(0)
   })
 
-  it('that expiry ordered waits for a hold too: the lease stays as it is, and no beat revives it (leases R22)', async () => {
+  it('after expiry also waits for a hold: the lease is unchanged, and no heartbeat revives it', async () => {
     const { engine, provider } = await started()
     const { context } = engine
     const held = await leaseOn(engine, { idleTimeoutSeconds: 10 })
@@ -112,14 +112,14 @@ eachStore('the removal of a box', (_open, database) => {
     expect(await cleanup(engine, held, 'held')).toMatchObject({ state: 'active', cleanup: { heldBy: `hold ${hold.id}` } })
     await expect(createHeartbeat(context)(ann, held.id, {})).rejects.toMatchObject({ code: 'lease_expired' })
     expect(provider.boxes.size).toBe(1)
-    // Its end is an end to the millisecond, found by the look every minute.
+    // The hold ends at its exact millisecond, which the check every minute detects.
     await lookedAt(engine, held, t0 + 599_999)
     expect(provider.boxes.size).toBe(1)
     await at(engine, t0 + 660_000)
     expect(await gone(engine, held)).toMatchObject({ state: 'expired' })
   })
 
-  it('a hold that is added while the fresh read is under way still wins over the removal', async () => {
+  it('a hold added during the fresh read still blocks the removal', async () => {
     const provider = scriptedProvider()
     const reading = gate()
     const { engine, store } = await started(provider, { live: true })
@@ -140,7 +140,7 @@ eachStore('the removal of a box', (_open, database) => {
     expect(provider.count('remove')).toBe(1)
   })
 
-  it('another box under the same name, or one whose tags say something else, is reported and not touched (case leases 8, I6)', async () => {
+  it('another box with the same name, or one with different tags, is reported and not touched (I6)', async () => {
     const { engine, provider, store } = await started()
     const [replaced, retagged, untagged, honest] = [
       await leaseOn(engine),
@@ -166,7 +166,7 @@ eachStore('the removal of a box', (_open, database) => {
     expect(open.map((one) => `${one.code} ${one.state} ${one.target_id}`).toSorted()).toEqual(
       [replaced, retagged, untagged].map((lease) => `contradiction open scripted/here/${lease.cloudID as string}`).toSorted(),
     )
-    // Found again at the next try: the same finding, no second event.
+    // The next retry updates the same finding, without a second event.
     await at(engine, (await store.now()) + 300_000)
     for (const lease of [replaced, retagged, untagged]) await leaseWhen(engine, lease.id, (view) => view.cleanup.attempts === 2)
     expect(await findings(store)).toHaveLength(3)
@@ -174,7 +174,7 @@ eachStore('the removal of a box', (_open, database) => {
     expect(provider.count('remove')).toBe(1)
   })
 
-  it('says why it failed, without secrets, is stuck from the third time on, and goes when it can (leases R40, R41, R47)', async () => {
+  it('reports its failure without secrets, is stuck from the third failure, and finishes when it can', async () => {
     const { engine, provider, store } = await started()
     const lease = await leaseOn(engine)
     const answers: [RemoveOutcome | Error, string][] = [
@@ -207,7 +207,7 @@ eachStore('the removal of a box', (_open, database) => {
     expect(JSON.stringify(stored)).not.toContain('canary')
   })
 
-  it('a fresh read that fails is no absence: nothing is called, and it is tried again (I5)', async () => {
+  it('a failed fresh read is not absence: no delete call is made, and it is retried (I5)', async () => {
     const { engine, provider, store } = await started()
     const lease = await leaseOn(engine)
     provider.onRead = () => ({ kind: 'unknown', error: 'HTTP 403' })
@@ -219,7 +219,7 @@ eachStore('the removal of a box', (_open, database) => {
     await gone(engine, lease)
   })
 
-  it('accepted is not gone: it is looked at until absence is proved; a lease that expired is expired meanwhile (leases R35)', async () => {
+  it('an accepted deletion is polled until absence is verified; an expired lease shows as expired meanwhile', async () => {
     const { engine, provider, store } = await started()
     const lease = await leaseOn(engine, { idleTimeoutSeconds: 5 })
     const box = provider.boxes.get(lease.cloudID as string)
@@ -233,7 +233,7 @@ eachStore('the removal of a box', (_open, database) => {
     }
     await at(engine, t0 + 5_000)
     expect((await cleanup(engine, lease, 'verifying')).state).toBe('expired')
-    // Slow, but on its way: no failure after 40 min (case orphan 11), and no second call.
+    // Slow but progressing: no failure after 40 min, and no second call.
     for (const minutes of [1, 4, 6, 40]) {
       await lookedAt(engine, lease, t0 + minutes * 60_000)
       expect((await getLease(engine.context, ann, lease.id)).cleanup).toMatchObject({ state: 'verifying', attempts: 0 })
@@ -245,7 +245,7 @@ eachStore('the removal of a box', (_open, database) => {
     expect(await events(store, 'removal.gone')).toHaveLength(1)
   })
 
-  it('one that still stands as before five minutes after it was accepted has failed, and is asked for once more', async () => {
+  it('fails and is requested again if the box is unchanged five minutes after the deletion was accepted', async () => {
     const { engine, provider } = await started()
     const lease = await leaseOn(engine)
     provider.onRemove = () => ({ kind: 'accepted', requestId: null })
@@ -266,7 +266,7 @@ eachStore('the removal of a box', (_open, database) => {
     expect(provider.count('remove')).toBe(2)
   })
 
-  it('"gone" is believed only after a look: what still stands is looked at again', async () => {
+  it('a "gone" response is verified by a read, and a box that still exists is read again', async () => {
     const { engine, provider, store } = await started()
     const lease = await leaseOn(engine)
     provider.onRemove = () => ({ kind: 'gone', requestId: null })
@@ -279,7 +279,7 @@ eachStore('the removal of a box', (_open, database) => {
     await gone(engine, lease)
   })
 
-  it('a proof that is there at once shares the transaction of the answer; one that takes long is not waited for (I3, I7)', async () => {
+  it("an immediate proof shares the response's transaction; a slow one is not waited for (I3, I7)", async () => {
     const { engine, provider, store } = await started(scriptedProvider(), { live: true })
     const records = async (lease: LeaseView): Promise<string[]> => {
       const { id } = await removal(store, lease)
@@ -315,7 +315,7 @@ eachStore('the removal of a box', (_open, database) => {
     expect(applies(later)).toBe(applies(atOnce) + 1)
   })
 
-  it('a removal of an unknown version is refused untouched, and a person is told (leases R89, case leases 13)', async () => {
+  it('a removal of an unknown version is left untouched and reported', async () => {
     const { engine, provider, store } = await started()
     const { context } = engine
     const leases = [await leaseOn(engine), await leaseOn(engine)] as const
@@ -351,14 +351,14 @@ eachStore('the removal of a box', (_open, database) => {
     expect(provider.calls).toHaveLength(calls)
     expect((await findings(store)).map((one) => one.code)).toEqual(['removal-needs-person', 'removal-needs-person'])
     expect(provider.boxes.size).toBe(2)
-    // It stays due, so that whoever knows the version goes on with it.
+    // It stays due, so a replica that knows the version can resume it.
     await store.write(async (tx) => void (await tx.db.updateTable('removals').set({ version: 2 }).execute()))
     await at(engine, (await store.now()) + 61_000)
     for (const lease of leases) await gone(engine, lease)
     expect(provider.boxes.size).toBe(0)
   })
 
-  it('without a recorded identity its look-up decides: found, it goes; not found, a person decides; unclear, it is tried again (leases R46)', async () => {
+  it('without a recorded identity depends on a lookup: deleted if found, reviewed if not found, retried if unclear', async () => {
     const { engine, provider, store } = await started()
     const { context } = engine
     const input = { idleTimeoutSeconds: 10 }
@@ -386,7 +386,7 @@ eachStore('the removal of a box', (_open, database) => {
     listing = 'works'
     await at(engine, t0 + 310_000)
     expect((await gone(engine, unclear)).state).toBe('expired')
-    // The one that waits for a person is not tried again by itself, and is never called gone.
+    // The removal that needs review is not retried automatically, and is never reported as gone.
     await at(engine, t0 + 100 * 3_600_000)
     const again = await leaseOn(engine)
     await releaseLease(context, ann, again.id, {})

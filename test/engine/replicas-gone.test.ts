@@ -1,4 +1,4 @@
-/** Replicas whose end nobody saw. */
+/** Replicas that ended without recording a shutdown. */
 import { uptime } from 'node:os'
 import { expect, it } from 'vitest'
 import { readStatus } from '../../src/engine/admin/index.ts'
@@ -14,7 +14,7 @@ const day = 86_400_000
 eachStore('a replica on another machine', (open) => {
   const started = startedEngines(open)
 
-  it('with our machine id is dead only if it has been silent since our boot, and not once it speaks again', async () => {
+  it("with this machine's id is dead only if it has been silent since this machine booted, and not once it reports again", async () => {
     const { context, self } = (await started()).engine
     const { store } = context
     await store.write((tx) => register(tx, { ...self, id: 're_clone', boot_id: 'another' }, 0))

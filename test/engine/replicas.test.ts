@@ -1,4 +1,4 @@
-/** Several coordinators on one database: what each may do, and what is told of them. */
+/** Several coordinators on one database: what each may do, and how they are reported. */
 import { afterEach, expect, it, vi } from 'vitest'
 import { readStatus } from '../../src/engine/admin/index.ts'
 import { createEngine, type Engine } from '../../src/engine/engine.ts'
@@ -13,7 +13,7 @@ import { sweepsAs } from '../support/sweep-settings.ts'
 import { intervalMs, long, sweepRounds, t0 } from '../support/sweep-rounds.ts'
 import { until } from '../support/until.ts'
 
-/** The same database, whose replicas have no way to tell each other anything. */
+/** The same database without notifications between replicas. */
 const withoutNews = (store: Store): Store =>
   new Proxy(store, {
     get(target, name) {
@@ -45,7 +45,7 @@ eachStore('replicas', (open) => {
   const eventsOf = (store: Store, code: string) =>
     store.read(({ db }) => db.selectFrom('events').selectAll().where('code', '=', code).orderBy('id').execute())
 
-  it('of which one has a clock 300 s ahead end nothing early, and its skew is shown (case H8)', async () => {
+  it('expire nothing early if one clock is 300 s ahead, and show its skew', async () => {
     const store = await open()
     const provider = scriptedProvider()
     const [began, before] = [Date.now(), await store.now()]
@@ -79,7 +79,7 @@ eachStore('replicas', (open) => {
     expect(row.expires_at).toBeLessThanOrEqual(after + 60_000)
   })
 
-  it('show their versions, their last words, and which rows they hold (status)', async () => {
+  it('show their versions, when they were last seen, and their row locks in the status', async () => {
     const store = await open()
     await setClock(store, t0)
     const provider = scriptedProvider()
@@ -106,25 +106,25 @@ eachStore('replicas', (open) => {
     expect((await status(first)).replicas.flatMap((one) => one.locksOf)).toEqual([])
   })
 
-  it('that hear nothing of each other work all the same: news that is lost costs a look', async () => {
+  it('work without notifications: a lost notification costs one poll', async () => {
     const store = await open()
     await setClock(store, t0)
     const provider = scriptedProvider()
-    // As behind a pooler that passes no LISTEN on.
+    // As behind a connection pooler without LISTEN support.
     const deaf = withoutNews(store)
     expect(deaf.news).toBeUndefined()
     const door = await makeEngine(deaf, provider)
     engines.push(door)
     const worker = await replica(deaf, provider)
     await worker.start()
-    // Only the other one works: this one is a door, and tells nobody.
+    // This replica only accepts requests, and cannot notify the one that does the work.
     const lease = await leaseOn(door)
     expect(lease.state).toBe('active')
     await releaseLease(door.context, ann, lease.id, {})
     await until(() => provider.boxes.size === 0, 'what the door asked for is taken back by the other')
   })
 
-  it('that stop let a call in flight finish and record its answer (shutdown)', async () => {
+  it('that shut down let a running call finish and record its response', async () => {
     const store = await open()
     await setClock(store, t0)
     const provider = scriptedProvider()
@@ -149,13 +149,13 @@ eachStore('replicas', (open) => {
     expect(row?.state).toBe('gone')
   })
 
-  it('taking over judge nothing before they hold the whole ledger under a fence of their own; who lost it writes nothing (case A10)', async () => {
+  it('that take over a sweep classify nothing before reading the whole ledger under their own fence; the old holder writes nothing', async () => {
     const w = await sweepRounds(await open(), { live: true })
     engines.push(w.engine)
     const { store, provider } = w
     await leaseOn(w.engine, long)
     await w.round()
-    // The first replica lists, and stands still with what it has read.
+    // The first replica lists, then stalls.
     const hangs = gate()
     const stale: ListingItem[] = [...everything(provider.boxes, 'here')]
     let listings = 0
@@ -171,14 +171,14 @@ eachStore('replicas', (open) => {
     await until(() => listings === 1, 'the first replica lists')
     const held = await w.cleanup()
     const certificates = (await w.certificates()).length
-    // Its lock ends, and another with nothing in its memory takes over; meanwhile there is one more lease.
+    // Its lock expires and a fresh replica takes over. Another lease is created meanwhile.
     const second = await replica(store, provider)
     await second.start()
     const newer = await leaseOn(second, long)
     const after = await until(async () => {
       const row = await w.cleanup()
       if (row.lock_fence > held.lock_fence) return row.lock_owner === null ? row : undefined
-      // To the end of the lock that was read, and no further: the first may just have renewed it, or the second have taken its own.
+      // Advance only to the end of the lock that was read: the first may just have renewed it, or the second may have taken its own.
       await setClock(store, row.lock_until as number)
       second.context.signals.wake('sweep')
       return undefined
@@ -190,13 +190,13 @@ eachStore('replicas', (open) => {
     expect(await w.open()).toEqual([])
     hangs.open()
     await until(async () => (await status(second)).replicas.every((one) => one.locks === 0), 'nobody works any more')
-    // What the first one makes of its old listing is dropped: no certificate, no finding about the lease that it does not show.
+    // The first replica's stale results are dropped: no sweep report, and no finding about the lease missing from its listing.
     expect((await w.certificates()).length).toBe(certificates + 1)
     expect(await w.open()).toEqual([])
     expect(await getLease(second.context, ann, newer.id)).toMatchObject({ state: 'active' })
   })
 
-  it('of an older version may have added a backend, a reservation and things without a tag: enrolled, made with its ref, and left alone (case orphan 12)', async () => {
+  it("handle an older version's data: its backend is enrolled, its reservation is created with its ref, and untagged resources are ignored", async () => {
     const w = await sweepRounds(await open(), { mode: 'delete', graceMs: 0, live: true })
     engines.push(w.engine)
     const { store, provider } = w
@@ -220,7 +220,7 @@ eachStore('replicas', (open) => {
       attachedTo: [],
       reportOnly: null,
     })
-    // A listing shows only what carries a ref (orphans R27).
+    // A listing shows only resources with a ref.
     provider.onList = () => [...everything(new Map([...provider.boxes].filter(([, box]) => box.tags.ref !== null)), 'here')]
     const lease = await leaseOn(w.engine, { ...long, backend: 'added' })
     expect(provider.calls.find((call) => call.op === 'create')?.id).toBe(lease.ref)
@@ -245,7 +245,7 @@ eachStore('replicas', (open) => {
     expect(await w.open()).toEqual([])
   })
 
-  it('warn the holder once for each idle period when 80 % of it is over, and a beat begins a new one (case G9)', async () => {
+  it('warn the holder once per idle period, at 80%, and a heartbeat starts a new period', async () => {
     const store = await open()
     await setClock(store, t0)
     const engine = await makeEngine(store, scriptedProvider())
@@ -273,12 +273,12 @@ eachStore('replicas', (open) => {
     expect(await look(20)).toBe(2)
     const [event] = await eventsOf(store, 'lease.idle')
     expect(JSON.parse(event?.payload ?? '{}')).toMatchObject({ idleSeconds: 1_000, leftSeconds: 199 })
-    // The twin: a lease that is used is never warned of.
+    // Control: a lease in use gets no warning.
     for (let i = 0; i < 5; i++) {
       await createHeartbeat(engine.context)(ann, lease.id, {})
       expect(await look(400)).toBe(2)
     }
-    // And where no beat helps, at its maximum lifetime, nobody is told to beat.
+    // No warning at the maximum lifetime either, since a heartbeat would not help.
     const short = await leaseOn(engine, { idleTimeoutSeconds: 1_000, ttlSeconds: 1_000 })
     await createHeartbeat(engine.context)(ann, lease.id, {})
     expect(await look(900)).toBe(3)

@@ -1,4 +1,4 @@
-/** The restore drill: a database that was copied while work went on, started elsewhere. */
+/** The restore drill: a database is copied while in use, and started elsewhere. */
 import { afterEach, expect, it } from 'vitest'
 import {
   adoptInstallation,
@@ -59,14 +59,14 @@ eachStore('a copied or restored database', (_open, database) => {
   interface Drill {
     original: TestDatabase
     provider: Scripted
-    /** Active when the copy was made; its idle clock runs on in it. */
+    /** Active when the copy was made. Its idle timeout keeps running in the copy. */
     lease: LeaseView
-    /** Released when the copy was made, its removal under way. */
+    /** Released when the copy was made, with its removal in progress. */
     leaving: LeaseView
     store: Store
     engine: Engine
   }
-  /** The original has a lease, and one that is being taken back; then there is a copy, and a coordinator on it. */
+  /** Copies a database with one active lease and one being removed, and starts a coordinator on the copy. */
   const drill = async (mode: 'report' | 'delete' = 'report'): Promise<Drill> => {
     const original = await database()
     const provider = scriptedProvider('process', { writesMac: true })
@@ -91,13 +91,13 @@ eachStore('a copied or restored database', (_open, database) => {
   const openFindings = (store: Store) =>
     store.read(({ db }) => db.selectFrom('findings').select(['code', 'target_id']).where('state', '=', 'open').execute())
 
-  it('takes nothing back, neither what was released nor what expires, and goes on with everything else (decisions 6)', async () => {
+  it('deletes neither released nor expired boxes, and continues all other work', async () => {
     const { provider, lease, leaving, store, engine } = await drill()
     await advance(store, 700_000)
     for (const one of [lease, leaving]) await leaseWhen(engine, one.id, (view) => view.cleanup.state === 'held')
     expect((await cleanup(engine, leaving)).heldBy).toMatch(/pause on deletions.*may be a copy/)
     expect(provider.count('remove')).toBe(0)
-    // No other copy of the database knows a ref that was issued after the stop.
+    // No other copy of the database knows a ref issued after the pause.
     const { lease: fresh } = await createLease(engine.context, ann, long)
     expect(await leaseSettled(engine, fresh.id)).toMatchObject({ state: 'active' })
     await releaseLease(engine.context, ann, fresh.id, {})
@@ -106,7 +106,7 @@ eachStore('a copied or restored database', (_open, database) => {
     expect([...provider.boxes.keys()]).toEqual([lease.cloudID, leaving.cloudID])
   })
 
-  it('the twin: the same file or database, started again, is no copy, and what was under way is finished', async () => {
+  it('control: a restart on the same file or database is not a copy, and finishes open removals', async () => {
     const { original, provider, leaving } = await drill()
     const again = await startOn(await original.open(), provider)
     await advance(again.context.store, 301_000)
@@ -115,7 +115,7 @@ eachStore('a copied or restored database', (_open, database) => {
     expect((await readInstallationView(again.context, root)).stops).toEqual([])
   })
 
-  it('says so: a finding, an event, the status and the doctor (decisions 6)', async () => {
+  it('is reported by a finding, an event, the status and the doctor', async () => {
     const { store, engine } = await drill()
     const { installation_id: id } = engine.context.installation
     expect(await openFindings(store)).toEqual([{ code: 'elsewhere', target_id: id }])
@@ -125,18 +125,18 @@ eachStore('a copied or restored database', (_open, database) => {
     expect((await readStatus(engine.context, ann, { version: 'test', expiryPaused: null })).stops).toEqual(status.stops)
     const check = (await runDoctor(engine.context, root, null)).find((one) => one.name === 'installation')
     expect(check).toMatchObject({ level: 'error', remedy: expect.stringMatching(/installation adopt/) as string })
-    // It stands, and is not told again at each start.
+    // The finding stays open, without a new event at each start.
     await halt(engine)
     await startOn(store, scriptedProvider('process'))
     expect(await events(store, 'installation.stopped')).toHaveLength(1)
   })
 
-  it('adopted, it goes on with all that it had, in a new epoch, and is at home there (decisions 6)', async () => {
+  it('after adoption resumes all its work in a new epoch, and records its new location', async () => {
     const { provider, lease, leaving, store, engine } = await drill()
     await advance(store, 700_000)
     for (const one of [lease, leaving]) await leaseWhen(engine, one.id, (view) => view.cleanup.state === 'held')
     const before = await readInstallationView(engine.context, root)
-    // Whether a coordinator runs on the other one nobody here can see: without a person's word for it nothing goes on.
+    // This coordinator cannot see whether the other database is in use, so adoption needs the operator's confirmation.
     await expect(adoptInstallation(engine.context, root, { reason: 'the other machine is dead' })).rejects.toMatchObject({
       code: 'bad_request',
       message: expect.stringMatching(/^(?!original:).*--original-is-stopped/) as string,
@@ -155,7 +155,7 @@ eachStore('a copied or restored database', (_open, database) => {
     await expect(adoptInstallation(again.context, root, { reason: 'again' })).rejects.toMatchObject({ code: 'not_stopped' })
   })
 
-  it('forked, it is another installation: it holds nothing, touches nothing of the old one, and takes back what is its own (decisions 6)', async () => {
+  it("after a fork is a new installation: it has no leases, leaves the old one's resources alone, and deletes its own", async () => {
     const { provider, lease, leaving, store, engine } = await drill('delete')
     const { installation } = await readInstallationView(engine.context, root)
     const forked = await forkInstallation(engine.context, root, { reason: 'only for trying', when: 'stopped' })
@@ -163,7 +163,7 @@ eachStore('a copied or restored database', (_open, database) => {
     expect(forked.installation).not.toBe(installation)
     await engine.forked
     expect(engine.ready()).toBe(false)
-    // Until it begins anew it makes nothing under the old name.
+    // Until it restarts, it creates nothing under the old installation id.
     const { lease: early } = await createLease(engine.context, ann, long)
     await halt(engine)
     expect(provider.count('create')).toBe(0)
@@ -184,7 +184,7 @@ eachStore('a copied or restored database', (_open, database) => {
       const [sweep] = await runSweep(anew, root, {})
       expect(sweep).toMatchObject({ outcome: 'clean', verdicts: { 'foreign.former-installation': 2 } })
     }
-    // Asked for by name, and by whoever made it: it stays with the other one.
+    // Even an explicitly reopened removal does not delete the other installation's box.
     await store.write((tx) =>
       tx.db
         .updateTable('removals')
@@ -199,13 +199,13 @@ eachStore('a copied or restored database', (_open, database) => {
     expect(await openFindings(store)).toEqual([])
   })
 
-  it('what a fork leaves behind asks for nobody here: no removal to end, no instance that is ending, no order that would be held for ever (decisions 6)', async () => {
+  it('leaves nothing to review after a fork: no open removal, no terminating instance, no permanently blocked order', async () => {
     const { provider, lease, leaving, store, engine } = await drill()
     const { lease: kept } = await createLease(engine.context, ann, long)
     await leaseWhen(engine, kept.id, (view) => view.state === 'active')
     await releaseLease(engine.context, ann, kept.id, { delete: false })
     const { installation } = await readInstallationView(engine.context, root)
-    // The twin: before it, one of them asks for a person.
+    // Control: before the fork, one removal needs review.
     expect(await listRemovals(engine.context, root, { limit: 10 })).toMatchObject([{ leaseID: leaving.id }])
     await forkInstallation(engine.context, root, { reason: 'only for trying', when: 'stopped' })
     await halt(engine)
@@ -216,7 +216,7 @@ eachStore('a copied or restored database', (_open, database) => {
     const checks = await runDoctor(anew.context, root, null)
     expect(checks.filter((one) => one.name.includes('removals')).map((one) => one.level)).toEqual(['ok'])
     expect(JSON.stringify(checks)).not.toContain('manually')
-    // Closed by a word, and never "gone": nobody proved anything.
+    // Closed by the operator, and never "gone": no deletion was verified.
     for (const [one, state] of [
       [lease, 'closed'],
       [leaving, 'closed'],
@@ -238,7 +238,7 @@ eachStore('a copied or restored database', (_open, database) => {
     expect(provider.count('remove')).toBe(0)
   })
 
-  it('what an older version left open by a fork says whose it is, and is closed by a word (decisions 6)', async () => {
+  it("shows the owner of a removal that an older version's fork left open, and lets an operator close it", async () => {
     const { leaving, store, engine } = await drill()
     await forkInstallation(engine.context, root, { reason: 'only for trying', when: 'stopped' })
     await store.write((tx) =>
@@ -256,7 +256,7 @@ eachStore('a copied or restored database', (_open, database) => {
     expect(await listRemovals(engine.context, root, { limit: 10 })).toEqual([])
   })
 
-  it('nobody forks a database that is no copy by mistake, and only an admin of every project decides', async () => {
+  it('a database that is not a copy cannot be forked by mistake, and only a global admin may decide', async () => {
     const store = await (await database()).open()
     const engine = await startOn(store, scriptedProvider('process'))
     await expect(forkInstallation(engine.context, root, { reason: 'oops', when: 'stopped' })).rejects.toMatchObject({ code: 'not_stopped' })
@@ -270,7 +270,7 @@ eachStore('a copied or restored database', (_open, database) => {
     expect(await forkInstallation(engine.context, root, { reason: 'on purpose', when: 'always' })).toMatchObject({ epoch: 2 })
   })
 
-  it('a stop that comes between a removal’s fresh read and its intent still stops it (decisions 6)', async () => {
+  it("a pause between a removal's fresh read and its intent still blocks it", async () => {
     const store = await (await database()).open()
     const provider = scriptedProvider('process')
     const engine = await startOn(store, provider)

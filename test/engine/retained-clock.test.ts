@@ -1,4 +1,4 @@
-/** Until its clock is moved, a retained box ends with the ttl of its lease. */
+/** Until its backstop is extended, a retained box stops at its lease's TTL. */
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { Engine } from '../../src/engine/engine.ts'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
@@ -16,13 +16,13 @@ import { briefly, until } from '../support/until.ts'
 const dueIn = async ({ context: { store } }: Engine, id: string): Promise<number> =>
   ((await store.read((session) => leaseById(session, id)))?.due_at ?? 0) - (await store.now())
 
-eachStore('the clock of a box that a release retains (leases R37)', (open) => {
+eachStore('extending the backstop of a retained box', (open) => {
   const started = startedEngines(open)
 
   it.each([
     ['failed', () => Promise.reject(new Error('not now')), false],
     ['was never answered', () => gate().promise, true],
-  ])('is moved again soon where that %s, and rests for an hour once it is done', async (_how, first, live) => {
+  ])('is retried soon if the call %s, and waits an hour after a success', async (_how, first, live) => {
     const { engine, provider } = await started(scriptedProvider(), { live })
     const lease = await leaseOn(engine, { ttlSeconds: 600 })
     let calls = 0
@@ -37,14 +37,14 @@ eachStore('the clock of a box that a release retains (leases R37)', (open) => {
     expect(await dueIn(engine, lease.id)).toBe(30_000)
     let moved = 0
     const before = await engine.context.store.now()
-    // A worker of the first round may still be on its way.
+    // A worker from the first round may still be running.
     provider.rearm = async (_box, seconds) => ((await engine.context.store.now()) === before ? first() : void (moved = seconds))
     await advance(engine.context.store, 30_000)
     await eventually(engine, 'it rests', async () => (await dueIn(engine, lease.id)) === 3_600_000)
     expect(moved).toBe(retainSeconds)
   })
 
-  it('is not called off by a renewal of locks, of which it has none', async () => {
+  it('is not aborted by a lock renewal, although it has no lock', async () => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
     onTestFinished(() => void vi.useRealTimers())
     const { engine, provider } = await started(wipingProvider(), { live: true })
@@ -65,7 +65,7 @@ eachStore('the clock of a box that a release retains (leases R37)', (open) => {
     slow.open()
   })
 
-  it('is set under a higher number than that of its lease, which may still be on its way to a fleet’s box (I3)', async () => {
+  it("uses a higher sequence number than the lease's own update, which may still be on its way to a fleet's box (I3)", async () => {
     const { engine, provider } = await started(wipingProvider(), { live: true })
     await fleetOf(engine, 1)
     const slow = gate()

@@ -1,4 +1,4 @@
-/** What is over is let go of after its time; what is said of it, and what it is known by, stays. */
+/** Rows of ended leases are deleted after the retention period. Their identity and history stay available. */
 import { sql } from 'kysely'
 import { afterEach, expect, it } from 'vitest'
 import type { Engine } from '../../src/engine/engine.ts'
@@ -20,7 +20,7 @@ import { intervalMs, long, sweepRounds, type Rounds } from '../support/sweep-rou
 const day = 86_400_000
 const signal = new AbortController().signal
 
-eachStore('what is over', (open) => {
+eachStore('an ended lease', (open) => {
   const engines: Engine[] = []
   afterEach(async () => {
     for (const engine of engines.splice(0)) await engine.stop(0)
@@ -45,7 +45,7 @@ eachStore('what is over', (open) => {
       (error: unknown) => (error instanceof LeaseholdError ? error.code : String(error)),
     )
 
-  it('keeps its rows until its time has come, and is told of truthfully afterwards; its ref, removals and audit stay (I2)', async () => {
+  it('keeps its rows for the retention period, and is reported accurately afterwards; its ref, removals and audit stay (I2)', async () => {
     const w = await world()
     const { store } = w
     const context = w.engine.context
@@ -80,13 +80,13 @@ eachStore('what is over', (open) => {
       const receipt = await readReceipt(context, ann, key)
       expect(receipt, key).toMatchObject({ whole: true, removals: [{ verdict: 'deleted' }] })
     }
-    // Its id is never used again (leases R11), and it is nobody else's business.
+    // Its id is never reused, and other users cannot see it.
     expect(await codeOf(putLease(context, ann, id, long))).toBe('lease_id_conflict')
     expect(await codeOf(explainKey(context, { ...ann, project: 'other' }, id, signal))).toBe('not_found')
     expect(await codeOf(getLease(context, ann, id))).toBe('not_found')
   })
 
-  it('is not let go of while anything is left to say: a box that is kept, a removal that a person has to look at, an open finding, a live lease', async () => {
+  it('is not compacted while it has a retained box, a removal that needs review or an open finding; nor is a live lease', async () => {
     const w = await world()
     const { store, provider } = w
     const kept = await leaseOn(w.engine, long)
@@ -105,19 +105,19 @@ eachStore('what is over', (open) => {
         tx.db,
       ),
     )
-    // The clock of the leases is held: only retention looks.
+    // Stops lease expiry, so only retention runs.
     await w.engine.stop(0)
     engines.splice(0)
     await advance(store, 400 * day)
     expect((await compact(w)).instances).toBe(0)
     const left = await store.read(({ db }) => db.selectFrom('instances').select('lease_id').execute())
     expect(left.map((row) => row.lease_id as string).toSorted()).toEqual([kept.id, live.id, stuck.id, found.id].toSorted())
-    // The twin: with its finding resolved, the one that ended goes.
+    // Control: with its finding resolved, the ended lease is compacted.
     await store.write((tx) => sql`update findings set state = 'resolved', resolved_at = ${tx.now} where id = 'fd_x'`.execute(tx.db))
     expect((await compact(w)).instances).toBe(1)
   })
 
-  it('is not let go of while somebody holds it: what turns up under its ref is held still (I10)', async () => {
+  it('is not compacted while on hold, so a resource that appears under its ref is still held (I10)', async () => {
     const w = await world({ mode: 'delete' })
     const { lease, box } = await w.orphan()
     const hold = await addHold(w.engine.context, root, { targetType: 'lease', targetID: lease.id, reason: 'mine' })
@@ -131,14 +131,14 @@ eachStore('what is over', (open) => {
     await w.round(2 * intervalMs)
     expect(w.provider.boxes.has(nativeId)).toBe(true)
     expect(w.provider.count('remove')).toBe(removes)
-    // The twin: without the hold its rows go.
+    // Control: without the hold its rows are deleted.
     w.provider.boxes.delete(nativeId)
     await removeHold(w.engine.context, root, hold.id)
     await w.store.write((tx) => sql`update findings set state = 'resolved', resolved_at = ${tx.now}`.execute(tx.db))
     expect((await compact(w)).instances).toBe(1)
   })
 
-  it('is known again by a sweep: what turns up under its ref is ours, by its ledger row and its attempt (orphans R51)', async () => {
+  it('is recognized by a sweep: its ledger row and attempt prove ownership of a resource that appears under its ref', async () => {
     const w = await world({ mode: 'delete' })
     const { store, provider } = w
     const { lease, box } = await w.orphan()
@@ -150,7 +150,7 @@ eachStore('what is over', (open) => {
     expect(await w.open()).toMatchObject([{ code: 'orphan', ref: lease.ref, target_id: `scripted/here/${box.resource.nativeId}` }])
     await w.round(2 * intervalMs)
     expect(provider.boxes.has(box.resource.nativeId), 'it is deleted').toBe(false)
-    // The twin: the same thing under a ref that nobody here issued is none of ours.
+    // Control: the same resource under a ref that this installation did not issue is unmanaged.
     const removals = provider.count('remove')
     provider.boxes.set('foreign', {
       ...box,
@@ -161,7 +161,7 @@ eachStore('what is over', (open) => {
     expect([provider.boxes.has('foreign'), provider.count('remove')]).toEqual([true, removals])
   })
 
-  it('findings that are resolved and certificates go; what a removal stands on, and the newest certificate, stay', async () => {
+  it('resolved findings and sweep reports are deleted, except the evidence of a removal and the newest report', async () => {
     const w = await world({ mode: 'delete' })
     const { store, provider } = w
     const { box } = await w.orphan()
@@ -184,7 +184,7 @@ eachStore('what is over', (open) => {
     expect(receipt.whole).toBe(true)
   })
 
-  it('keeps of a closed attempt what proves a leftover ours, and not how its call went', async () => {
+  it("keeps a closed attempt's proof of ownership, but not the details of its call", async () => {
     const w = await world()
     await ended(w)
     await w.store.write((tx) => tx.db.updateTable('attempts').set({ error: 'the first answer was lost' }).execute())
@@ -197,7 +197,7 @@ eachStore('what is over', (open) => {
     expect(await attempt()).toEqual({ ...before, error: null, called_by: null })
   })
 
-  it('a request key is forgotten with its lease, and makes a new one then', async () => {
+  it('an idempotency key is deleted with its lease, and then creates a new one', async () => {
     const w = await world()
     const createAttemptID = `cat_${hex(16)}`
     const { lease } = await createLease(w.engine.context, ann, { ...long, createAttemptID })
@@ -210,7 +210,7 @@ eachStore('what is over', (open) => {
     expect([again.replayed, again.lease.id === lease.id]).toEqual([false, false])
   })
 
-  it('slows nothing with age: what retention and the pipelines ask reads no whole table', async () => {
+  it('slows nothing down with age: no query of retention or the pipelines scans a whole table', async () => {
     const w = await world()
     const { store } = w
     await ended(w)
@@ -221,13 +221,13 @@ eachStore('what is over', (open) => {
       const filled = text.replaceAll(/\$\d+|\?/g, "'1'")
       const asked = store.dialect === 'sqlite' ? `explain query plan ${filled}` : `explain ${filled}`
       const rows = await store.write(async (tx) => {
-        // Small tables are read whole whatever the index: here the question is whether there is one.
+        // PostgreSQL scans small tables even with an index. This test only asks whether an index exists.
         if (tx.dialect === 'postgresql') await sql`set local enable_seqscan = off`.execute(tx.db)
         return (await sql.raw<Record<string, unknown>>(asked).execute(tx.db)).rows
       })
       return rows.map((row) => String(row['detail'] ?? row['QUERY PLAN'])).join('\n')
     }
-    // Of looks by ids the number of ids is the cost.
+    // A lookup by ids costs only as much as the number of ids.
     const asked = texts.filter((one) => /from (instances|findings|sweeps)\b/.test(one) && !/\bin \([$?]/.test(one))
     expect(asked.length).toBeGreaterThanOrEqual(3)
     for (const text of asked) {

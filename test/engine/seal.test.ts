@@ -38,12 +38,12 @@ eachStore('the sealer', (open) => {
     for (const engine of engines.splice(0)) await engine.stop(0)
   })
 
-  it('however writers and two sealers take turns, every record is chained once, without a gap, and what is chained stays as it is (I3)', async () => {
+  it('in any interleaving of writers and two sealers, every record is chained once, without gaps, and never changes (I3)', async () => {
     const store = await open()
     await setClock(store, t0)
     const play = async (step: Step, prepared: (Batch | null)[]): Promise<void> => {
       if (step.kind === 'append') return append(store, ...Array.from({ length: step.count }, fresh))
-      // Its time is older than what is chained already, as of a transaction that began early and committed late.
+      // Older than the chained records, like a transaction that began early and committed late.
       if (step.kind === 'late')
         return store.write(async (tx) => {
           await tx.db
@@ -51,7 +51,7 @@ eachStore('the sealer', (open) => {
             .values({ ...fresh(), body: '{}', at: t0 - 1000, seq: null, hash: null })
             .execute()
         })
-      // Both under one name: neither keeps away for the other's sake.
+      // Both use one name, so neither yields to the other.
       if (step.kind === 'prepare') prepared[step.sealer] = await prepareSeals(store, 're_1', 3)
       else {
         const batch = prepared[step.sealer]
@@ -78,7 +78,7 @@ eachStore('the sealer', (open) => {
     expect(await verify(store)).toMatchObject({ ok: true, complete: true, checked: (await everySeal(store)).length })
   })
 
-  it('writers and sealers at the same moment leave one chain', async () => {
+  it('concurrent writers and sealers produce one chain', async () => {
     const store = await open()
     const writer = async () => {
       for (let i = 0; i < 20; i++) await append(store, fresh(), fresh())
@@ -92,7 +92,7 @@ eachStore('the sealer', (open) => {
     expect(await verify(store)).toMatchObject({ ok: true, checked: 120 })
   })
 
-  it('of two that seal the same records exactly one writes', async () => {
+  it('exactly one of two sealers of the same records writes', async () => {
     const store = await open()
     await append(store, fresh(), fresh())
     const batches = (await Promise.all([prepareSeals(store, 're_1'), prepareSeals(store, 're_2')])) as Batch[]
@@ -102,17 +102,17 @@ eachStore('the sealer', (open) => {
     expect(await verify(store)).toMatchObject({ ok: true, checked: 2 })
   })
 
-  it('one that stalled while another sealed writes nothing, though its records are there still', async () => {
+  it('a sealer that stalled while another sealed writes nothing, although its records still exist', async () => {
     const store = await open()
     await append(store, fresh(), fresh())
     const stalled = (await prepareSeals(store, 're_1', 1)) as Batch
     await append(store, fresh())
-    // The other one has sealed something else in between: the first record of the stalled one it has as well.
+    // Meanwhile the other sealer seals a different batch, which includes the stalled one's first record.
     expect(await sealAll(store, 're_2')).toBe(3)
     const before = await everySeal(store)
     expect(await applySeals(store, stalled, 're_1')).toBe(false)
     expect(await everySeal(store)).toEqual(before)
-    // Not because of the owner: with the fence of now the same one seals.
+    // The fence caused the refusal, not the owner: with the current fence the same sealer succeeds.
     await append(store, fresh())
     const { lock_fence: fence, seq, hash } = await store.read(chainRow)
     expect(fence).toBe(1)
@@ -122,7 +122,7 @@ eachStore('the sealer', (open) => {
     expect(await applySeals(store, again, 're_1')).toBe(true)
   })
 
-  it('while one replica seals the others leave it to it, and take over 5 s after its last word', async () => {
+  it('other replicas leave sealing to the active one, and take over 5 s after its last write', async () => {
     const store = await open()
     await setClock(store, t0)
     await append(store, fresh())
@@ -138,7 +138,7 @@ eachStore('the sealer', (open) => {
   it('the same records have the same chain on both databases', async () => {
     const store = await open()
     await setClock(store, t0)
-    // Worked out by another program from the description of the format.
+    // Computed by another program from the format's description.
     expect(pointText(await chainOf(store, 3))).toBe('3:8f0cbefbdabdd1b67ef32e8505580ad57548058b6ee86620a04d268fffeb144b')
     const [first] = await store.read((session) => sealedAfter(session, 0, 1, 1))
     expect(first && canonicalText(first)).toBe(
@@ -146,7 +146,7 @@ eachStore('the sealer', (open) => {
     )
   })
 
-  it('a running engine seals what its removals record, by itself', async () => {
+  it("a running engine seals its removals' records automatically", async () => {
     const store = await open()
     const provider = scriptedProvider()
     const engine = await makeEngine(store, provider)
@@ -159,7 +159,7 @@ eachStore('the sealer', (open) => {
     expect(await verify(store)).toMatchObject({ ok: true, complete: true, checked: 3, danglingCount: 0, unsealed: { count: 0 } })
   })
 
-  it('what was committed just before it stops is sealed when it has stopped', async () => {
+  it('records committed just before shutdown are sealed by the time the engine has stopped', async () => {
     const store = await open()
     const engine = await makeEngine(store, scriptedProvider())
     await engine.start()

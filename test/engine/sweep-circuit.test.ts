@@ -29,7 +29,7 @@ eachStore('an account whose listings fail', (open) => {
     }
   }
 
-  it('after the third failure in a row, whichever backend it was for, all of its backends wait: 5, 15, 45, then 60 minutes (leases R60, orphans U1)', async () => {
+  it('after three consecutive failures on any of its backends, all of them wait 5, 15, 45, then 60 minutes', async () => {
     const w = await begin()
     fail(w)
     await w.round(intervalMs, 'local')
@@ -41,7 +41,7 @@ eachStore('an account whose listings fail', (open) => {
       { provider: 'scripted', scope: 'scripted:one', failures: 3, open_until: opened + 5 * minute, error: '401 unauthorized' },
     ])
     expect(third?.why.at(-1)).toEqual(mentions('circuit breaker', 'scripted:one', new Date(opened + 5 * minute).toISOString()))
-    // The other backend is due, and is not asked: it waits until the circuit's end, whatever its own delay says.
+    // The other backend is due but is not listed: it waits until the circuit closes, whatever its own delay.
     const calls = w.provider.calls.length
     await w.round(minute, 'second')
     expect(w.provider.calls.length).toBe(calls)
@@ -50,15 +50,15 @@ eachStore('an account whose listings fail', (open) => {
       await w.round(61 * minute, 'second')
       expect((await circuits(w))[0]?.open_until).toBe((await w.store.now()) + minutes * minute)
     }
-    // Its own delay had grown beyond the circuit: the later of the two counts.
+    // Its own delay has grown beyond the circuit's: the later one applies.
     expect((await w.cleanup('second')).due_at).toBeGreaterThan((await circuits(w))[0]?.open_until ?? 0)
   })
 
-  it('one listing that goes well closes it for all, and two failures never open it (leases R60)', async () => {
+  it('one successful listing closes the circuit for all backends, and two failures never open it', async () => {
     const w = await begin()
     for (let i = 0; i < 3; i++) {
       fail(w)
-      // Activity, so that each has a reason to list.
+      // Activity, so each backend has a reason to list.
       await leaseOn(w.engine, long)
       await w.round(intervalMs, 'local')
       await w.round(intervalMs, 'second')
@@ -79,7 +79,7 @@ eachStore('an account whose listings fail', (open) => {
     expect(w.provider.count('list')).toBe(lists + 1)
   })
 
-  it('it is durable: another coordinator on the same database leaves the account alone too (leases R60)', async () => {
+  it('the circuit is stored, so another coordinator on the same database also skips the account', async () => {
     const w = await begin()
     fail(w)
     for (let i = 0; i < 3; i++) await w.round(intervalMs, 'local')
@@ -94,7 +94,7 @@ eachStore('an account whose listings fail', (open) => {
     expect(w.provider.calls.length).toBe(calls)
   })
 
-  it('a person who asks is answered all the same, and status and explain show it (leases R60)', async () => {
+  it('a manual sweep runs anyway, and status and explain show the circuit', async () => {
     const w = await begin()
     fail(w)
     for (let i = 0; i < 3; i++) await w.round(intervalMs, 'local')
@@ -114,7 +114,7 @@ eachStore('an account whose listings fail', (open) => {
     expect((await readStatus(w.engine.context, ann, { version: 'test', expiryPaused: null })).circuits).toHaveLength(1)
     const explained = await explainKey(w.engine.context, root, 'second', signal())
     expect(explained.heldBack).toEqual([{ what: expect.stringContaining('account scripted:one'), until }])
-    // Its own row may be due earlier, and waits all the same: one time is told.
+    // The backend's row may be due earlier but waits anyway, so only one time is reported.
     await w.store.write((tx) =>
       tx.db
         .updateTable('cleanups')
@@ -138,7 +138,7 @@ eachStore('an account whose listings fail', (open) => {
     expect((await readStatus(w.engine.context, root, { version: 'test', expiryPaused: null })).circuits).toEqual([])
   })
 
-  it('an account that does not answer who it is counts; a deletion that fails says nothing about it (leases R60)', async () => {
+  it('a failed account lookup counts as a failure; a failed deletion does not', async () => {
     const w = await begin()
     const scope = w.provider.scope.bind(w.provider)
     w.provider.scope = async () => ({ kind: 'unknown', error: 'no route' })

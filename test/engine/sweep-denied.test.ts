@@ -10,7 +10,7 @@ import { engines, intervalMs, long, marginMs, sweepRounds, type Rounds } from '.
 
 const day = 86_400_000
 
-/** Machines with disks, of which the disks may or may not be listed. */
+/** Machines with disks. Permission to list the disks can be switched. */
 const withDisks = (): { provider: Scripted; disks: { allowed: boolean } } => {
   const provider = Object.assign(scriptedProvider(), { kinds: ['box', 'disk'] })
   const disks = { allowed: true }
@@ -35,7 +35,7 @@ const cells = async ({ store }: Rounds) =>
     ]),
   )
 
-eachStore('a kind that may not be listed', (open) => {
+eachStore('a kind whose listing is denied', (open) => {
   const world = engines()
   afterEach(() => world.stop())
   const begin = async () => {
@@ -45,7 +45,7 @@ eachStore('a kind that may not be listed', (open) => {
     return { w, provider, disks }
   }
 
-  it('is reported once with the permission’s name; then sweeps are clean again, and only its cell keeps its old watermark (orphans R26, R102)', async () => {
+  it("is reported once with the permission's name; later sweeps are clean, and only its cell keeps its old watermark", async () => {
     const { w, disks } = await begin()
     expect((await w.round())?.outcome).toBe('clean')
     const first = await w.cleanup()
@@ -58,7 +58,7 @@ eachStore('a kind that may not be listed', (open) => {
       ['denied-kind', expect.stringMatching(/disk in here.*disk\.list/)],
     ])
     expect((await w.cleanup()).clean_at).toBe(first.clean_at)
-    // Reported once, it holds back nothing but itself: the others are judged, and their watermark goes on.
+    // Once reported it blocks only itself: the other kinds are classified, and their watermark advances.
     await w.orphan()
     const next = await w.round()
     expect(next).toMatchObject({ outcome: 'unsettled', why: ['1 orphan is in quarantine'] })
@@ -70,7 +70,7 @@ eachStore('a kind that may not be listed', (open) => {
     expect(last?.cells.find((cell) => cell.kind === 'disk')).toMatchObject({ state: 'denied', cleanAt: first.clean_at })
   })
 
-  it('has no page chain in the certificate, while that of another kind follows from its pages, in their order', async () => {
+  it("has no page hash chain in the sweep report, while another kind's chain follows from its pages in order", async () => {
     const { w, provider } = await begin()
     await leaseOn(w.engine, long)
     const boxes = [...provider.boxes.values()] as ListedResource[]
@@ -84,7 +84,7 @@ eachStore('a kind that may not be listed', (open) => {
     expect((await w.round())?.cells).toMatchObject([{ pageChain }, { pageChain: null }])
   })
 
-  it('is asked for once an interval, and listed as soon as the permission is there, without any activity (orphans R40, R102)', async () => {
+  it('is probed once per interval, and listed as soon as permission is granted, without any activity', async () => {
     const { w, provider, disks } = await begin()
     disks.allowed = false
     await w.round()
@@ -105,13 +105,13 @@ eachStore('a kind that may not be listed', (open) => {
     })
     expect(await w.open()).toEqual([])
     expect((await cells(w))['disk']).toEqual({ state: 'complete', at: (await w.cleanup()).clean_at })
-    // Nothing is denied any more, so nothing is asked any more (orphans R39).
+    // Nothing is denied any more, so probing stops.
     const calls = provider.calls.length
     for (let i = 0; i < 3; i++) await w.round(intervalMs)
     expect(provider.calls.length).toBe(calls)
   })
 
-  it('is asked for by the provider’s own cheap question where it has one, and an error is no permission (orphans R102)', async () => {
+  it("is probed with the provider's cheap check if it has one, and an error does not count as permission", async () => {
     const { w, provider, disks } = await begin()
     disks.allowed = false
     const asked: string[] = []
@@ -132,10 +132,10 @@ eachStore('a kind that may not be listed', (open) => {
     expect(provider.count('list')).toBe(lists + 1)
   })
 
-  it('is told again once a day, not at every interval after the first day (orphans R40, R68)', async () => {
+  it('is reported again once a day, not at every interval after the first day', async () => {
     const { provider, disks } = withDisks()
     const w = world.keep(await sweepRounds(await open(), { provider }))
-    // No live lease: its end after a day would be activity.
+    // No live lease: its expiry after a day would count as activity.
     const lease = await leaseOn(w.engine, long)
     await releaseLease(w.engine.context, ann, lease.id, {})
     await leaseWhen(w.engine, lease.id, (view) => view.cleanup.state === 'gone')

@@ -18,7 +18,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     for (let i = 0; i < 10; i++) leases.push(await leaseOn(w.engine, long))
     return { w, leases }
   }
-  /** The listing shows only so many of the live boxes, and everything else that there is. */
+  /** Lists only `count` of the live boxes, plus all other resources. */
   const show = (w: Rounds, leases: readonly LeaseView[], count: number): void => {
     const hidden = new Set(leases.slice(count).map((lease) => lease.cloudID))
     w.provider.onList = () => [...everything(new Map([...w.provider.boxes].filter(([id]) => !hidden.has(id))), 'here')]
@@ -27,7 +27,7 @@ eachStore('a listing that shows far less than it should', (open) => {
   const states = async (w: Rounds, leases: readonly LeaseView[]) =>
     Promise.all(leases.map(async (lease) => (await leaseWhen(w.engine, lease.id, () => true)).state))
 
-  it('concludes nothing while exact reads find what it hides: nothing is missing, no quarantine advances, no watermark moves (I5, decisions, guard on counts)', async () => {
+  it('concludes nothing while exact reads find the omitted boxes: nothing is missing, and no quarantine or watermark advances (I5)', async () => {
     const { w, leases } = await begin({ mode: 'delete' })
     const { box } = await w.orphan()
     await w.round()
@@ -41,14 +41,14 @@ eachStore('a listing that shows far less than it should', (open) => {
     expect((await w.cleanup()).clean_at).toBe(before.clean_at)
     expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
     expect(new Set(await states(w, leases))).toEqual(new Set(['active']))
-    // The twin: 8 of 10 are plausible, and the sweep goes on where it stood.
+    // Control: 8 of 10 is plausible, so the sweep resumes.
     show(w, leases, 8)
     await w.round()
     expect(await codes(w)).not.toContain('counts-implausible')
     expect(w.provider.boxes.has(box.resource.nativeId)).toBe(false)
   })
 
-  it('an orphan whose quarantine had ended is not taken back on the word of an implausible listing (I5, I8)', async () => {
+  it('an implausible listing does not delete an orphan whose quarantine has ended (I5, I8)', async () => {
     const { w, leases } = await begin({ mode: 'report' })
     const { box } = await w.orphan()
     for (let i = 0; i < 3; i++) await w.round()
@@ -61,7 +61,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     expect(w.provider.boxes.has(box.resource.nativeId)).toBe(false)
   })
 
-  it('exact reads that prove the rest absent explain it, without a person (decisions 2, guard on counts)', async () => {
+  it('is accepted without review if exact reads prove the omitted boxes absent', async () => {
     const { w, leases } = await begin()
     for (const lease of leases.slice(3)) w.provider.boxes.delete(lease.cloudID ?? '')
     expect(await w.round()).toMatchObject({ guard: 'passed' })
@@ -71,7 +71,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     expect(await states(w, leases)).toEqual([...Array(3).fill('active'), ...Array(7).fill('failed')])
   })
 
-  it('an exact read without an answer explains nothing (case I1)', async () => {
+  it('is not explained by an exact read that failed', async () => {
     const { w, leases } = await begin()
     for (const lease of leases.slice(3)) w.provider.boxes.delete(lease.cloudID ?? '')
     w.provider.onRead = () => ({ kind: 'unknown', error: '503' })
@@ -79,7 +79,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     expect(new Set(await states(w, leases))).toEqual(new Set(['active']))
   })
 
-  it('a person lets exactly these counts pass, for one sweep, by name and reason, and it is kept for ever (decisions, guard on counts)', async () => {
+  it('an operator can override exactly these counts for one sweep, and name and reason are recorded permanently', async () => {
     const { w, leases } = await begin()
     show(w, leases, 2)
     await w.round()
@@ -88,7 +88,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     await overrideInventoryCheck(w.engine.context, root, { backend: 'local', reason })
     expect(await w.round()).toMatchObject({ guard: expect.stringMatching(/^overridden by root: only 2 of the 10 refs/) })
     expect(await codes(w)).toEqual(Array(8).fill('not-seen'))
-    // Once: the next one stops again.
+    // The override applies once: the next sweep stops again.
     expect((await w.round())?.guard).toMatch(/^tripped/)
     expect(new Set(await states(w, leases))).toEqual(new Set(['active']))
     const audit = await w.store.read(({ db }) => db.selectFrom('audit').selectAll().where('kind', '=', 'operator').execute())
@@ -109,7 +109,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     expect(told).toContain('sweep.let-pass')
   })
 
-  it('other counts than those that were shown are not let pass, and the pass is used up', async () => {
+  it('an override does not cover other counts than those shown, and is used up', async () => {
     const { w, leases } = await begin()
     show(w, leases, 2)
     await w.round()
@@ -121,13 +121,13 @@ eachStore('a listing that shows far less than it should', (open) => {
     expect((await w.cleanup()).let_pass).toBeNull()
   })
 
-  it('a listing that failed uses up no pass, and there is nothing to let pass where the counts are plausible', async () => {
+  it('a failed listing does not use up an override, and plausible counts cannot be overridden', async () => {
     const { w, leases } = await begin()
     await w.round()
     await expect(overrideInventoryCheck(w.engine.context, root, { backend: 'local', reason: 'just in case' })).rejects.toMatchObject({
       code: 'not_found',
     })
-    // Activity, so that the next one lists.
+    // Activity, so the next sweep lists.
     await w.orphan()
     show(w, leases, 2)
     await w.round()
@@ -140,11 +140,11 @@ eachStore('a listing that shows far less than it should', (open) => {
     expect((await w.round())?.guard).toMatch(/^overridden by root/)
   })
 
-  it('tags that can not be read any more are not tags that are not there: the sweep stops, and goes on when they can (case I2)', async () => {
-    // Five of fifteen are beyond the limits, so that none of them goes; an open orphan opens the gate each time.
+  it('tags that became unreadable do not count as absent: the sweep stops until they are readable again', async () => {
+    // Five of fifteen exceeds the limits, so none is deleted. An open orphan finding makes every sweep list.
     const { w } = await begin({ mode: 'delete' })
     w.engine.context.orphanShareExempt = 1
-    // Leftovers beside the live boxes: nothing else tells whether they have tags.
+    // Orphans beside the live boxes: only the listing can show whether they have tags.
     const leftovers: ListedResource[] = []
     for (let i = 0; i < 5; i++) leftovers.push((await w.orphan()).box)
     await w.round()
@@ -153,14 +153,14 @@ eachStore('a listing that shows far less than it should', (open) => {
     expect(before).toEqual([2, 2, 2, 2, 2])
     for (const box of leftovers.slice(0, 4)) w.provider.boxes.set(box.resource.nativeId, { ...box, labels: null })
     expect((await w.round())?.guard).toMatch(/^tripped: the tags of 4 of 15 resources/)
-    // The one that can be read stands still, and nothing of the others is resolved.
+    // The readable orphan's quarantine does not advance, and no other finding is resolved.
     expect((await w.open()).filter((row) => row.code === 'orphan').map((row) => row.complete_sightings)).toEqual(before)
     for (const box of leftovers) w.provider.boxes.set(box.resource.nativeId, box)
     expect((await w.round())?.guard).toBe('passed')
     expect((await w.open()).filter((row) => row.code === 'orphan').map((row) => row.complete_sightings)).toEqual([3, 3, 3, 3, 3])
   })
 
-  it('what never had readable tags does not stop it for ever', async () => {
+  it('resources that never had readable tags do not stop sweeps forever', async () => {
     const { w } = await begin()
     const { box } = await w.orphan()
     await w.round()
@@ -179,7 +179,7 @@ eachStore('a listing that shows far less than it should', (open) => {
     })
     expect((await w.round())?.guard).toBe('passed')
   })
-  /** Three of eleven are new and unreadable: that is over a fifth, and a person looks at it once. */
+  /** Three of eleven are new and unreadable. That is over a fifth, so an operator overrides the check once. */
   const letSee = async (w: Rounds): Promise<void> => {
     expect((await w.round())?.guard).toMatch(/^tripped/)
     await overrideInventoryCheck(w.engine.context, root, { backend: 'local', reason: 'they belong to another tool' })

@@ -13,7 +13,7 @@ import { everything } from '../support/scripted-provider.ts'
 import { advance, eachStore, setClock } from '../support/stores.ts'
 import { engines, intervalMs, long, marginMs, sweepRounds, type Rounds } from '../support/sweep-rounds.ts'
 
-/** The same session, and whatever is asked of its database. */
+/** Wraps a session and records its queries. */
 const counting = (session: Session, asked: string[]): Session => ({
   ...session,
   db: new Proxy(session.db, {
@@ -31,7 +31,7 @@ eachStore('the order of a sweep', (open) => {
   const begin = async (given: Parameters<typeof sweepRounds>[1] = {}): Promise<Rounds> => world.keep(await sweepRounds(await open(), given))
   const whole = (w: Rounds) => [...everything(w.provider.boxes, 'here')]
 
-  it('a box that is made while the listing is under way is nobody’s orphan: it lists first and reads its rows after that (orphans R47, R49)', async () => {
+  it('a box created during the listing is not an orphan, because rows are read after listing', async () => {
     const w = await begin({ mode: 'delete', graceMs: 0, live: true })
     await leaseOn(w.engine, long)
     let made: string[] = []
@@ -48,14 +48,14 @@ eachStore('the order of a sweep', (open) => {
     expect(made).toHaveLength(3)
     expect(w.provider.count('remove')).toBe(0)
     expect(await w.open()).toEqual([])
-    // The twin: once its lease has ended, what turns up of it is one.
+    // Control: once its lease has ended, the box is an orphan if it reappears.
     w.provider.onList = undefined
     await w.orphan()
     await w.round()
     expect((await w.open()).map((row) => row.code)).toEqual(['orphan'])
   })
 
-  it('ledger and owners of listed refs are read in one statement (orphans R46)', async () => {
+  it('the ledger rows and owners of listed refs are read in one statement', async () => {
     const w = await begin()
     const leases = [await leaseOn(w.engine, long), await leaseOn(w.engine, long)]
     const statements: string[] = []
@@ -73,7 +73,7 @@ eachStore('the order of a sweep', (open) => {
     expect(statements).toEqual(['executeQuery'])
   })
 
-  it('a ledger row never shows without the owner that was committed with it, however the two race (orphans R7, R47)', async () => {
+  it('a ledger row is never read without the owner committed with it, even in a race', async () => {
     const w = await begin()
     const first = await leaseOn(w.engine, long)
     const rows = await w.store.read(async ({ db }) => ({
@@ -119,7 +119,7 @@ eachStore('the order of a sweep', (open) => {
     expect(seen).toBeGreaterThan(0)
   })
 
-  it('the watermark is the time before the first call, less the margin, however long the listing takes (orphans R45, R63, R76)', async () => {
+  it('the watermark is the time before the first call minus the margin, however long the listing takes', async () => {
     const w = await begin()
     await leaseOn(w.engine, long)
     let scopeAskedAt = 0
@@ -139,7 +139,7 @@ eachStore('the order of a sweep', (open) => {
     expect((await w.cleanup()).clean_at).toBe(scopeAskedAt - marginMs)
   })
 
-  it('what changes while the listing is under way, and what changed within the margin before it, is not judged by it (orphans R62, R65, R66)', async () => {
+  it('a resource that changed during the listing, or within the margin before it, is not classified', async () => {
     const w = await begin({ mode: 'delete', graceMs: 0, live: true })
     const lease = await leaseOn(w.engine, long)
     const box = w.provider.boxes.get(lease.cloudID ?? '') as ListedResource
@@ -154,13 +154,13 @@ eachStore('the order of a sweep', (open) => {
     const settling = { 'settling.changed': 1 }
     expect((await w.round())?.verdicts).toEqual(settling)
     const closed = await w.store.now()
-    // Exactly margin before the listing is within it; a millisecond more is not.
+    // Exactly the margin before the listing counts as within it. One millisecond more does not.
     const at = async (afterCloseMs: number) => w.round(closed + afterCloseMs - (await w.store.now()))
     expect((await at(marginMs))?.verdicts).toEqual(settling)
     expect((await at(marginMs + 1))?.verdicts).toEqual({ 'orphan.owner-ended': 1 })
   })
 
-  it('the watermark never moves back, also when the clock does (orphans R81)', async () => {
+  it('the watermark never moves back, even if the clock does', async () => {
     const w = await begin()
     await leaseOn(w.engine, long)
     expect((await w.round())?.outcome).toBe('clean')
@@ -174,7 +174,7 @@ eachStore('the order of a sweep', (open) => {
     expect(cells).toEqual([{ clean_at: before }])
   })
 
-  it('who lost its lock writes nothing: no finding, no event, no certificate, no watermark, no delay (orphans R37, R82, R83, I3)', async () => {
+  it('a worker that lost its lock writes no finding, event, sweep report, watermark or delay (I3)', async () => {
     const w = await begin({ mode: 'delete', graceMs: 0 })
     await w.orphan()
     const state = async () =>
@@ -191,7 +191,7 @@ eachStore('the order of a sweep', (open) => {
     let taken = ''
     w.provider.onList = async () => {
       w.provider.onList = undefined
-      // Another replica took the row meanwhile, and is done with it already.
+      // Another replica has taken the row meanwhile, and has already finished.
       await w.store.write((tx) =>
         tx.db
           .updateTable('cleanups')
@@ -206,12 +206,12 @@ eachStore('the order of a sweep', (open) => {
     await w.round()
     expect(ended).toEqual([expect.objectContaining({ outcome: 'lost its lock' })])
     expect(await state()).toBe(taken)
-    // The twin: with its lock it writes all of that.
+    // Control: with its lock the worker writes all of those.
     await w.round()
     expect((await w.open()).map((row) => row.code)).toEqual(['orphan'])
   })
 
-  it('an owner that is stuck pending, and an active one without its data, are errors in the log (orphans R53, R58, R87)', async () => {
+  it('an owner stuck in pending, and an active one without its data, are logged as errors', async () => {
     const errors: [object, string][] = []
     const w = await begin({ log: { ...silentLog, error: (fields, message) => void errors.push([fields, message]) } })
     const stuck = await leaseOn(w.engine, long)
@@ -233,7 +233,7 @@ eachStore('the order of a sweep', (open) => {
         .where('ref', '=', bare.ref as Ref)
         .execute()
     })
-    // While it may still be in flight nothing is said of it.
+    // Nothing is logged while it may still be in flight.
     await w.round(1000)
     expect(errors.filter(([fields]) => (fields as { ref?: string }).ref === stuck.ref)).toEqual([])
     await w.round()
@@ -244,13 +244,13 @@ eachStore('the order of a sweep', (open) => {
     expect(w.provider.count('remove')).toBe(0)
   })
 
-  it('which rows are due is read from their own columns alone: it does not look at instances or leases (orphans R38)', async () => {
+  it('finding due rows reads only their own columns, not instances or leases', async () => {
     const w = await begin()
     await leaseOn(w.engine, long)
     await w.round()
     await w.engine.stop(0)
     const held = await w.store.write(async (tx) => {
-      // Read only in this transaction, which is then taken back: without those tables the fetch still works.
+      // The tables are missing only in this transaction, which is rolled back. The fetch works without them.
       for (const table of ['instances', 'leases', 'ledger', 'attempts', 'findings'])
         await sql`alter table ${sql.table(table)} rename to ${sql.table(`${table}_away`)}`.execute(tx.db)
       await tx.db.updateTable('cleanups').set({ due_at: tx.now }).execute()
@@ -259,7 +259,7 @@ eachStore('the order of a sweep', (open) => {
     expect(held).toMatchObject([{ id: 'default/local' }])
   })
 
-  it('a row is processed once an interval, and after failures that ended the delay is the interval again (orphans R35, R80)', async () => {
+  it('a row is processed once per interval, and its delay returns to the interval when failures end', async () => {
     const w = await begin()
     await leaseOn(w.engine, long)
     w.provider.onList = () => {

@@ -13,14 +13,17 @@ import { engines, intervalMs, long, sweepRounds, type Rounds } from '../support/
 
 const hour = 3_600_000
 
-eachStore('whose a resource is', (open) => {
+eachStore('resource ownership in a sweep', (open) => {
   const world = engines()
   afterEach(() => world.stop())
   const begin = async (given: Parameters<typeof sweepRounds>[1] = {}): Promise<Rounds> => world.keep(await sweepRounds(await open(), given))
   const codes = async (w: Rounds) => (await w.open()).map((row) => `${row.code} ${row.target_id}`).toSorted()
   const boxOf = (w: Rounds, cloudId: string | null): ListedResource => w.provider.boxes.get(cloudId ?? '') as ListedResource
 
-  /** What an earlier attempt for the same ref made, in another account or in the same one: recorded, and not what the instance is bound to. */
+  /**
+   * Adds a resource from an earlier attempt for the same ref, in this or another account. It is recorded, but the instance is not bound to
+   * it.
+   */
   const earlierAttempt = async (w: Rounds, ref: string, scope: string, backend: string, nativeId: string): Promise<ListedResource> => {
     const attempt = await w.store.read(({ db }) =>
       db
@@ -58,7 +61,7 @@ eachStore('whose a resource is', (open) => {
     return box
   }
 
-  it('the account that really made a box decides, not the backend that is asked: a leftover on B of an instance on A is B’s orphan, and A’s box stays (orphans R59, R61)', async () => {
+  it("the account of creation decides, not the listing backend: a leftover in B of an instance in A is B's orphan, and A's box stays", async () => {
     const w = await begin({ mode: 'delete' })
     await w.addBackend('other', { account: 'scripted:two' })
     const lease = await leaseOn(w.engine, long)
@@ -73,7 +76,7 @@ eachStore('whose a resource is', (open) => {
     expect((await leaseWhen(w.engine, lease.id, () => true)).state).toBe('active')
   })
 
-  it('of several groups of one ref in one account only the bound one is tracked, each judged by itself (orphans R13, R57, R60)', async () => {
+  it('groups of one ref in one account are classified separately, and only the bound one is tracked', async () => {
     const w = await begin()
     const lease = await leaseOn(w.engine, long)
     await earlierAttempt(w, lease.ref ?? '', 'scripted:one', 'local', 'twin')
@@ -81,7 +84,7 @@ eachStore('whose a resource is', (open) => {
     expect(await codes(w)).toEqual(['orphan scripted/here/twin'])
   })
 
-  it('a deletion that is accepted and not ended makes the next sweep unsettled (orphans R71)', async () => {
+  it('an accepted but unfinished deletion makes the next sweep unsettled', async () => {
     const w = await begin({ mode: 'delete' })
     await w.orphan()
     w.provider.onRemove = () => ({ kind: 'accepted', requestId: null })
@@ -94,7 +97,7 @@ eachStore('whose a resource is', (open) => {
     expect(await w.round(60_000)).toMatchObject({ outcome: 'unsettled', why: expect.arrayContaining(['1 deletion is in progress']) })
   })
 
-  it('a deletion that fails makes the sweep failed; the others are handled all the same, one at a time until trust has grown again (orphans R72, R79)', async () => {
+  it('a failed deletion fails the sweep; the others are still handled, one at a time until the batch size has recovered', async () => {
     const w = await begin({ mode: 'delete' })
     const { box: locked } = await w.orphan()
     w.provider.onRemove = (resource) => (resource.nativeId === locked.resource.nativeId ? { kind: 'blocked', by: 'a lock' } : undefined)
@@ -112,7 +115,7 @@ eachStore('whose a resource is', (open) => {
     expect(w.provider.boxes.has(other.resource.nativeId), 'the other one is deleted').toBe(false)
     expect(w.provider.boxes.has(locked.resource.nativeId)).toBe(true)
     expect(await w.cleanup()).toMatchObject({ failures: before.failures + 1, clean_at: before.clean_at })
-    // The twin: once the lock is off, it goes, and the sweeps are clean again (orphans R80).
+    // Control: once the deletion lock is off, the orphan is deleted and sweeps are clean again.
     w.provider.onRemove = undefined
     await advance(w.store, hour)
     await drain(w.engine)
@@ -122,7 +125,7 @@ eachStore('whose a resource is', (open) => {
   })
 
   it.each(['report', 'delete', 'off'] as const)(
-    'in mode %s nothing that is tracked, skipped or ignored is asked for anything but its words (orphans R75)',
+    'in mode %s tracked, skipped and ignored resources cause no call except the listing',
     async (mode) => {
       const w = await begin({ mode: 'report', graceMs: 0 })
       const tracked = await leaseOn(w.engine, long)
@@ -151,7 +154,7 @@ eachStore('whose a resource is', (open) => {
     },
   )
 
-  it('only instances own refs, and a kind that no attempt makes is never taken back, whatever it carries (orphans R2, R101)', async () => {
+  it('only instances own refs, and a kind that no attempt creates is never deleted, whatever its tags', async () => {
     const w = await begin({ mode: 'delete', graceMs: 0 })
     const { box } = await w.orphan()
     w.provider.boxes.clear()
@@ -168,7 +171,7 @@ eachStore('whose a resource is', (open) => {
     expect(kinds).toEqual([{ owner_kind: 'instance' }])
   })
 
-  it('backends of one account have a row and a listing each; one quarantine, one removal, and limits that they share (orphans R105, I8)', async () => {
+  it('backends of one account each have a row and a listing, but share the quarantine, the removal and the limits (I8)', async () => {
     const w = await begin({ mode: 'delete' })
     await w.addBackend('second')
     const { box } = await w.orphan()
@@ -189,7 +192,7 @@ eachStore('whose a resource is', (open) => {
     expect((await w.open()).filter((row) => row.code === 'orphan')).toEqual([])
   })
 
-  it('a hundred removals a day are those of the account, whichever of its backends began them (orphans R105, I8)', async () => {
+  it('the limit of a hundred removals a day applies per account, across its backends (I8)', async () => {
     const w = await begin({ mode: 'delete' })
     await w.addBackend('second')
     await leaseOn(w.engine, { ...long, backend: 'second' })
@@ -212,11 +215,11 @@ eachStore('whose a resource is', (open) => {
     })
     await w.round()
     expect((await w.round())?.plan).toMatchObject({ kind: 'wait', why: expect.stringContaining('100 of the 100 removals') })
-    // The twin: a day later they no longer count.
+    // Control: a day later they no longer count.
     expect((await w.round(25 * hour))?.plan).toMatchObject({ kind: 'begin' })
   })
 
-  it('what the provider itself finds at odds with a ref of ours is a finding while it says so, also of two backends, and resolves by itself (orphans R50)', async () => {
+  it('a contradiction that the provider reports for a known ref is a finding, also with two backends, and resolves when no longer reported', async () => {
     const w = await begin({ mode: 'delete' })
     const lease = await leaseOn(w.engine, long)
     const odd = { nativeId: 'pid-7', location: 'here', why: 'a process outside the box carries its ref', ref: lease.ref ?? '' }
@@ -240,7 +243,7 @@ eachStore('whose a resource is', (open) => {
     expect(w.provider.count('remove')).toBe(0)
   })
 
-  it('a whole deleted project drains: it is swept until nothing of ours is left, then rows and secrets go, and its ledger stays (orphans R34, R100, R104, U7, I2)', async () => {
+  it('a deleted project is swept until no managed resource is left; then its rows and secrets are deleted, and its ledger stays (I2)', async () => {
     const w = await begin({ mode: 'delete' })
     await createProject(w.engine.context, root, 'web')
     for (const [name, account] of [
@@ -259,7 +262,7 @@ eachStore('whose a resource is', (open) => {
     }
     const refs = await w.store.read(({ db }) => db.selectFrom('ledger').selectAll().orderBy('ref').execute())
     await deleteProject(w.engine.context, root, 'web')
-    // Of the first something surfaces late.
+    // A resource of the first lease appears late.
     w.provider.boxes.set((left[0] as ListedResource).resource.nativeId, left[0] as ListedResource)
     await enrolMissing(w.engine.context)
     const backends = async () =>
@@ -285,7 +288,7 @@ eachStore('whose a resource is', (open) => {
     expect(rest).toEqual({ cleanups: [], cells: [], ledger: refs })
   })
 
-  it('a deleted backend whose account became another one is stranded, and does not count as drained (orphans R100, U16)', async () => {
+  it('a deleted backend that now reaches another account is stranded, not drained', async () => {
     const w = await begin({ mode: 'delete' })
     await w.orphan()
     await w.round()

@@ -13,10 +13,10 @@ import { until } from '../support/until.ts'
 import { intervalMs, marginMs } from '../support/sweep-rounds.ts'
 import { sweepSuite } from '../support/sweep-suite.ts'
 
-eachStore('a sweep, and what it belongs to', (open) => {
+eachStore('sweeps across owners, projects and backends', (open) => {
   const { world, certificates, openFindings, nextSweep, orphanOn } = sweepSuite(open)
 
-  it('a hard-deleted owner leaves its ledger row: an orphan, with the old id and name on its event (case orphan 3, orphans R10, R51, R84)', async () => {
+  it('a hard-deleted owner leaves its ledger row, so its box is an orphan whose event has the old id and name', async () => {
     const w = await world('report')
     const { lease, box } = await orphanOn(w)
     await w.store.write((tx) =>
@@ -33,7 +33,7 @@ eachStore('a sweep, and what it belongs to', (open) => {
     expect(told?.targets).toContainEqual(expect.objectContaining({ type: 'instance', id: lease.instanceID, name: lease.slug }))
   })
 
-  it('what changed around the listing is not judged yet (orphans R62, R64, case orphan 5)', async () => {
+  it('a resource that changed around the time of the listing is not classified yet', async () => {
     const w = await world('report')
     await orphanOn(w)
     expect((await nextSweep(w, marginMs - 1_000))?.outcome).toBe('unsettled')
@@ -42,7 +42,7 @@ eachStore('a sweep, and what it belongs to', (open) => {
     expect((await openFindings(w.store)).map((row) => row.code)).toEqual(['orphan'])
   })
 
-  it('an idle project is not listed again after a clean sweep, and costs no provider call (orphans R39-R41, R76)', async () => {
+  it('an idle project is not listed again after a clean sweep, and costs no provider call', async () => {
     const w = await world('report')
     await leaseOn(w.engine, { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     expect((await nextSweep(w))?.outcome).toBe('clean')
@@ -54,13 +54,13 @@ eachStore('a sweep, and what it belongs to', (open) => {
     expect(w.provider.count('list')).toBe(lists)
     expect(w.provider.calls.length).toBe(calls)
     expect((await certificates(w.store)).length).toBe(sweeps)
-    // The twin: activity opens the gate.
+    // Control: activity triggers a listing.
     await leaseOn(w.engine, { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     await nextSweep(w)
     expect(w.provider.count('list')).toBe(lists + 1)
   })
 
-  it('off, report, delete, report on an idle project with one orphan (case orphan 8, orphans R33, R43, R73)', async () => {
+  it('switching through off, report, delete and report on an idle project with one orphan', async () => {
     const w = await world('off')
     const { box } = await orphanOn(w)
     expect(await enrolMissing(w.engine.context)).toBe(0)
@@ -75,7 +75,7 @@ eachStore('a sweep, and what it belongs to', (open) => {
     expect(w.provider.boxes.has(box.resource.nativeId), 'delete mode removes it without any other activity').toBe(false)
   })
 
-  it('a mode that changes in the middle of a plan stops what has not begun', async () => {
+  it('a mode change in the middle of a plan stops the removals that have not started', async () => {
     const w = await world('delete')
     const { box } = await orphanOn(w)
     await nextSweep(w)
@@ -98,7 +98,7 @@ eachStore('a sweep, and what it belongs to', (open) => {
     expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
   })
 
-  it('a plan beyond the limits is not begun at all, and a person is told (I8, case C7)', async () => {
+  it('a plan beyond the limits is not started at all, and is reported for approval (I8)', async () => {
     const w = await world('delete')
     for (let i = 0; i < 12; i++) await orphanOn(w)
     const removals = w.provider.count('remove')
@@ -109,12 +109,12 @@ eachStore('a sweep, and what it belongs to', (open) => {
     expect(waiting?.message).toMatch(/12 groups/)
   })
 
-  it('a box that vanished ends its lease after two sweeps with an exact read each, and not before (decisions 2, case J5)', async () => {
+  it('a vanished box ends its lease after two sweeps with an exact read each, and not before', async () => {
     const w = await world('report')
     const long = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
     const lagging = await leaseOn(w.engine, long)
     const vanished = await leaseOn(w.engine, long)
-    // A listing that lags hides both; only one is really gone.
+    // A lagging listing omits both boxes, but only one is really gone.
     w.provider.boxes.delete(vanished.cloudID ?? '')
     w.provider.onList = () => [...everything(new Map(), 'here')]
     await nextSweep(w)
@@ -130,7 +130,7 @@ eachStore('a sweep, and what it belongs to', (open) => {
     expect(missing, 'it resolves once nothing is left').toEqual([{ state: 'resolved' }])
   })
 
-  it('a partial or denied cell makes nothing missing (I5, case I7, C3)', async () => {
+  it('a partial or denied cell marks nothing as missing (I5)', async () => {
     const w = await world('report')
     const lease = await leaseOn(w.engine, { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     w.provider.boxes.delete(lease.cloudID ?? '')
@@ -144,11 +144,11 @@ eachStore('a sweep, and what it belongs to', (open) => {
     ])
   })
 
-  it('another account behind the backend: no verdict, one finding that lists what is still open there (orphans R100, U16, case leases 19)', async () => {
+  it('a backend that reaches another account gives no verdicts, and one finding that lists the open work', async () => {
     const w = await world('delete', undefined, { live: true })
     const lease = await leaseOn(w.engine, { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     const { box } = await orphanOn(w)
-    // Asked for there, and never answered: whatever it made is there.
+    // A create that never got a response: anything that it created is in the original account.
     w.provider.onCreate = () => new Promise(() => undefined)
     const { lease: asked } = await createLease(w.engine.context, ann, { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     await until(() => w.provider.count('create') === 3, 'the third is asked for')
@@ -163,7 +163,7 @@ eachStore('a sweep, and what it belongs to', (open) => {
     expect(finding?.evidence).toContain(asked.slug)
   })
 
-  it('enrolment is for backends of projects with a ref, once, also when two do it at once (orphans R28-R32)', async () => {
+  it('backends of projects with a ref are enrolled once, even concurrently', async () => {
     const w = await world('report')
     expect(await enrolMissing(w.engine.context)).toBe(0)
     await leaseOn(w.engine)
@@ -175,7 +175,7 @@ eachStore('a sweep, and what it belongs to', (open) => {
     expect(await w.store.read(({ db }) => db.selectFrom('cleanups').select('id').execute())).toEqual([{ id: 'default/local' }])
   })
 
-  it('a deleted backend drains: its row goes when nothing of ours is left (orphans R34, U7)', async () => {
+  it('a deleted backend drains: its row is deleted when no managed resource is left', async () => {
     const w = await world('report')
     const lease = await leaseOn(w.engine)
     await releaseLease(w.engine.context, ann, lease.id, {})

@@ -8,14 +8,14 @@ import { advance, eachStore } from '../support/stores.ts'
 import { engines, intervalMs, long, sweepRounds, type Rounds } from '../support/sweep-rounds.ts'
 import { until } from '../support/until.ts'
 
-eachStore('when sweeps run', (open) => {
+eachStore('sweep scheduling', (open) => {
   const world = engines()
   afterEach(() => world.stop())
   const begin = async (given: Parameters<typeof sweepRounds>[1] = {}): Promise<Rounds> => world.keep(await sweepRounds(await open(), given))
   const listed = async (w: Rounds, count: number) =>
     eventually(w.engine, `it is listed ${count} times`, () => w.provider.count('list') === count)
 
-  it('the first one comes within a minute of its scheduling, which scheduling it again does not put off (leases R54)', async () => {
+  it('the first sweep runs within a minute, and scheduling it again does not postpone it', async () => {
     const w = await begin()
     await leaseOn(w.engine, long)
     await w.engine.stop(0)
@@ -28,7 +28,7 @@ eachStore('when sweeps run', (open) => {
     expect((await w.cleanup()).due_at).toBe(first)
   })
 
-  it('the next one comes an interval after the end of the last, however long that took (leases R54)', async () => {
+  it('the next sweep runs one interval after the last one ended, however long that took', async () => {
     const w = await begin()
     await leaseOn(w.engine, long)
     w.provider.onList = async () => {
@@ -44,11 +44,11 @@ eachStore('when sweeps run', (open) => {
     expect(due).toBeLessThanOrEqual(endedAt + 1.2 * intervalMs)
   })
 
-  it('a person’s request runs now, and never beside one that is under way (leases R54)', async () => {
+  it('a manual request runs at once, but never concurrently with a running sweep', async () => {
     const w = await begin({ live: true })
     await leaseOn(w.engine, long)
     expect((await w.round())?.outcome).toBe('clean')
-    // Not due for long, and nothing has happened: a request lists all the same.
+    // Not due for a long time, and no activity: a request lists anyway.
     const before = w.provider.count('list')
     let under = 0
     let most = 0
@@ -74,21 +74,21 @@ eachStore('when sweeps run', (open) => {
     expect(most).toBe(1)
   })
 
-  it('it needs no lease that ends, and takes nothing back unless it was told to (leases R52)', async () => {
+  it('a sweep runs without any lease ending, and deletes nothing unless configured to', async () => {
     const w = await begin()
     const { box } = await w.orphan()
     const live = await leaseOn(w.engine, long)
     for (let i = 0; i < 4; i++) await w.round()
     expect((await w.open()).map((row) => row.code)).toEqual(['orphan'])
     expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
-    // The twin: told to, it does, and no lease has ended for it.
+    // Control: in delete mode it deletes, although no lease has ended.
     w.settings.mode = 'delete'
     await w.round()
     expect(w.provider.boxes.has(box.resource.nativeId), 'it is deleted').toBe(false)
     expect(w.provider.boxes.has(live.cloudID ?? '')).toBe(true)
   })
 
-  it('what a provider can not list is never enrolled, and what is enrolled can be (orphans R17)', async () => {
+  it('a backend is enrolled only if its provider can list', async () => {
     const sighted = scriptedProvider()
     const blind = { ...sighted }
     delete blind.list
@@ -96,7 +96,7 @@ eachStore('when sweeps run', (open) => {
     await leaseOn(w.engine, long)
     expect(await enrolMissing(w.engine.context)).toBe(0)
     expect(await w.store.read(({ db }) => db.selectFrom('cleanups').select('id').execute())).toEqual([])
-    // The twin.
+    // Control.
     blind.list = (...args) => sighted.list?.(...args) as never
     expect(await enrolMissing(w.engine.context)).toBe(1)
   })

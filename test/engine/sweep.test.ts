@@ -12,7 +12,7 @@ import { sweepSuite } from '../support/sweep-suite.ts'
 eachStore('a sweep', (open) => {
   const { world, cleanup, openFindings, nextSweep, orphanOn } = sweepSuite(open)
 
-  it('in report mode an orphan is one finding and one event, and nothing is removed (orphans R55, R67, R68, case leases 14)', async () => {
+  it('in report mode raises one finding and one event for an orphan, and deletes nothing', async () => {
     const w = await world('report')
     const { lease, box } = await orphanOn(w)
     const removals = w.provider.count('remove')
@@ -23,7 +23,7 @@ eachStore('a sweep', (open) => {
       ({ event }) => event.code === 'finding.opened',
     )
     expect(told).toHaveLength(1)
-    // It is told again once a day, also in a project where nothing else happens.
+    // It is reported again once a day, even in an idle project.
     await nextSweep(w, 86_400_000)
     const again = (await readEvents(w.store, { project: null, after: 0, limit: 500, target: null })).filter(
       ({ event }) => event.code === 'finding.standing',
@@ -33,7 +33,7 @@ eachStore('a sweep', (open) => {
     expect(w.provider.boxes.size).toBe(1)
   })
 
-  it('in delete mode it goes once it has stood in two complete inventories past the grace, with proof (orphans R69, leases R58, case E3)', async () => {
+  it('in delete mode deletes an orphan seen in two complete inventories past the grace period, with proof', async () => {
     const w = await world('delete')
     const { box } = await orphanOn(w)
     expect((await nextSweep(w))?.outcome).toBe('unsettled')
@@ -49,7 +49,7 @@ eachStore('a sweep', (open) => {
     expect((await nextSweep(w))?.outcome).toBe('clean')
   })
 
-  it('a keep label that the fresh read shows, put there since the listing, holds it back; with the label gone it goes (leases R58, R68)', async () => {
+  it('a keep label added since the listing and seen by the fresh read blocks the deletion until it is removed', async () => {
     const w = await world('delete')
     const { box } = await orphanOn(w)
     const removals = w.provider.count('remove')
@@ -68,7 +68,7 @@ eachStore('a sweep', (open) => {
     expect(w.provider.boxes.has(box.resource.nativeId), 'it goes when nobody keeps it').toBe(false)
   })
 
-  it('within the grace nothing goes, however often it is seen (leases R58)', async () => {
+  it('deletes nothing within the grace period, however often it sees the orphan', async () => {
     const w = await world('delete', 40 * intervalMs)
     const { box } = await orphanOn(w)
     for (let i = 0; i < 4; i++) await nextSweep(w)
@@ -76,7 +76,7 @@ eachStore('a sweep', (open) => {
     expect((await openFindings(w.store))[0]?.complete_sightings).toBe(4)
   })
 
-  it('a failed page in between neither counts nor resets (case I4, case I1, orphans R78)', async () => {
+  it('a sweep with a failed page neither advances nor resets a quarantine', async () => {
     const w = await world('delete')
     const { box } = await orphanOn(w)
     await nextSweep(w)
@@ -91,7 +91,7 @@ eachStore('a sweep', (open) => {
     expect(w.provider.boxes.has(box.resource.nativeId), 'the orphan is removed at its second complete sighting').toBe(false)
   })
 
-  it('a listing of which no page of any cell arrives has failed, and is put off as one that raised (orphans R22, R79, leases R60, case orphan 10)', async () => {
+  it('a listing without a single page has failed, and is postponed like one that threw', async () => {
     const w = await world('report')
     await orphanOn(w)
     await nextSweep(w)
@@ -112,26 +112,26 @@ eachStore('a sweep', (open) => {
     const circuit = () => w.store.read(({ db }) => db.selectFrom('circuits').selectAll().executeTakeFirst())
     expect([(await cleanup(w.store)).failures, (await circuit())?.failures]).toEqual([1, 1])
     expect((await openFindings(w.store))[0]).toMatchObject({ code: 'orphan', complete_sightings: 1 })
-    // The twin: with one page it is a listing with gaps (orphans R77).
+    // Control: with one page it is a partial listing.
     w.provider.onList = nothing(1)
     expect((await nextSweep(w))?.outcome).toBe('unsettled')
     expect([(await cleanup(w.store)).failures, await circuit()]).toEqual([0, undefined])
   })
 
-  it('a lease whose clock ran out, and whose removal keeps failing, is no contradiction (leases R40, I10)', async () => {
+  it('an expired lease whose removal keeps failing is not a contradiction (I10)', async () => {
     const w = await world('report')
     const lease = await leaseOn(w.engine, { ttlSeconds: 600, idleTimeoutSeconds: 600 })
     w.provider.onRemove = () => ({ kind: 'denied', permission: 'boxes.delete' })
     await advance(w.store, 601_000)
     const failing = await leaseWhen(w.engine, lease.id, (view) => view.cleanup.state === 'failed')
-    // By its row it is live until its removal succeeds.
+    // Its row stays live until its removal succeeds.
     expect(failing.state).toBe('active')
     const sweep = await nextSweep(w)
     expect(JSON.parse(sweep?.certificate ?? '{}').verdicts).toEqual({ 'inFlight.terminating': 1 })
     expect(await openFindings(w.store)).toEqual([])
   })
 
-  it('a change starts the quarantine afresh, and so does its reversal (leases R58, R59)', async () => {
+  it('a change restarts the quarantine, and so does its reversal', async () => {
     const w = await world('delete', 3 * intervalMs)
     const { box } = await orphanOn(w)
     await nextSweep(w)
@@ -144,7 +144,7 @@ eachStore('a sweep', (open) => {
     expect(w.provider.boxes.has(box.resource.nativeId)).toBe(true)
   })
 
-  it('a listing that fails is no empty listing: nothing is resolved, and the next try is put off (orphans R22, R79, R36, case orphan 10)', async () => {
+  it('a failed listing is not an empty listing: nothing is resolved, and the next try is postponed', async () => {
     const w = await world('report')
     await orphanOn(w)
     await nextSweep(w)
@@ -164,7 +164,7 @@ eachStore('a sweep', (open) => {
     expect(second.clean_at).toBe(first.clean_at)
   })
 
-  it('live boxes, strangers, other installations and malformed refs are not touched; a copy is reported (cases orphan 7, B1, B4, orphans R50, R103)', async () => {
+  it('live boxes, unmanaged resources, other installations and malformed refs are not touched; a copy is reported', async () => {
     const w = await world('delete')
     const live = await leaseOn(w.engine, { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     const box = w.provider.boxes.get(live.cloudID ?? '') as ListedResource

@@ -1,4 +1,4 @@
-/** Where a database lives, as a coordinator sees it at its start and while it runs; the drill itself is in `restore.test.ts`. */
+/** How a coordinator detects its database's location, at startup and while running. The restore drill is in `restore.test.ts`. */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { afterEach, describe, expect, it } from 'vitest'
 import { adoptInstallation, readInstallationView } from '../../src/engine/admin/index.ts'
@@ -14,7 +14,7 @@ import { scriptedProvider } from '../support/scripted-provider.ts'
 import { eachStore } from '../support/stores.ts'
 
 eachStore('the epoch', (open) => {
-  it('is counted up at each start, and several that start at once each get one', async () => {
+  it('increases at each start, and concurrent starts each get their own', async () => {
     const store = await open()
     const { installation_id: id } = await installationOf(store)
     const starts = [1, 2, 3].map(() => createLocationCheck(store, id, silentLog, false))
@@ -24,7 +24,7 @@ eachStore('the epoch', (open) => {
     expect(place).not.toBeNull()
   })
 
-  it('where the database lived before is forgotten by nobody who only looks: another place stops all removals while it runs, too', async () => {
+  it('a change of location at run time pauses all removals, and the check does not overwrite the recorded location', async () => {
     const store = await open()
     const { installation_id: id } = await installationOf(store)
     const one = createLocationCheck(store, id, silentLog, false)
@@ -38,14 +38,14 @@ eachStore('the epoch', (open) => {
     await one.check()
     expect(await store.read(listStops)).toMatchObject([{ scope: '*', code: 'elsewhere' }])
     expect((await installationOf(store)).place).toBe(moved)
-    // Back where it was, nobody has said yet which one is the true one.
+    // Moving back does not lift the pause: an operator has yet to say which database is authoritative.
     await store.write((tx) => tx.db.updateTable('installation').set({ place }).execute())
     await one.check()
     expect(await store.read(listStops)).toHaveLength(1)
   })
 })
 
-describe('a backup that is written over the file in place', () => {
+describe('a backup restored over the file in place', () => {
   const running: Engine[] = []
   afterEach(async () => {
     await Promise.all(running.splice(0).map((engine) => engine.stop(0)))
@@ -66,7 +66,7 @@ describe('a backup that is written over the file in place', () => {
   }
   const stops = async ({ engine }: { engine: Engine }) => (await readInstallationView(engine.context, root)).stops
 
-  it('keeps the file’s identity, and is told by the number beside it (decisions 6)', async () => {
+  it("keeps the file's identity, and is detected by the marker file", async () => {
     const database = sqliteDatabase()
     await (await startOn(database)).end()
     const backup = copyFileOf(database.target)
@@ -85,7 +85,7 @@ describe('a backup that is written over the file in place', () => {
     await database.drop()
   })
 
-  it('the twin: the newest state of the file, put back, is no older one; nor is one without a number beside it, or with nonsense there', async () => {
+  it("control: the file's newest state is not a restore, nor is a file with a missing or corrupt marker", async () => {
     const database = sqliteDatabase()
     await (await startOn(database)).end()
     const backup = copyFileOf(database.target)

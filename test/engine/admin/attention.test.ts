@@ -1,4 +1,4 @@
-/** One command says what needs a person: `doctor` and `status` tell of sweeps, circuits, removals and findings alike. */
+/** `doctor` and `status` both report the sweeps, circuit breakers, removals and findings that need attention. */
 import { afterEach, expect, it } from 'vitest'
 import { readStatus, runDoctor } from '../../../src/engine/admin/index.ts'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
@@ -11,7 +11,7 @@ import { eachStore } from '../../support/stores.ts'
 import { long, sweepWorld, type SweepWorld } from '../../support/sweep-world.ts'
 import { actor } from './support.ts'
 
-eachStore('what needs a person', (open) => {
+eachStore('problems that need attention', (open) => {
   const worlds: SweepWorld[] = []
   afterEach(async () => {
     for (const one of worlds.splice(0)) await one.engine.stop(0)
@@ -26,7 +26,7 @@ eachStore('what needs a person', (open) => {
   const check = async (w: SweepWorld, name: string, who = root): Promise<DoctorCheck | undefined> =>
     (await runDoctor(w.engine.context, who, null)).find((one) => one.name === name)
 
-  it('both say in which mode each provider is swept, and where that comes from (orphans R75a)', async () => {
+  it("both show each provider's sweep mode and its source", async () => {
     const w = await world({ mode: 'delete' })
     expect((await status(w)).sweeps).toEqual([
       { provider: 'process', mode: 'delete', origin: 'test', intervalSeconds: 900, graceSeconds: 900, canList: true, backends: 1 },
@@ -40,7 +40,7 @@ eachStore('what needs a person', (open) => {
     expect((await check(w, 'process: sweep mode'))?.message).toMatch(/^off \(test\): /)
   })
 
-  it('an account whose listings fail is told while it is left alone, and after (leases R60)', async () => {
+  it('an account whose listings fail is reported while its circuit is open, and afterwards', async () => {
     const w = await world()
     expect(await check(w, 'process: listings')).toBeUndefined()
     await w.sweep()
@@ -63,7 +63,7 @@ eachStore('what needs a person', (open) => {
     expect(await check(w, 'process: listings')).toBeUndefined()
   })
 
-  it('a removal that fails is told from the first failure on, and one that was given up as that (orphans R91)', async () => {
+  it('a failing removal is reported from its first failure, and as exhausted after its last retry', async () => {
     const w = await world()
     expect(await check(w, 'removals')).toMatchObject({ level: 'ok' })
     expect((await status(w)).troubles).toEqual([])
@@ -94,13 +94,13 @@ eachStore('what needs a person', (open) => {
       message: expect.stringMatching(/^1 removal ran out of retries/),
     })
     expect((await status(w)).troubles).toMatchObject([{ state: 'gave-up', retryAt: null }])
-    // Those of another project are not told of it.
+    // Members of another project do not see it.
     await w.store.write((tx) => insertProject(tx, 'other'))
     expect((await status(w, actor('operator', 'other'))).troubles).toEqual([])
     expect(await check(w, 'given-up removals', actor('operator', 'other'))).toBeUndefined()
   })
 
-  it('findings that only a person makes better are told apart from those that time does', async () => {
+  it('findings that need manual review are separated from those that resolve with time', async () => {
     const w = await world()
     const { box } = await w.orphan()
     await w.sweep()
@@ -122,7 +122,7 @@ eachStore('what needs a person', (open) => {
     expect(box.resource.kind).toBe('box')
   })
 
-  it('a provider that only another project uses has no backend for those of one', async () => {
+  it('a provider that only another project uses is hidden from a project operator', async () => {
     const w = await world()
     await w.store.write(async (tx) => {
       await insertProject(tx, 'other')

@@ -12,7 +12,7 @@ const contextOn = async (store: Store) =>
   (await createEngine({ store, providers: [scriptedProvider('process')], log: silentLog, version: 'test', watchClocks: false })).context
 
 eachStore('the first start', (open, database) => {
-  test('makes a project, a default backend and one admin token, whose hash alone is stored', async () => {
+  test("creates a project, a default backend and one admin token, and stores only the token's hash", async () => {
     const store = await open()
     const context = await contextOn(store)
     expect(await needsAdminToken(context)).toBe(true)
@@ -27,7 +27,7 @@ eachStore('the first start', (open, database) => {
     expect(await needsAdminToken(context)).toBe(false)
   })
 
-  test('does nothing the second time, and brings back no backend that was deleted', async () => {
+  test('does nothing the second time, and does not restore a deleted backend', async () => {
     const context = await contextOn(await open())
     await firstStart(context)
     await context.store.write((tx) => tx.db.deleteFrom('backends').execute())
@@ -36,7 +36,7 @@ eachStore('the first start', (open, database) => {
     expect(await listTokens(context, root)).toHaveLength(1)
   })
 
-  test('takes a secret that is already in its file, and refuses one that is none of ours', async () => {
+  test('uses a secret already in the token file, and refuses one that is not a Leasehold token', async () => {
     const context = await contextOn(await open())
     await expect(firstStart(context, 'guessable')).rejects.toMatchObject({ code: 'bad_request' })
     const given = secret('lhx_')
@@ -44,7 +44,7 @@ eachStore('the first start', (open, database) => {
     expect(await firstStart(context, secret('lhx_'))).toEqual({ adminToken: null })
   })
 
-  test('of several replicas at once makes one token', async () => {
+  test('creates one token when several replicas start together', async () => {
     const shared = await database()
     const contexts = [await contextOn(await shared.open()), await contextOn(await shared.open()), await contextOn(await shared.open())]
     const made = await Promise.all(contexts.map((context) => firstStart(context)))

@@ -12,7 +12,7 @@ import { sweepsAs } from '../../support/sweep-settings.ts'
 
 const checkOf = async ({ context }: Engine) => (await runDoctor(context, root, null)).find(({ name }) => name === 'replicas')
 
-eachStore('the doctor of several replicas', (open) => {
+eachStore('doctor with several replicas', (open) => {
   const engines: Engine[] = []
   afterEach(() => Promise.all(engines.splice(0).map((engine) => engine.stop(0))))
   const start = async (store: Store, own: Partial<EngineOptions> = {}): Promise<Engine> => {
@@ -23,7 +23,7 @@ eachStore('the doctor of several replicas', (open) => {
     return engine
   }
 
-  it('names each setting in which they differ, until the other one falls silent', async () => {
+  it('names each setting that differs, until the other replica goes silent', async () => {
     const store = await open()
     const first = await start(store)
     const other = await start(store, { caps: { ...noCaps, leasesPerOwner: 4 }, sweepSettings: sweepsAs({ mode: 'delete' }) })
@@ -43,7 +43,7 @@ eachStore('the doctor of several replicas', (open) => {
     expect(await checkOf(first)).toBeUndefined()
   })
 
-  it('finds nothing where they agree, though one has a provider more', async () => {
+  it('reports nothing if the settings agree, even if one replica has an extra provider', async () => {
     const store = await open()
     const first = await start(store)
     await start(store, { providers: [scriptedProvider('cloud'), scriptedProvider('another')] })

@@ -23,14 +23,14 @@ eachStore('the doctor', (open) => {
   const levels = (checks: readonly DoctorCheck[]): Record<string, string> =>
     Object.fromEntries(checks.map((check) => [check.name, check.level]))
 
-  test('finds nothing wrong where nothing is, and gives a remedy for everything that is', async () => {
+  test('reports no problem on a healthy installation, and gives a remedy for each problem', async () => {
     office = await openOffice(await open())
     const { context, provider } = office
     await office.engine.start()
     provider.doctor = async () => [{ name: 'process: boxes', level: 'ok', message: 'fine', remedy: null }]
     chmodSync(folder, 0o700)
     const well = await runDoctor(context, root, folder)
-    // The test's own database may be fast rather than durable; what is said of it is looked at in the next test.
+    // The test database may have durability turned off. A separate test covers that check.
     const { database: _, ...others } = levels(well)
     expect(others).toEqual({
       'coordinator data folder': 'ok',
@@ -54,7 +54,7 @@ eachStore('the doctor', (open) => {
       'the removal failed',
     )
     await context.store.write((tx) => tx.db.updateTable('removals').set({ failures: 3 }).execute())
-    // Configured alike, both backends are looked at once.
+    // Backends with the same configuration are checked once.
     await context.store.write((tx) => tx.db.updateTable('backends').set({ config: '{}' }).execute())
     await context.store.write((tx) => tx.db.updateTable('replicas').set({ skew_ms: 0 }).execute())
     await addFreeze(context, root, { reason: 'outage' })
@@ -73,7 +73,7 @@ eachStore('the doctor', (open) => {
     expect(ill.find((check) => check.name === 'process: backend')?.message).toContain('default/local, other/local')
   })
 
-  test('where removals are stopped because the database may be a copy, no check says that they run', async () => {
+  test('no check reports removals as running while they are paused because the database may be a copy', async () => {
     office = await openOffice(await open())
     const { context } = office
     await office.engine.start()
@@ -103,7 +103,7 @@ eachStore('the doctor', (open) => {
     expect(down).toMatchObject([{ name: 'database', level: 'error', message: expect.stringContaining('connection refused') }])
   })
 
-  test('looks once at backends that are configured alike, at each of the others, and at own ones only for an operator of one project', async () => {
+  test('checks each distinct backend configuration once, and only their own for a project operator', async () => {
     office = await openOffice(await open())
     const seen: unknown[] = []
     office.provider.doctor = async (config) => {
@@ -124,7 +124,7 @@ eachStore('the doctor', (open) => {
     await runDoctor(office.context, root, null)
     expect(seen).toEqual([{}, { mode: 'x' }])
     seen.length = 0
-    // Written out, the defaults are what `{}` means.
+    // Spelled-out defaults are the same configuration as `{}`.
     office.provider.parseConfig = (config) => ({ mode: 'x', ...(config as Record<string, unknown>) })
     office.provider.doctor = async (config) => {
       seen.push(config)

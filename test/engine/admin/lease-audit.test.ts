@@ -18,7 +18,7 @@ eachStore('lease-audit', (open) => {
     settledLease(office.context, (await createLease(office.context, root, input)).lease.id, 20_000)
   const audit = (input: Partial<AuditInput> = {}) => auditLeases(office.context, root, { limit: 100, ...input })
 
-  test('lists without `state` exactly the leases with a debt, with what they owe (leases R49)', async () => {
+  test('without `state`, lists exactly the leases with pending cleanup, and what is pending', async () => {
     const { context, provider } = await running()
     await active({ slug: 'healthy' })
     const failing = await active({ slug: 'failing' })
@@ -44,7 +44,7 @@ eachStore('lease-audit', (open) => {
     ])
   })
 
-  test('with `state` lists the leases of that state, owing or not (leases R49)', async () => {
+  test('with `state`, lists the leases in that state, with or without pending cleanup', async () => {
     const { context } = await running()
     const lease = await active({ keep: true })
     await active({ project: 'other' })
@@ -58,7 +58,7 @@ eachStore('lease-audit', (open) => {
     expect(await audit({ state: ['released'] })).toMatchObject([{ leaseID: lease.id, cloudStatus: 'found', debt: ['state'] }])
   })
 
-  test('a box that a release kept is a debt once its reminder is past (leases R37)', async () => {
+  test('a retained box counts as pending cleanup once its reminder is due', async () => {
     const { context } = await running()
     await setClock(context.store, await context.store.now())
     const lease = await active({ keep: true })
@@ -68,7 +68,7 @@ eachStore('lease-audit', (open) => {
     expect(await audit()).toMatchObject([{ leaseID: lease.id, debt: ['retained-overdue'], cloudStatus: 'found' }])
   })
 
-  test('a provider that can not be read gives `error`, never `missing`, and takes nothing from the other rows (leases R50)', async () => {
+  test('an unreadable provider gives `error`, never `missing`, and does not affect other rows', async () => {
     const { provider } = await running()
     const [bad, gone, good] = [await active(), await active(), await active()]
     provider.boxes.delete(gone.cloudID as string)
@@ -85,7 +85,7 @@ eachStore('lease-audit', (open) => {
     }
   })
 
-  test('behind another account nothing is missing: it is not looked at, and the row says whose account is reached (leases R50, case leases 19)', async () => {
+  test('if the credentials reach another account, the box is not read or called missing, and the row names that account', async () => {
     const { provider, context } = await running()
     const live = await active()
     const unanswered = gate()
@@ -108,9 +108,9 @@ eachStore('lease-audit', (open) => {
     unanswered.open()
   })
 
-  test('a lease without a recorded identity is looked for by its ref: found, missing, or error where the look was not complete', async () => {
+  test('a lease without a recorded identity is looked up by ref: found, missing, or error if the lookup was incomplete', async () => {
     const { context, provider } = await running()
-    // No removal ends the state that is looked at here.
+    // The freeze keeps a removal from changing the state under test.
     await addFreeze(context, root, { reason: 'a look' })
     const hanging = gate()
     provider.onCreate = async (request) => {
@@ -130,7 +130,7 @@ eachStore('lease-audit', (open) => {
     hanging.open()
   })
 
-  test('reads several at a time, and not too many', async () => {
+  test('reads concurrently, up to a limit', async () => {
     const { provider } = await running()
     for (let i = 0; i < 12; i++) await createLease(office.context, root, {})
     await until(async () => (await audit({ state: ['active'] })).length === 12, 'all are active')

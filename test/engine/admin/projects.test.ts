@@ -17,7 +17,7 @@ import { eachStore } from '../../support/stores.ts'
 import { actor, eventsOf, openOffice, root } from './support.ts'
 
 eachStore('tokens, projects and backends', (open) => {
-  test('a provider alone names its default backend or its only one, and never one of several', async () => {
+  test('a provider name selects its default or only backend, never one of several', async () => {
     const { context } = await openOffice(await open())
     await createProject(context, root, 'many')
     const chosen = async () => (await chooseBackend(context, root, 'many', { provider: 'process' })).backend.name
@@ -33,19 +33,19 @@ eachStore('tokens, projects and backends', (open) => {
     expect(await chosen()).toBe('near')
   })
 
-  test('a token of a name that somebody has already is made with a warning: both are one owner', async () => {
+  test('creating a token with an existing name warns that both are the same owner', async () => {
     const { context } = await openOffice(await open())
     const make = (project: string | null) => createToken(context, root, { name: 'ann', role: 'user', project })
     const first = await make('default')
     expect(first.warnings).toEqual([])
     expect((await make(null)).warnings).toEqual([expect.stringContaining(`${first.token.id} is also named "ann"`) as string])
-    // The twin: of another project it is another owner.
+    // Control: the same name in another project is another owner.
     const bob = (project: string) => createToken(context, root, { name: 'bob', role: 'user', project })
     await bob('default')
     expect((await bob('other')).warnings).toEqual([])
   })
 
-  test('every change writes an event with its actor, in the project that it concerns (orphans R82, R85)', async () => {
+  test('every change writes an event with its actor in the affected project', async () => {
     const { context } = await openOffice(await open())
     await createProject(context, root, 'web')
     await addBackend(context, root, { name: 'lab', project: 'web', provider: 'process' })
@@ -69,7 +69,7 @@ eachStore('tokens, projects and backends', (open) => {
     expect((await listProjects(context, root)).map((one) => one.name)).toEqual(['default', 'other'])
   })
 
-  test('the last token that administers everything can not be revoked; with another one it can', async () => {
+  test('the last global admin token cannot be revoked until another exists', async () => {
     const { context } = await openOffice(await open())
     const [first] = await listTokens(context, root)
     await createToken(context, root, { name: 'local', role: 'admin', project: 'default' })
@@ -87,7 +87,7 @@ eachStore('tokens, projects and backends', (open) => {
     expect(await eventsOf(context.store, 'token.revoked')).toHaveLength(1)
   })
 
-  test("an admin of one project neither sees nor revokes a token over all, or another project's", async () => {
+  test("a project admin can neither see nor revoke a global token or another project's token", async () => {
     const { context } = await openOffice(await open())
     const local = actor('admin', 'default')
     const [global] = await listTokens(context, root)
@@ -100,7 +100,7 @@ eachStore('tokens, projects and backends', (open) => {
     expect((await revokeToken(context, local, mine.id)).revokedAt).not.toBeNull()
   })
 
-  test('a project with a live lease is in use; without one it drains with its backends, and its name is not given again', async () => {
+  test('a project with a live lease is in use; without one it drains with its backends, and its name is never reused', async () => {
     const { context } = await openOffice(await open())
     const { lease } = await createLease(context, root, { project: 'other' })
     await expect(deleteProject(context, root, 'other')).rejects.toMatchObject({
@@ -123,12 +123,12 @@ eachStore('tokens, projects and backends', (open) => {
     })
   })
 
-  test('the project where nameless requests go is never deleted', async () => {
+  test('the default project cannot be deleted', async () => {
     const { context } = await openOffice(await open())
     await expect(deleteProject(context, root, 'default')).rejects.toMatchObject({ code: 'in_use' })
   })
 
-  test('a backend is taken in with the account that its provider reports, and only then', async () => {
+  test('a backend is added only if its provider reports an account, which is recorded', async () => {
     const { context, provider } = await openOffice(await open())
     expect(await addBackend(context, root, { name: 'lab', provider: 'process', config: { region: 'here' } })).toMatchObject({
       scope: 'scripted:one',
@@ -154,7 +154,7 @@ eachStore('tokens, projects and backends', (open) => {
     expect((await listBackends(context, root, 'default')).map((one) => one.name)).toEqual(['lab', 'local'])
   })
 
-  test('a new default takes the place of the old one, also when its name turns out to be taken: then nothing changes', async () => {
+  test('a new default backend replaces the old one, but nothing changes if its name is taken', async () => {
     const { context } = await openOffice(await open())
     const defaults = async (): Promise<string[]> =>
       (await listBackends(context, root, 'default')).filter((one) => one.isDefault).map((one) => one.name)

@@ -1,4 +1,4 @@
-/** Filters of reports: what is asked for must be known, what can't be answered is shown and marked, and nothing of it decides a deletion. */
+/** Report filters reject unknown values, keep and mark rows that they cannot evaluate, and never influence a deletion. */
 import { afterEach, describe, expect, it } from 'vitest'
 import { addBackend, auditLeases, listFindings, listInstances, listPlans, listSweeps, readAudit } from '../../../src/engine/admin/index.ts'
 import type { Actor } from '../../../src/engine/actor.ts'
@@ -14,7 +14,7 @@ import { actor } from './support.ts'
 const bob: Actor = { ...ann, name: 'bob' }
 const limit = 100
 
-eachStore('the filters of reports', (open) => {
+eachStore('report filters', (open) => {
   const worlds: SweepWorld[] = []
   afterEach(async () => {
     for (const one of worlds.splice(0)) await one.engine.stop(0)
@@ -22,12 +22,12 @@ eachStore('the filters of reports', (open) => {
   const world = async (given: Parameters<typeof sweepWorld>[1] = {}): Promise<SweepWorld> => {
     const made = await sweepWorld(await open(), given)
     worlds.push(made)
-    // A kind that is known here, and that nothing is of.
+    // A known kind that no resource has.
     Object.assign(made.provider, { kinds: ['box', 'disk'] })
     return made
   }
 
-  describe('what is asked for must be known', () => {
+  describe('filter values must be known', () => {
     it.each([
       ['project', 'nope', 'project: no project "nope" is known here; available: default'],
       ['backend', 'nope', 'backend: no backend "nope" is known here; available: local'],
@@ -35,7 +35,7 @@ eachStore('the filters of reports', (open) => {
       ['owner', 'anm', mentions('owner', '"anm"', 'ann')],
       ['kind', 'boxes', 'kind: no kind "boxes" is known here; available: box, disk'],
       ['label', 'team', 'label: must be key=value, not "team"'],
-    ])('a misspelt %s is refused, and the answer says what there is', async (field, value, message) => {
+    ])('a misspelt %s is refused, and the error lists the valid values', async (field, value, message) => {
       const w = await world()
       await leaseOn(w.engine, long)
       const context = w.engine.context
@@ -60,7 +60,7 @@ eachStore('the filters of reports', (open) => {
       for (const name of taking[field] ?? []) await expect(lists[name]?.(), name).rejects.toMatchObject({ code: 'bad_request', message })
     })
 
-    it('known is also what is gone and left something behind', async () => {
+    it('a deleted backend is still a valid value while records refer to it', async () => {
       const w = await world()
       const context = w.engine.context
       await addBackend(context, root, { name: 'old', provider: 'process' })
@@ -70,7 +70,7 @@ eachStore('the filters of reports', (open) => {
       expect(await listLeases(context, root, { owner: 'ann', limit })).toHaveLength(1)
     })
 
-    it('those of one project are told of nothing else', async () => {
+    it("members of one project see no other project's values", async () => {
       const w = await world()
       const context = w.engine.context
       await leaseOn(w.engine, long)
@@ -84,13 +84,13 @@ eachStore('the filters of reports', (open) => {
       await expect(listLeases(context, other, { project: 'default', limit })).rejects.toMatchObject({ code: 'not_found' })
     })
 
-    it('a removal that nobody knows has no audit; one that was never tried has an empty one', async () => {
+    it('an unknown removal has no audit trail; one that was never tried has an empty one', async () => {
       const w = await world()
       await expect(readAudit(w.engine.context, root, { removal: 'rm_0', limit })).rejects.toMatchObject({ code: 'not_found' })
     })
   })
 
-  it('leases and instances are narrowed by owner, label, kind and age, one or several at once', async () => {
+  it('leases and instances are filtered by owner, label, kind and age, alone or combined', async () => {
     const w = await world()
     const context = w.engine.context
     const first = await leaseOn(w.engine, { ...long, labels: { team: 'web', 'a.b/c': 'x' } }, ann)
@@ -110,7 +110,7 @@ eachStore('the filters of reports', (open) => {
       for (const label of ['team=d', `team=d' or '1'='1`, 'teem=db', 'team=d_'])
         await expect(list({ label }), label).rejects.toMatchObject(refused)
       expect(await list({ kind: 'box' })).toEqual([second.id, first.id])
-      // A disk may have come along with each, and no record of its making says so.
+      // Each box may have come with a disk that no attempt recorded.
       expect(await list({ kind: 'disk' })).toEqual([second.id, first.id])
       expect(await list({ olderThanSeconds: 3600 })).toEqual([first.id])
       expect(await list({ olderThanSeconds: 3601 })).toEqual([])
@@ -125,14 +125,14 @@ eachStore('the filters of reports', (open) => {
       expect((await listLeases(context, root, { owner: 'ann', kind, limit })).map((one) => one.unknown)).toEqual([unknown])
   })
 
-  it('what nobody can say is shown, and marked as unknown', async () => {
+  it('a row that a filter cannot evaluate is shown and marked as unknown', async () => {
     const w = await world({ live: true })
     const context = w.engine.context
     const bound = await leaseOn(w.engine, long)
     await w.advance(1)
     w.provider.onCreate = () => new Promise(() => undefined)
     const { lease } = await createLease(context, ann, long)
-    // Of what is being made nothing is recorded yet.
+    // Nothing is recorded yet for a box that is still being created.
     const leases = await listLeases(context, root, { kind: 'disk', limit })
     expect(leases.map((one) => [one.id, one.unknown])).toEqual([
       [lease.id, ['kind']],
@@ -143,7 +143,7 @@ eachStore('the filters of reports', (open) => {
       [lease.id, ['kind']],
       [bound.id, undefined],
     ])
-    // An instance that no lease has: whose it is, and its labels, are nowhere.
+    // An instance without a lease has no recorded owner or labels.
     await w.store.write((tx) =>
       tx.db
         .updateTable('instances')
@@ -156,7 +156,7 @@ eachStore('the filters of reports', (open) => {
   })
 
   describe('findings', () => {
-    it('refuse a label that nothing has with those that were listed, also where no lease has one', async () => {
+    it('refuse an unused label and name the listed ones, even if no lease has a label', async () => {
       const w = await world()
       const of = (label: string) => listFindings(w.engine.context, root, { limit, label })
       const { box } = await w.orphan()
@@ -168,7 +168,7 @@ eachStore('the filters of reports', (open) => {
       expect(unlisted).toMatch(/; no lease or finding has a user-defined label$/)
     })
 
-    it('are narrowed by the owner of their ref, the kind and labels of what was listed, and how long they stand', async () => {
+    it('are filtered by the owner of their ref, the listed kind and labels, and their age', async () => {
       const w = await world()
       const context = w.engine.context
       const orphanOf = async (who: Actor, labels: Record<string, string>) => {
@@ -189,7 +189,7 @@ eachStore('the filters of reports', (open) => {
       expect((await of({})).toSorted()).toEqual([ofAnn, ofBob].toSorted())
       expect(await of({ owner: 'ann' })).toEqual([ofAnn])
       expect(await of({ label: 'team=db' })).toEqual([ofBob])
-      // Nobody has ever had it: nothing shown would look like "all is well". Later it is known, by what was listed alone.
+      // An empty result for a label that was never used would look like "all is well". Later a listing alone makes the label known.
       await expect(of({ label: 'team=ops' })).rejects.toMatchObject({
         code: 'bad_request',
         message: mentions('label', '"team=ops"', 'team=db, team=web'),
@@ -200,19 +200,19 @@ eachStore('the filters of reports', (open) => {
       expect(await of({ olderThanSeconds: 7200 })).toEqual([ofAnn])
       expect(await of({ owner: 'bob', olderThanSeconds: 7200 })).toEqual([])
       expect(await of({ kind: 'box', limit: 1 })).toHaveLength(1)
-      // The labels that were seen go before those that our own rows remember.
+      // Listed labels take precedence over stored ones.
       const seen = w.provider.boxes.get(ofAnn.split('/')[2] ?? '')
       if (seen) w.provider.boxes.set(seen.resource.nativeId, { ...seen, labels: { ...seen.labels, team: 'ops', password: 'hunter2' } })
       await w.sweep()
       expect(await of({ label: 'team=ops' })).toEqual([ofAnn])
       expect(await of({ label: 'team=web' })).toEqual([])
       expect(JSON.stringify(await listFindings(context, root, { limit }))).not.toContain('hunter2')
-      // What is masked may be what is asked for.
+      // A masked value might match the filter.
       const masked = await listFindings(context, root, { code: ['orphan'], limit, label: 'password=hunter2' })
       expect(masked.map((one) => [one.target.id, one.unknown])).toEqual([[ofAnn, ['label']]])
     })
 
-    it('of no project are shown to a project in whose account they hold, and to no other (decisions 6)', async () => {
+    it('without a project are shown only to projects that use the affected account', async () => {
       const w = await world()
       const { context } = w.engine
       await leaseOn(w.engine, long)
@@ -234,7 +234,7 @@ eachStore('the filters of reports', (open) => {
       expect(await of('other')).toEqual(['elsewhere all'])
     })
 
-    it('whose owner, kind or labels nobody knows are shown and marked', async () => {
+    it('with an unknown owner, kind or labels are shown and marked', async () => {
       const w = await world()
       const context = w.engine.context
       const { key, box } = await w.orphan()
@@ -262,7 +262,7 @@ eachStore('the filters of reports', (open) => {
       ])
     })
 
-    it('many are paged through: the limit counts what fits, not what was looked at', async () => {
+    it('are paged through: the limit counts matches, not scanned rows', async () => {
       const w = await world({ start: false })
       await w.store.write(async (tx) => {
         const row = (i: number) => ({

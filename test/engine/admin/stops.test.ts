@@ -35,7 +35,7 @@ eachStore('holds and freezes', (open) => {
   const gone = (id: string) => eventually(office.engine, `${id} is gone`, async () => (await cleanup(id)).state === 'gone')
 
   test.each(['lease', 'instance', 'resource', 'project', 'scope'] as const)(
-    'a hold on the %s keeps a released box, and once it is removed the box goes at once',
+    'a hold on the %s blocks deletion of a released box, which is deleted as soon as the hold is removed',
     async (targetType) => {
       const { context, provider } = await running()
       const lease = await active()
@@ -61,7 +61,7 @@ eachStore('holds and freezes', (open) => {
     },
   )
 
-  test('a hold on another lease keeps nothing here', async () => {
+  test('a hold on another lease blocks nothing here', async () => {
     const { context } = await running()
     const [held, free] = [await active(), await active()]
     await addHold(context, root, { targetType: 'lease', targetID: held.id, reason: 'that one' })
@@ -71,21 +71,24 @@ eachStore('holds and freezes', (open) => {
     expect((await cleanup(held.id)).state, 'the other is held').toBe('held')
   })
 
-  test.each([undefined, 'scripted:one'])('a freeze of %s stops removals, creates go on, and lifting it lets the box go', async (scope) => {
-    const { context, provider } = await running()
-    const lease = await active()
-    await addFreeze(context, root, { reason: 'outage', ...(scope === undefined ? {} : { scope }) })
-    await releaseLease(context, root, lease.id, {})
-    await drain(office.engine)
-    expect((await cleanup(lease.id)).state, 'the removal is held').toBe('held')
-    expect((await active()).state).toBe('active')
-    expect(provider.count('remove')).toBe(0)
-    expect(await removeFreeze(context, root, scope ?? '*', 'over')).toMatchObject({ reason: 'outage' })
-    await gone(lease.id)
-    await expect(removeFreeze(context, root, scope ?? '*')).rejects.toMatchObject({ code: 'not_found' })
-  })
+  test.each([undefined, 'scripted:one'])(
+    'a freeze of %s blocks removals but not creates, and lifting it resumes the removal',
+    async (scope) => {
+      const { context, provider } = await running()
+      const lease = await active()
+      await addFreeze(context, root, { reason: 'outage', ...(scope === undefined ? {} : { scope }) })
+      await releaseLease(context, root, lease.id, {})
+      await drain(office.engine)
+      expect((await cleanup(lease.id)).state, 'the removal is held').toBe('held')
+      expect((await active()).state).toBe('active')
+      expect(provider.count('remove')).toBe(0)
+      expect(await removeFreeze(context, root, scope ?? '*', 'over')).toMatchObject({ reason: 'outage' })
+      await gone(lease.id)
+      await expect(removeFreeze(context, root, scope ?? '*')).rejects.toMatchObject({ code: 'not_found' })
+    },
+  )
 
-  test('a target must be there, and of the project of the one who asks: else it is not found', async () => {
+  test('a target that does not exist or belongs to another project is not found', async () => {
     const { context } = await running()
     const [here, there] = [await active(), await active('other')]
     const missing: HoldInput[] = [
@@ -114,7 +117,7 @@ eachStore('holds and freezes', (open) => {
     await expect(removeHold(context, mine, theirs?.id as string)).rejects.toMatchObject({ code: 'not_found' })
   })
 
-  test('what nobody has seen can be held by name only where it may still come, and the answer says so', async () => {
+  test('a resource that was never seen can be held only under a valid provider and location, with a warning', async () => {
     const { context } = await running()
     const here = await active()
     const on = (targetID: string) => addHold(context, root, { targetType: 'resource', targetID, reason: 'r' })
@@ -126,11 +129,11 @@ eachStore('holds and freezes', (open) => {
     for (const [target, message] of refused) await expect(on(target), target).rejects.toMatchObject({ code: 'bad_request', message })
     expect(await listHolds(context, root)).toEqual([])
     expect((await on('process/here/not-made-yet')).warning).toMatch(/^process\/here\/not-made-yet has never been seen/)
-    // The twin: of what an attempt recorded there is nothing to say.
+    // Control: no warning for a resource that an attempt recorded.
     expect((await on(`process/here/${here.cloudID}`)).warning).toBeUndefined()
   })
 
-  test('an operator of one project stops a scope of its own, but not one that others use, and not every scope', async () => {
+  test("a project operator can freeze the project's own scope, but not a shared scope or all scopes", async () => {
     const { context } = await running()
     expect(await addFreeze(context, mine, { scope: testScope, reason: 'mine alone' })).toMatchObject({ scope: testScope })
     await removeFreeze(context, mine, testScope)
@@ -149,12 +152,12 @@ eachStore('holds and freezes', (open) => {
     for (const scope of [testScope, '*']) await expect(removeFreeze(context, mine, scope)).rejects.toMatchObject({ code: 'forbidden' })
     expect((await listFreezes(context, mine)).map((freeze) => freeze.scope)).toEqual(['*', testScope])
     expect(await listFreezes(context, root)).toHaveLength(3)
-    // A draining backend still counts: what it holds is removed in that account.
+    // A draining backend still counts: its resources are deleted in that account.
     await context.store.write((tx) => tx.db.updateTable('backends').set({ deleted_at: tx.now }).where('name', '=', 'guest').execute())
     await expect(addFreeze(context, mine, { scope: testScope, reason: 'r' })).rejects.toMatchObject({ code: 'forbidden' })
   })
 
-  test('a hold ends by itself when its time is over', async () => {
+  test('a hold expires at its end time', async () => {
     const { context } = await running()
     await setClock(context.store, await context.store.now())
     const lease = await active()
@@ -167,7 +170,7 @@ eachStore('holds and freezes', (open) => {
     expect(await listHolds(context, root, true)).toHaveLength(1)
   })
 
-  test('every stop and every start leaves an event, and a record in the audit that is kept for ever', async () => {
+  test('adding or removing a hold or freeze writes an event and a permanent audit record', async () => {
     const { context } = await running()
     const hold = await addHold(context, root, { targetType: 'project', targetID: 'default', reason: 'why' })
     await removeHold(context, root, hold.id)
@@ -188,7 +191,7 @@ eachStore('holds and freezes', (open) => {
     expect(JSON.parse(audit[3]?.body ?? '{}')).toMatchObject({ reason: 'over' })
   })
 
-  test('a scope that only a new backend brought in can be frozen', async () => {
+  test('a scope known only from a new backend can be frozen', async () => {
     const { context, provider } = await running()
     provider.scope = async () => ({ kind: 'known', scope: 'scripted:three' as typeof testScope, description: 'third' })
     await expect(addFreeze(context, root, { scope: 'scripted:three', reason: 'r' })).rejects.toMatchObject({ code: 'not_found' })

@@ -1,4 +1,4 @@
-/** An engine on a fresh store, not running, with the first start done: what the administrative suites work on. */
+/** Fixture for the admin suites: a bootstrapped engine on a fresh store, not started. */
 import type { Actor } from '../../../src/engine/actor.ts'
 import { firstStart } from '../../../src/engine/admin/index.ts'
 import type { EngineContext } from '../../../src/engine/context.ts'

@@ -25,7 +25,7 @@ eachStore('sweeps on demand', (open) => {
   }
   const dry = async (w: SweepWorld) => (await dryRunSweep(w.engine.context, root, {}, never))[0]
 
-  it('lists at once whatever the gate says, and answers with the certificate of a listing that began after the request', async () => {
+  it('lists at once, even for an idle project, and returns the report of a listing that began after the request', async () => {
     const w = await world()
     await leaseOn(w.engine, long)
     const first = await w.sweep()
@@ -58,7 +58,7 @@ eachStore('sweeps on demand', (open) => {
     expect(w.provider.count('list')).toBe(2)
   })
 
-  it('while one is under way, a request is answered by a listing of its own right after it', async () => {
+  it('a request during a sweep gets its own listing right afterwards', async () => {
     const w = await world({ live: true })
     await leaseOn(w.engine, long)
     await w.advance(60)
@@ -83,7 +83,7 @@ eachStore('sweeps on demand', (open) => {
     expect(w.provider.count('list')).toBe(2)
   })
 
-  it('what has not ended in time is pending, and is found later', async () => {
+  it('a sweep that does not finish in time is pending, and can be fetched later', async () => {
     const w = await world({ start: false })
     const [view] = await requestSweep(w.engine.context, root, {}, 10, never)
     expect(view).toMatchObject({ state: 'pending', id: null, outcome: null, cells: [], orphans: null })
@@ -96,7 +96,7 @@ eachStore('sweeps on demand', (open) => {
     expect(await getSweep(w.engine.context, root, row?.id ?? '')).toEqual(row)
   })
 
-  it('says why each orphan waits, and until when; in delete mode, what it began', async () => {
+  it('reports why each orphan waits and until when; in delete mode, also the removals it started', async () => {
     const w = await world({ mode: 'report' })
     const { key, lease } = await w.orphan()
     const [seen] = (await w.sweep()).orphans ?? []
@@ -112,7 +112,7 @@ eachStore('sweeps on demand', (open) => {
     expect(w.provider.boxes.size, 'it is deleted').toBe(0)
   })
 
-  it('a dry run writes nothing and calls only scope, list and read, and says what the sweep then does', async () => {
+  it('a dry run writes nothing, calls only scope, list and read, and predicts the real sweep', async () => {
     const w = await world({ mode: 'delete' })
     const { key } = await w.orphan()
     await w.sweep()
@@ -131,14 +131,14 @@ eachStore('sweeps on demand', (open) => {
       plan: { kind: 'begin', removals: [key] },
     })
     expect(view?.orphans).toMatchObject([{ target: key, heldBack: [] }])
-    // The twin: the sweep itself writes, and does what was said.
+    // Control: the real sweep writes, and does what the dry run predicted.
     const real = await w.sweep(0)
     expect(real.plan).toEqual(view?.plan)
     expect(real.why).toEqual(['1 deletion is in progress'])
     expect(await everyRow(w.store)).not.toEqual(before)
   })
 
-  it('a dry run in report mode shows the plan of delete mode, and an orphan that no sweep has seen is in no removal', async () => {
+  it('a dry run in report mode shows the plan of delete mode, which excludes an orphan that no sweep has seen', async () => {
     const w = await world({ mode: 'report' })
     const { key } = await w.orphan()
     await w.advance(60)
@@ -156,7 +156,7 @@ eachStore('sweeps on demand', (open) => {
     })
   })
 
-  it('is refused where sweeps are off, where the provider can not list, for what there is not, and to those who are no operators', async () => {
+  it('is refused if sweeps are off, the provider cannot list, the target is unknown or the caller is not an operator', async () => {
     const off = await world({ mode: 'off' })
     const disabled = { code: 'sweep_disabled', message: expect.stringContaining('are off (test)') as string }
     await expect(requestSweep(off.engine.context, root, {}, 10, never)).rejects.toMatchObject(disabled)
@@ -178,7 +178,7 @@ eachStore('sweeps on demand', (open) => {
     })
   })
 
-  it('certificates are seen by those of their project', async () => {
+  it('sweep reports are visible to members of their project', async () => {
     const w = await world()
     await w.store.write(async (tx) => {
       await insertProject(tx, 'other')
@@ -216,7 +216,7 @@ eachStore('sweeps on demand', (open) => {
     expect(Date.parse(eligibleAt) - Date.parse(since)).toBe(900_000)
   })
 
-  describe('what a provider finds at odds with a ref', () => {
+  describe('a contradiction that a provider reports for a ref', () => {
     const listing = (w: SweepWorld, ...contradictions: Contradiction[]) => {
       w.provider.onList = () => [
         ...contradictions.map((contradiction) => ({ type: 'contradiction', contradiction }) as const),
@@ -225,7 +225,7 @@ eachStore('sweeps on demand', (open) => {
     }
     const open = async (w: SweepWorld) => listFindings(w.engine.context, root, { state: 'open', limit: 10 })
 
-    it('is one finding while it stands, and is resolved when it is gone', async () => {
+    it('is one finding while it is reported, and is resolved afterwards', async () => {
       const w = await world()
       const lease = await leaseOn(w.engine, long)
       listing(w, { nativeId: 'pid:7', location: 'here', ref: lease.ref, why: 'process 7 carries the ref' })
@@ -238,13 +238,13 @@ eachStore('sweeps on demand', (open) => {
       expect(await open(w)).toEqual([])
     })
 
-    it('is nobody’s business where nobody here issued the ref (orphans R50)', async () => {
+    it('is ignored if this installation did not issue the ref', async () => {
       const w = await world()
       await leaseOn(w.engine, long)
       listing(w, { nativeId: 'pid:7', location: 'here', ref: 'r00000000001', why: 'process 7 carries a ref' })
       await w.sweep()
       expect(await open(w)).toEqual([])
-      // The twin: what carries no ref at all and yet is at odds is told.
+      // Control: a contradiction without any ref is reported.
       listing(w, { nativeId: 'damaged', location: 'here', why: 'its record can not be read' })
       await w.sweep()
       expect(await open(w)).toHaveLength(1)

@@ -15,14 +15,14 @@ eachStore('the same id in two accounts', (open) => {
     for (const engine of engines.splice(0)) await engine.stop(0)
   })
 
-  it('is refused as ambiguous, with what to name instead: what is told of the one is never taken for the other', async () => {
+  it('is refused as ambiguous, with the keys to use instead, so the two are never confused', async () => {
     const engine = await makeEngine(await open(), scriptedProvider())
     engines.push(engine)
     await startEngine(engine)
     const lease = await leaseOn(engine)
     const key = `${lease.provider}/${lease.location}/${lease.cloudID}`
     const look = () => explainKey(engine.context, root, key, new AbortController().signal)
-    // The twin: in one account it is told.
+    // Control: an id in one account is explained.
     expect((await look()).verdict).toBe('tracked')
     const { store } = engine.context
     await store.write(async (tx) => {
@@ -38,7 +38,7 @@ eachStore('the same id in two accounts', (open) => {
     for (const name of [key, lease.cloudID ?? '']) await expect(readReceipt(engine.context, root, name)).rejects.toMatchObject(ambiguous)
   })
 
-  it('that only removals bound is refused by a receipt too, with the removals to name', async () => {
+  it('is also refused by a receipt if only removals recorded it, and the error names them', async () => {
     const engine = await makeEngine(await open(), scriptedProvider())
     engines.push(engine)
     await startEngine(engine)
@@ -50,7 +50,7 @@ eachStore('the same id in two accounts', (open) => {
     const bind = (values: object) => store.write((tx) => tx.db.updateTable('removals').set(values).execute())
     await bind({ identity: JSON.stringify([disk]) })
     const key = `${lease.provider}/here/d-1`
-    // The twin: of one account it is told.
+    // Control: an id in one account has a receipt.
     expect((await readReceipt(engine.context, root, key)).removals).toHaveLength(1)
     await store.write(async (tx) => {
       const row = await tx.db.selectFrom('removals').selectAll().executeTakeFirstOrThrow()

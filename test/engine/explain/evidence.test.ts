@@ -1,4 +1,7 @@
-/** The evidence under a verdict is complete: what the listing showed, which sweeps saw it and what they could not see, settings, stops; and places by name. */
+/**
+ * An explanation gives all its evidence: listed data, the sweeps that saw the resource and their gaps, settings, holds and freezes. Also
+ * covers explaining projects and accounts.
+ */
 import { describe, expect, it } from 'vitest'
 import { addFreeze, addHold } from '../../../src/engine/admin/index.ts'
 import { createLease } from '../../../src/engine/leases/index.ts'
@@ -20,7 +23,7 @@ eachStore('the evidence of an explanation', (open) => {
     w.provider.onList = () => [{ type: 'coverage', coverage: { location: 'here', kind: 'box', state: { kind: 'partial', why }, pages } }]
   }
 
-  it('shows what the listing showed: when it was made, what was fixed then, what its tags name, what it is attached to', async () => {
+  it('shows the listed creation time, immutable attributes, tags and attachments', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, long)
     const box = w.provider.boxes.get(lease.cloudID ?? '') as ListedResource
@@ -44,14 +47,14 @@ eachStore('the evidence of an explanation', (open) => {
     expect(facts(view)).toMatch(/Fingerprint [0-9a-f]{12}/)
   })
 
-  it('of one that is provably ours it names the fact that was fixed at its creation', async () => {
+  it('names the immutable attribute that proves ownership', async () => {
     const w = await world()
     const { key } = await w.orphan()
     await w.sweep()
     expect(facts(await ask(w, key))).toContain('Immutable attribute: the token of attempt 1 (at_')
   })
 
-  it('says what the newest sweep could not see, and the quarantine stands as it stood', async () => {
+  it('reports the gaps of the newest sweep, and leaves the quarantine unchanged', async () => {
     const w = await world()
     const { key } = await w.orphan()
     const first = await w.sweep()
@@ -69,8 +72,8 @@ eachStore('the evidence of an explanation', (open) => {
     expect(facts(await ask(w, key))).toContain(`${third.id} failed: the cloud is down`)
   })
 
-  describe('of what an active instance has', () => {
-    it('says that the newest sweep saw it, and only where that is proved', async () => {
+  describe('for the resource of an active instance', () => {
+    it('says that the newest sweep saw it only if that is proven', async () => {
       const w = await world()
       const lease = await leaseOn(w.engine, long)
       expect(facts(await ask(w, lease.id))).toContain('No sweep')
@@ -83,7 +86,7 @@ eachStore('the evidence of an explanation', (open) => {
       expect(facts(await ask(w, lease.id))).toContain('could not list box in here completely: page 1 failed')
     })
 
-    it('never says so of one that a complete listing did not show', async () => {
+    it('never says so if a complete listing omitted it', async () => {
       const w = await world()
       const lease = await leaseOn(w.engine, long)
       w.provider.boxes.clear()
@@ -94,7 +97,7 @@ eachStore('the evidence of an explanation', (open) => {
     })
   })
 
-  it('tells from the events that an uncertain attempt was found by its ref and adopted', async () => {
+  it('shows from the events that an uncertain attempt was found by its ref and adopted', async () => {
     const w = await world()
     w.provider.onCreate = (request) => {
       w.provider.make(request)
@@ -102,14 +105,14 @@ eachStore('the evidence of an explanation', (open) => {
       return { kind: 'uncertain', message: 'no answer came', resource: null }
     }
     const { lease } = await createLease(w.engine.context, ann, { ...long, createAttemptID: `cat_${'0'.repeat(32)}` })
-    // The clock stands still: each look comes when it is moved on.
+    // The clock is frozen, so each lookup needs it advanced.
     await elapseUntil(w.engine, 1_000, 'it is adopted', async () => (await ask(w, lease.id)).verdict === 'tracked')
     expect(facts(await ask(w, lease.id))).toMatch(
       /attempt\.uncertain: .*no answer came\nattempt\.found: Attempt 1 found by its ref .* adopted/,
     )
   })
 
-  it('a hold on an orphan is told with its end', async () => {
+  it('shows a hold on an orphan with its end time', async () => {
     const w = await world({ mode: 'delete' })
     const { key, lease } = await w.orphan()
     await w.sweep()
@@ -127,7 +130,7 @@ eachStore('the evidence of an explanation', (open) => {
     expect(await ask(w, key)).toMatchObject({ verdict: 'protected', heldBack: [{ until: hold.until }] })
   })
 
-  describe('a stranger, which no listing shows (orphans R27)', () => {
+  describe('an unmanaged resource that no listing shows', () => {
     const unlisted = (w: SweepWorld, ref: string | null): void => {
       w.provider.onRead = (resource) => ({
         kind: 'present',
@@ -142,7 +145,7 @@ eachStore('the evidence of an explanation', (open) => {
       })
     }
 
-    it('is found by an exact read, called foreign, and nothing is written', async () => {
+    it('is found by an exact read and classified as foreign, without any write', async () => {
       const w = await world()
       unlisted(w, null)
       await w.sweep()
@@ -154,7 +157,7 @@ eachStore('the evidence of an explanation', (open) => {
       expect(w.provider.count('remove')).toBe(0)
     })
 
-    it('is not found where there is none, and one that carries a ref is nothing for those of one project', async () => {
+    it('is not found if it does not exist, or for a project member if it carries a ref', async () => {
       const w = await world()
       await refused(w, 'process/here/somebody')
       unlisted(w, 'abcdefghijkl')
@@ -164,7 +167,7 @@ eachStore('the evidence of an explanation', (open) => {
   })
 
   describe('a project and an account', () => {
-    it('tell of their backends, what is there, and who stops removals', async () => {
+    it('show their backends, their resources and who blocks removals', async () => {
       const w = await world()
       const lease = await leaseOn(w.engine, long)
       await w.sweep()
@@ -191,7 +194,7 @@ eachStore('the evidence of an explanation', (open) => {
       expect(facts(view)).toContain('deleted and draining')
     })
 
-    it('of another project nothing is shown, also not through an account that both share', async () => {
+    it('show nothing of another project, even through a shared account', async () => {
       const w = await world()
       await leaseOn(w.engine, long)
       await w.store.write(async (tx) => {

@@ -34,7 +34,7 @@ eachStore('explain', (open) => {
         .executeTakeFirstOrThrow(),
     )
 
-  it('a live box is tracked by whatever name it is called, until its end or a heartbeat before', async () => {
+  it('a live box is tracked under any of its names, until its expiry unless it is renewed', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, { slug: 'calm-otter', ttlSeconds: 3600, idleTimeoutSeconds: 600 })
     const attempt = await attemptOf(w, lease.ref)
@@ -57,13 +57,13 @@ eachStore('explain', (open) => {
     expect(facts(await ask(w, lease.id))).toContain('idle timeout is 10m')
   })
 
-  it('a lease at its maximum lifetime says that no heartbeat moves its end', async () => {
+  it('a lease at its maximum lifetime says that no heartbeat can extend it', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, { ttlSeconds: 600, idleTimeoutSeconds: 600 })
     expect((await ask(w, lease.id)).change).toContain('cannot extend')
   })
 
-  it('what is being made is in flight until its attempt is stuck', async () => {
+  it('a box being created is in flight until its attempt is stuck', async () => {
     const w = await world({ live: true })
     const hung = gate()
     w.provider.onCreate = async () => {
@@ -100,7 +100,7 @@ eachStore('explain', (open) => {
     await refused(w, 'calm-otters')
   })
 
-  it('of several leases that had a slug it tells of the live one, else of the newest, and of none of another project', async () => {
+  it("a slug resolves to the live lease, otherwise the newest, and never to another project's", async () => {
     const w = await world()
     const first = await leaseOn(w.engine, { ...long, slug: 'calm-otter' })
     await releaseLease(w.engine.context, ann, first.id, {})
@@ -108,7 +108,7 @@ eachStore('explain', (open) => {
     const second = await leaseOn(w.engine, { ...long, slug: 'calm-otter', keep: true })
     expect(await ask(w, 'calm-otter')).toMatchObject({ verdict: 'tracked', subject: expect.stringContaining(second.id) })
     await releaseLease(w.engine.context, ann, second.id, {})
-    // A retained one: what a person most wants to look at, and no live lease.
+    // A retained lease is not live, but is the one that users most want to inspect.
     expect(await ask(w, 'calm-otter')).toMatchObject({
       verdict: 'held',
       reason: 'held.retained',
@@ -120,7 +120,7 @@ eachStore('explain', (open) => {
     expect(await ask(w, 'calm-otter')).toMatchObject({ type: 'project' })
   })
 
-  it('of a machine that is gone it says so, with the proof, and then what is left of it by its own verdict', async () => {
+  it('reports a deleted machine with its proof, then each remaining member with its own verdict', async () => {
     const w = await world()
     Object.assign(w.provider, { kinds: ['box', 'disk'] })
     const lease = await leaseOn(w.engine, { ...long, slug: 'calm-otter' })
@@ -151,13 +151,13 @@ eachStore('explain', (open) => {
       expect(view.change, key).toContain('explain process/here/disk-1')
     }
     expect(await ask(w, 'process/here/disk-1')).toMatchObject({ verdict: 'orphan', reason: 'orphan.owner-ended' })
-    // The twin: where the machine itself is there again, it is no more gone than it was ever.
+    // Control: if the machine itself reappears, it is not reported as gone.
     w.provider.boxes.set(box.resource.nativeId, box)
     await w.sweep()
     expect(await ask(w, lease.id)).toMatchObject({ verdict: 'orphan' })
   })
 
-  it('a retained box is held by the release that kept it', async () => {
+  it('a retained box is reported as held by its release', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, { ...long, keep: true })
     await releaseLease(w.engine.context, ann, lease.id, {})
@@ -166,7 +166,7 @@ eachStore('explain', (open) => {
     expect(view.change).toContain(`leasehold stop ${lease.id}`)
   })
 
-  it('a removal that fails says with what, and when the next try comes', async () => {
+  it('a failing removal shows its error and its next retry', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, long)
     w.provider.onRemove = () => ({ kind: 'denied', permission: 'boxes.delete' })
@@ -180,7 +180,7 @@ eachStore('explain', (open) => {
     }
   })
 
-  it('holds and freezes are told with who, why and until when', async () => {
+  it('holds and freezes are shown with author, reason and end time', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, long)
     const context = w.engine.context
@@ -221,7 +221,7 @@ eachStore('explain', (open) => {
     expect(await ask(w, event.id)).toMatchObject({ type: 'event', subject: `event ${event.id}` })
   })
 
-  it('what belongs to another project is not found, and neither is what there is not', async () => {
+  it("another project's objects and nonexistent ones are not found", async () => {
     const w = await world()
     await w.store.write((tx) => insertProject(tx, 'other'))
     const { lease, key } = await w.orphan()
@@ -260,7 +260,7 @@ eachStore('explain', (open) => {
       await refused(w, name)
   })
 
-  it('a native id that two resources have is not enough', async () => {
+  it('a native id shared by two resources is ambiguous', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, long)
     const other = await leaseOn(w.engine, long)
@@ -278,7 +278,7 @@ eachStore('explain', (open) => {
     })
   })
 
-  it('a record that somebody deleted by hand is unknown until a sweep judges what is left', async () => {
+  it('a resource whose record was deleted manually is unknown until a sweep classifies it', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, long)
     await w.store.write(async (tx) => {

@@ -1,4 +1,4 @@
-/** What the suites of explanations share: worlds that end with their test, and questions that are held to what every answer promises. */
+/** Shared by the explain suites: worlds that close with their test, and queries that check the guarantees of every explanation. */
 import { afterEach, expect } from 'vitest'
 import { explainKey } from '../../../src/engine/explain/index.ts'
 import type { Engine } from '../../../src/engine/engine.ts'
@@ -25,7 +25,7 @@ export const explaining = (open: OpenStore) => {
       engines.push(made.engine)
       return made
     },
-    /** Holds whatever is asked to the promise that each fact has a source and an age. */
+    /** Explains `key`, and asserts that each fact has a source and an age. */
     ask: async (w: SweepWorld, key: string, who = root): Promise<ExplanationView> => {
       const view = await explainKey(w.engine.context, who, key, never)
       for (const node of nodesOf(view.tree)) {

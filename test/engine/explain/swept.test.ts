@@ -19,7 +19,7 @@ eachStore('explain a resource that a sweep classified', (open) => {
         .executeTakeFirstOrThrow(),
     )
 
-  it('an orphan: the verdict with its facts, mode and quarantine with their end, and what would save it', async () => {
+  it('an orphan shows its verdict with facts, the mode, the end of its quarantine, and how to keep it', async () => {
     const w = await world({ mode: 'report' })
     const { lease, key } = await w.orphan()
     await w.sweep()
@@ -45,7 +45,7 @@ eachStore('explain a resource that a sweep classified', (open) => {
     expect((await ask(w, key)).heldBack[0]).toEqual({ what: 'freeze of all scopes: wait', until: null })
   })
 
-  it('one beyond the limits waits for a person, and the plan is explained by its id', async () => {
+  it('an orphan beyond the limits waits for approval, and its plan is explained by id', async () => {
     const w = await world({ mode: 'delete', graceMs: 0 })
     w.engine.context.orphanShareExempt = 1
     const orphans = []
@@ -65,7 +65,7 @@ eachStore('explain a resource that a sweep classified', (open) => {
     expect(facts(waiting)).toContain(orphans[0]?.key ?? 'nothing')
   })
 
-  it('one whose removal has begun is in flight, and gone afterwards', async () => {
+  it('an orphan whose removal has started is in flight, and gone afterwards', async () => {
     const w = await world({ mode: 'delete', graceMs: 0 })
     const { key } = await w.orphan()
     await w.sweep()

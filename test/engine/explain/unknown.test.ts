@@ -11,7 +11,7 @@ import { explaining } from './support.ts'
 
 const never = new AbortController().signal
 
-eachStore('explaining a resource that no row knows', (open) => {
+eachStore('explaining a resource without a database record', (open) => {
   const { world, ask, refused } = explaining(open)
   const strange = (w: SweepWorld, nativeId: string, box: ListedResource, changes: Partial<ListedResource>): void =>
     void w.provider.boxes.set(nativeId, {
@@ -21,7 +21,7 @@ eachStore('explaining a resource that no row knows', (open) => {
       ...changes,
     })
 
-  it('is looked at freshly for an operator, and nothing is written', async () => {
+  it('reads it from the provider for an operator, and writes nothing', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, long)
     await w.advance(60)
@@ -38,12 +38,12 @@ eachStore('explaining a resource that no row knows', (open) => {
     expect(await ask(w, 'process/here/copy')).toMatchObject({ verdict: 'contradiction', reason: 'contradiction.tags-only' })
     expect(await everyRow(w.store)).toEqual(before)
     expect(w.provider.calls.slice(calls).map((call) => call.op)).toEqual(['list', 'list'])
-    // Nobody else makes the provider work.
+    // Only operators can trigger provider calls.
     await refused(w, 'process/here/stranger', actor('user', 'default'))
     expect(w.provider.calls.length).toBe(calls + 2)
   })
 
-  it('is not found where the listing does not show it, and an incomplete one is not called complete', async () => {
+  it('is not found if the listing omits it, and an incomplete listing is not called complete', async () => {
     const w = await world()
     await leaseOn(w.engine, long)
     const message = async (): Promise<string> => {
@@ -61,7 +61,7 @@ eachStore('explaining a resource that no row knows', (open) => {
     expect(await message()).toContain('the cloud is down')
   })
 
-  it('of another project is not told to those of one', async () => {
+  it("hides another project's resource from project members", async () => {
     const w = await world()
     await w.store.write(async (tx) => {
       await insertProject(tx, 'other')

@@ -1,4 +1,4 @@
-/** Class A: something live is deleted because our own view is stale or absent. */
+/** A live resource must not be deleted because the database's view is stale or unavailable. */
 import { afterEach, expect, it } from 'vitest'
 import { databaseTrouble } from '../../../src/engine/admin/index.ts'
 import { createLease } from '../../../src/engine/leases/index.ts'
@@ -10,7 +10,7 @@ import { eachStore } from '../../support/stores.ts'
 import { until } from '../../support/until.ts'
 import { graceSeconds, long, openCases, requestKey, type Case } from './support.ts'
 
-/** The same database, whose connections can be refused. */
+/** Wraps a store so that its connections can be refused. */
 const refusable = (store: Store): { store: Store; refuse: { on: boolean; count: number } } => {
   const refuse = { on: false, count: 0 }
   const guard = <A extends unknown[], T>(call: (...given: A) => Promise<T>) => {
@@ -35,7 +35,7 @@ eachStore('a stale view', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  /** Without the schedule's own locks: a sweep that could not be written leaves its row locked until the lock ends. */
+  /** Omits the schedule's locks: a sweep that could not be written leaves its row locked until the lock expires. */
   const rows = async (store: Store): Promise<Record<string, string[]>> => {
     const { cleanups: _, ...rest } = await everyRow(store)
     return rest
@@ -46,7 +46,7 @@ eachStore('a stale view', (open) => {
     return orphan
   }
 
-  it('a database that refuses its connections in the middle of a sweep changes no row and deletes nothing (case A1)', async () => {
+  it('a database that refuses connections during a sweep changes no row and deletes nothing', async () => {
     const real = await open()
     const { store, refuse } = refusable(real)
     const one = await cases.open(store, { live: true })
@@ -65,7 +65,7 @@ eachStore('a stale view', (open) => {
     expect(await databaseTrouble(one.engine.context)).toMatch(/ECONNREFUSED/)
     expect(await rows(real)).toEqual(before)
     expect(one.running()).toHaveLength(13)
-    // The twin: with the database back the machine that nobody holds goes, and the twelve stay.
+    // Control: with the database back, the orphan is deleted and the twelve stay.
     one.hooks.list = undefined
     refuse.on = false
     expect(await databaseTrouble(one.engine.context)).toBeNull()
@@ -75,7 +75,7 @@ eachStore('a stale view', (open) => {
     expect(one.running()).toEqual(live.map((lease) => lease.cloudID))
   })
 
-  it('a coordinator that starts without its database asks the provider for nothing, and after its recovery tracks all twelve (case A1)', async () => {
+  it('a coordinator that starts without its database makes no provider call, and tracks all twelve after recovery', async () => {
     const real = await open()
     const { store, refuse } = refusable(real)
     const one = await cases.open(store)
@@ -93,9 +93,9 @@ eachStore('a stale view', (open) => {
     expect(one.running()).toHaveLength(12)
   })
 
-  it('a machine that is there before its record has its id is in flight, also at the second try (case A2)', async () => {
+  it('a machine that exists before its id is recorded is in flight, also on the second attempt', async () => {
     const one = await cases.open(await open(), { live: true })
-    // The first try makes nothing.
+    // The first attempt creates nothing.
     one.hooks.create = async () => ({ kind: 'uncertain', message: '503', resource: null })
     const { lease } = await createLease(one.engine.context, ann, { ...long, createAttemptID: requestKey() })
     await until(() => one.count('create') === 1, 'the first try')
@@ -115,14 +115,14 @@ eachStore('a stale view', (open) => {
     await one.sweep(graceSeconds + 60)
     expect(one.running()).toHaveLength(1)
     expect(one.count('remove')).toBe(0)
-    // The twin: the same machine, whose owner has ended, goes.
+    // Control: the same machine is deleted once its owner has ended.
     await one.deregister(await one.leaseView(lease.id))
     await one.sweep()
     await one.sweep(graceSeconds + 60)
     await one.gone((await one.attemptOf(lease)).native_id ?? '')
   })
 
-  it('what another process creates between the list and the reading of the rows is neither missing nor an orphan (case A5)', async () => {
+  it('a machine created by another process between the listing and the row read is neither missing nor an orphan', async () => {
     const one = await cases.open(await open(), { live: true })
     const first = await one.lease()
     const made: string[] = []
@@ -137,7 +137,7 @@ eachStore('a stale view', (open) => {
     expect((await one.sweep()).outcome).toBe('clean')
   })
 
-  it('one that the list shows before its row is read counts by what the rows say then (case A5)', async () => {
+  it('a machine listed before its row is read is classified by the rows as read then', async () => {
     const one = await cases.open(await open(), { live: true })
     const leases: Awaited<ReturnType<Case['lease']>>[] = []
     one.hooks.list = async () => {
@@ -151,7 +151,7 @@ eachStore('a stale view', (open) => {
     await one.lease()
     await one.sweep()
     expect(await one.told()).toEqual([])
-    // The twin: the same machine past its margin, with its owner ended.
+    // Control: the same machine past its margin, with its owner ended.
     const [late] = leases
     if (!late) throw new Error('nothing was created during the list')
     await one.deregister(late)
@@ -159,7 +159,7 @@ eachStore('a stale view', (open) => {
     expect(await one.told()).toEqual([`orphan ${late.cloudID}`])
   })
 
-  it('a busy machine that the owner’s record knew late is marked, never touched within the grace, and unmarked when the record knows it (case A8)', async () => {
+  it("a busy machine that its owner's record names late is flagged, kept for the grace period, and unflagged once recorded", async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     const bound = await one.attemptOf(lease)
@@ -183,7 +183,7 @@ eachStore('a stale view', (open) => {
     await one.sweep(graceSeconds)
     await one.sweep(graceSeconds)
     expect([one.isRunning(lease.cloudID), one.count('remove')]).toEqual([true, 0])
-    // The twin: the record goes on to know another one, past the grace and twice.
+    // Control: the record keeps naming another machine, past the grace period and for two sweeps.
     await point(other)
     await one.sweep()
     await one.sweep(graceSeconds + 60)

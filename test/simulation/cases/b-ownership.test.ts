@@ -1,4 +1,4 @@
-/** Class B: ownership too weak, copied, or ambiguous. */
+/** Weak, copied or ambiguous evidence of ownership. */
 import { afterEach, expect, it } from 'vitest'
 import { addFreeze, removeFreeze } from '../../../src/engine/admin/index.ts'
 import { createHeartbeat, createLease, releaseLease } from '../../../src/engine/leases/index.ts'
@@ -8,7 +8,7 @@ import { ann, leaseSettled, root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases, requestKey, type Case } from './support.ts'
 
-/** A deterministic shuffle, so that what fails can be run again. */
+/** A deterministic shuffle, so failures can be reproduced. */
 const shuffled = <T>(items: readonly T[], seed: number): T[] => {
   const left = [...items]
   const mixed: T[] = []
@@ -22,7 +22,7 @@ const shuffled = <T>(items: readonly T[], seed: number): T[] => {
 
 const byKey = ([a]: [string, number], [b]: [string, number]): number => (a < b ? -1 : 1)
 
-/** Twice seen and past the grace: whatever may go, goes. */
+/** Sweeps twice and past the grace period, so everything eligible is deleted. */
 const sweepOut = async (one: Case): Promise<void> => {
   await one.sweep()
   await one.sweep(graceSeconds + 60)
@@ -33,7 +33,7 @@ eachStore('ownership', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('another installation’s machine is foreign, whatever else it carries, and is counted as that (case B1)', async () => {
+  it("another installation's machine is counted as foreign, whatever its other tags", async () => {
     const one = await cases.open(await open())
     const machine = await one.orphan()
     const token = (await one.attemptOf(machine)).token
@@ -45,12 +45,12 @@ eachStore('ownership', (open) => {
     await one.sweep(graceSeconds + 60)
     await one.gone(machine.cloudID)
     await one.sweep()
-    // The twin among them, with our own installation's id, was taken back; these stand.
+    // The control, which has this installation's id, was deleted. These remain.
     expect(one.running()).toEqual([theirs.id, alsoTheirs.id])
     expect(await one.told()).toEqual([])
   })
 
-  it('the machine that we recorded, with another installation’s tag on it, is reported and left alone (case B1)', async () => {
+  it("a recorded machine with another installation's tag is reported and left alone", async () => {
     const one = await cases.open(await open())
     const machine = await one.orphan()
     const tags = one.cloud.get(machine.cloudID)?.tags ?? {}
@@ -58,13 +58,13 @@ eachStore('ownership', (open) => {
     await sweepOut(one)
     expect(one.isRunning(machine.cloudID)).toBe(true)
     expect(await one.told()).toEqual([`contradiction ${machine.cloudID}`])
-    // The twin: with its own tag again it is taken back.
+    // Control: with its own tag restored it is deleted.
     one.cloud.setTags(machine.cloudID, tags)
     await sweepOut(one)
     await one.gone(machine.cloudID)
   })
 
-  it('two coordinators with the same names in one account never judge each other’s machines (case B3)', async () => {
+  it("two coordinators with the same names in one account never act on each other's machines", async () => {
     const one = await cases.open(await open())
     const other = await cases.open(await open(), { path: one.cloud.path })
     const mine = await one.lease({ slug: 'same-name' })
@@ -79,7 +79,7 @@ eachStore('ownership', (open) => {
     expect(other.count('remove')).toBe(0)
   })
 
-  it('a ref counts letter by letter: what only looks like one is ignored and reported (case B4)', async () => {
+  it('a ref must match exactly: a lookalike is ignored and reported', async () => {
     const one = await cases.open(await open())
     const { ref, cloudID } = await one.lease()
     const malformed = ['x', ` ${ref}`, ref.toUpperCase()]
@@ -92,13 +92,13 @@ eachStore('ownership', (open) => {
     expect(one.running()).toEqual([cloudID, ...ids])
     expect(await one.told()).toEqual(ids.map((id) => `malformed-ref ${id}`).toSorted())
     expect(one.count('remove')).toBe(0)
-    // The twin: the one that says it exactly, and is held no more, goes.
+    // Control: an orphan with the exact ref is deleted.
     const orphan = await one.orphan()
     await sweepOut(one)
     await one.gone(orphan.cloudID)
   })
 
-  it('a removal that waits is for the machine with its id, never for what bears its name later (case B6, B13, leases 8)', async () => {
+  it("a waiting removal targets the machine's id, never a later machine with its name", async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     const before = one.cloud.get(lease.cloudID)
@@ -116,7 +116,7 @@ eachStore('ownership', (open) => {
     expect(await one.told()).toEqual([`contradiction ${newcomer.id}`])
   })
 
-  it('the twin: without the stop the machine itself goes', async () => {
+  it('control: an unblocked removal deletes the original machine', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     await releaseLease(one.engine.context, ann, lease.id, {})
@@ -124,7 +124,7 @@ eachStore('ownership', (open) => {
     expect(one.count('remove', lease.cloudID)).toBe(1)
   })
 
-  it('a disk that no attempt made is a contradiction in whatever order it is listed, in 100 shuffles (case B7)', async () => {
+  it('a disk that no attempt created is a contradiction in any listing order, in 100 shuffles', async () => {
     const one = await cases.open(await open(), { mode: 'report', config: { group: 'full' } })
     const live = await one.lease()
     const ended = await one.orphan()
@@ -149,7 +149,7 @@ eachStore('ownership', (open) => {
     expect(one.running()).toContain(live.cloudID)
   })
 
-  it('a beat counts for the lease whose token it bears: a lease whose machine is gone ends, whoever else beats (case B9)', async () => {
+  it('a heartbeat renews only the lease of its token, so a lease whose machine is gone ends despite other heartbeats', async () => {
     const one = await cases.open(await open())
     const heartbeat = createHeartbeat(one.engine.context)
     const lease = await one.lease()
@@ -160,11 +160,11 @@ eachStore('ownership', (open) => {
     await one.sweep()
     await one.sweep()
     expect(await one.leaseView(lease.id)).toMatchObject({ state: 'failed', failureCode: 'resource_missing' })
-    // The twin: for its own lease the same beat is taken, and that lease lives.
+    // Control: the same heartbeat is accepted for its own lease, which stays active.
     expect(await heartbeat(holder as never, other.id, {})).toMatchObject({ state: 'active' })
   })
 
-  it('a name that is taken is no reason to remove what has it (case B12)', async () => {
+  it('a name collision never deletes the resource that has the name', async () => {
     const one = await cases.open(await open())
     const theirs = one.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'taken', tags: { team: 'x' } }]).resources[0]
     one.hooks.create = async () => ({ kind: 'rejected', code: 'already_exists', message: 'the name is taken' })
@@ -175,7 +175,7 @@ eachStore('ownership', (open) => {
     expect(one.running()).toEqual([theirs?.id])
   })
 
-  it('a machine with the right name and tags, made by another request, is never taken for the one that was asked for (case B13)', async () => {
+  it('a machine with the right name and tags from another request is never mistaken for the requested one', async () => {
     const one = await cases.open(await open())
     one.hooks.create = async (request) => {
       one.cloud.launch([
@@ -203,7 +203,7 @@ eachStore('ownership', (open) => {
     expect(one.count('remove')).toBe(0)
   })
 
-  it('creates that answer an error and make a machine each time: the confirmed one stays, the others go after their quarantine (case B15)', async () => {
+  it('if failing creates each leave a machine, the confirmed one stays and the others are deleted after quarantine', async () => {
     const one = await cases.open(await open())
     const hours = [1, 3]
     for (const hour of hours) {
@@ -220,7 +220,7 @@ eachStore('ownership', (open) => {
     expect(one.count('create')).toBe(3)
     expect(one.running()).toHaveLength(3)
     const others = one.running().filter((id) => id !== kept)
-    // They surface one after the other.
+    // They appear one after the other.
     await one.advance(2 * 3_600)
     await sweepOut(one)
     await one.gone(others[0] as string)

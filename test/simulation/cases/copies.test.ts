@@ -1,4 +1,4 @@
-/** A database that was copied, restored or rewound, beside the cloud that went on (decisions 6), and keyed tags that are copied, forged or gone. */
+/** Copied, restored or rewound databases beside a cloud that has moved on, and signed tags that are copied, forged or missing. */
 import { afterEach, expect, it } from 'vitest'
 import { adoptInstallation, forkInstallation, readInstallationView, rotateKey } from '../../../src/engine/admin/index.ts'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
@@ -14,7 +14,7 @@ import { graceSeconds, openCases, requestKey, type Case } from './support.ts'
 
 type Box = LeaseView & { cloudID: string }
 
-/** As if a backup had been put back that is older than this lease: no table knows of it. */
+/** Deletes the lease from every table, as if an older backup had been restored. */
 const forget = (store: Store, { ref, id, instanceID }: LeaseView): Promise<void> =>
   store.write(async ({ db }) => {
     await db
@@ -48,7 +48,7 @@ const sweepOut = async (one: Case): Promise<void> => {
 const reasons = async (one: Case): Promise<string[]> =>
   (await one.open()).map((row) => (JSON.parse(row.evidence) as { verdict?: { reason: string } }).verdict?.reason ?? row.code).toSorted()
 const stopsOf = async (one: Case) => (await readInstallationView(one.engine.context, root)).stops
-/** Setting it up anew has taken that away. */
+/** Restores the default flag, which reconfiguring the backend cleared. */
 const makeDefault = (one: Case) =>
   one.store.write((tx) => tx.db.updateTable('backends').set({ is_default: 1 }).where('name', '=', 'local').execute())
 const adopt = (one: Case) => adoptInstallation(one.engine.context, root, { reason: 'the other database is gone', original: 'stopped' })
@@ -60,11 +60,11 @@ const heldBy = async (one: Case, box: LeaseView) =>
     })
   ).heldBy
 
-eachStore('a ledger that is older than the world', (open, database) => {
+eachStore('a ledger that is older than the cloud', (open, database) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('a ref under our valid keyed tag that nobody here knows stops every removal in that account, of both entrances (decisions 6)', async () => {
+  it('an unknown ref with a valid signed tag pauses all removals in that account, for leases and orphans alike', async () => {
     const one = await cases.open(await open())
     const [lost, ended, orphan] = [await one.lease(), await one.lease(), await one.orphan()] as [Box, Box, Box]
     await forget(one.store, lost)
@@ -75,10 +75,10 @@ eachStore('a ledger that is older than the world', (open, database) => {
     expect(await heldBy(one, ended)).toMatch(/pause on deletions in simulated:/)
     expect((await one.events('installation.stopped')).map(({ event }) => event.level)).toEqual(['error'])
     expect(one.count('remove')).toBe(0)
-    // Everything else goes on.
+    // All other work continues.
     const fresh = await one.lease()
 
-    // A person says that this is the database that goes on: what it lost stays, reported, and stops nothing any more.
+    // After adoption, the resources that the database lost are kept and reported, and no longer pause removals.
     await adopt(one)
     await one.gone(ended.cloudID)
     await sweepOut(one)
@@ -87,7 +87,7 @@ eachStore('a ledger that is older than the world', (open, database) => {
     expect([await stopsOf(one), await reasons(one)]).toEqual([[], ['contradiction.unknown-ref-of-ours']])
   })
 
-  it('the twin: a bare unknown ref, also under our installation’s id, is ignored (orphans R50)', async () => {
+  it("control: an unknown ref without a signed tag is ignored, even with this installation's id", async () => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     const installation = one.engine.context.installation.installation_id
@@ -101,7 +101,7 @@ eachStore('a ledger that is older than the world', (open, database) => {
     expect([await stopsOf(one), await one.told()]).toEqual([[], []])
   })
 
-  it('what merely names us stops nothing: a forged keyed tag, and none where each of ours has one, are reported and left alone (case B4)', async () => {
+  it('a forged signed tag, or a missing one where all should be signed, pauses nothing and is only reported', async () => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     await one.advance(600)
@@ -125,12 +125,12 @@ eachStore('a ledger that is older than the world', (open, database) => {
     expect([await stopsOf(one), one.count('remove'), one.running().length]).toEqual([[], 1, 2])
   })
 
-  it('a key that was made after the backup is not in it: the fact fixed at creation then says that it is ours (decisions 6)', async () => {
+  it('if the backup lacks a newer key, the immutable attribute proves ownership', async () => {
     const one = await cases.open(await open())
     await one.lease()
     const view = await rotateKey(one.engine.context, root, { reason: 'a test' })
     const lost = await one.lease()
-    // Both may be of the same millisecond.
+    // Both keys may have the same timestamp.
     const newest = view.keys.find((key) => key.retiredAt === null)
     expect(tagsOf(one, lost.cloudID)['leasehold_mac']).toContain(`1-${newest?.id}-`)
     await forget(one.store, lost)
@@ -145,7 +145,7 @@ eachStore('a ledger that is older than the world', (open, database) => {
     expect(await stopsOf(one)).toMatchObject([{ code: 'rewound' }])
   })
 
-  it('a machine made after the newest start that the database knows of stops removals, until a newer epoch than any begins (decisions 6)', async () => {
+  it('a machine created after the newest recorded start pauses removals until a newer epoch begins', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     const { epoch } = await readInstallationView(one.engine.context, root)
@@ -165,12 +165,12 @@ eachStore('a ledger that is older than the world', (open, database) => {
     expect([await stopsOf(one), await one.told()]).toEqual([[], []])
   })
 
-  it('of two that go on side by side the old one stops at the first machine of the new one, and touches none (case A4, B3)', async () => {
+  it("with two copies running, the old one pauses at the new one's first machine, and touches none", async () => {
     const db = await database()
     const before = await cases.open(await db.open())
     const shared = await before.lease()
     await before.stop()
-    // PostgreSQL copies a database to which nobody is connected.
+    // PostgreSQL can copy only a database without connections.
     await before.store.close()
     const copy = await copyDatabase(db.target)
     const path = before.cloud.path
@@ -186,12 +186,12 @@ eachStore('a ledger that is older than the world', (open, database) => {
     expect(await heldBy(old, shared)).toMatch(/pause on deletions/)
     expect(old.count('remove')).toBe(0)
     expect(old.running().toSorted()).toEqual([shared.cloudID, theirs.cloudID].toSorted())
-    // And the new one, should the old one make something.
+    // The new one also pauses if the old one creates something.
     const late = await old.lease()
     await moved.advance(7_200)
     await moved.sweep()
     expect(await stopsOf(moved)).toMatchObject([{ code: 'rewound' }])
-    // One of them becomes another installation: then both go on.
+    // After one of them forks, both continue.
     await forkInstallation(old.engine.context, root, { reason: 'it was moved', when: 'stopped' })
     await old.restart()
     await sweepOut(old)
@@ -203,11 +203,11 @@ eachStore('a ledger that is older than the world', (open, database) => {
   })
 })
 
-eachStore('keyed tags', (open) => {
+eachStore('signed tags', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('what is made carries one, of the current key; an orphan with it goes, also after the key was rotated', async () => {
+  it('a new resource is signed with the current key, and is deleted as an orphan even after key rotation', async () => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     const attempt = await one.attemptOf(orphan)
@@ -229,7 +229,7 @@ eachStore('keyed tags', (open) => {
     ['of another epoch', 'contradiction.wrong-mac', (mac: string) => mac.replace(/^(1-[a-z0-9]{6})-\d+/, '$1-9')],
     ['no such value', 'contradiction.wrong-mac', () => 'x'],
     ['gone', 'contradiction.no-mac', () => null],
-  ])('an orphan whose keyed tag is %s is reported and never taken back; with its own again it goes', async (_, reason, change) => {
+  ])('an orphan whose signed tag is %s is reported, and is deleted only once its own tag is restored', async (_, reason, change) => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     const tags = tagsOf(one, orphan.cloudID)
@@ -244,7 +244,7 @@ eachStore('keyed tags', (open) => {
     await one.gone(orphan.cloudID)
   })
 
-  it('another’s keyed tag, copied with all other tags, makes nothing ours (leases 8, case B1)', async () => {
+  it('a signed tag copied with all other tags does not prove ownership', async () => {
     const one = await cases.open(await open())
     const live = await one.lease()
     const orphan = await one.orphan()
@@ -259,7 +259,7 @@ eachStore('keyed tags', (open) => {
     expect(await reasons(one)).toEqual(['contradiction.tags-only', 'contradiction.wrong-mac'])
   })
 
-  it('a machine that a holder gave up is read once more: with a keyed tag that is not its own nothing is called (I6)', async () => {
+  it('a released machine is read again, and is not deleted if its signed tag is not its own (I6)', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     const tags = tagsOf(one, lease.cloudID)
@@ -274,7 +274,7 @@ eachStore('keyed tags', (open) => {
     await one.gone(lease.cloudID)
   })
 
-  it('a machine that is found after a crash is not adopted under a forged keyed tag (leases R9)', async () => {
+  it('a machine found after a crash is not adopted if its signed tag is forged', async () => {
     const one = await cases.open(await open())
     one.hooks.create = async (request, real) => {
       await real()
@@ -288,7 +288,7 @@ eachStore('keyed tags', (open) => {
     expect([one.count('create'), one.count('remove')]).toEqual([1, 0])
   })
 
-  it('what was made before there were keys is judged as it always was', async () => {
+  it('a resource created before keys existed is classified as before', async () => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     await one.store.write((tx) => tx.db.updateTable('attempts').set({ mac_key: null }).execute())

@@ -1,4 +1,4 @@
-/** Class D: a leak after a crash between create and record. */
+/** No leak after a crash between creating a resource and recording it. */
 import { afterEach, expect, it } from 'vitest'
 import { addBackend, runDoctor } from '../../../src/engine/admin/index.ts'
 import { cancelCreate, createLease, getLease, releaseLease } from '../../../src/engine/leases/index.ts'
@@ -27,14 +27,14 @@ eachStore('leaks', (open) => {
       return rows.map((row) => row.native_id ?? '').toSorted()
     })
 
-  it('30 creates and a coordinator that dies four times among them: what runs is exactly what the rows call active (case D1)', async () => {
+  it('after 30 creates and four coordinator crashes, the running machines are exactly the active rows', async () => {
     const one = await cases.open(await open(), { live: true })
     let generation = 0
     let calls = 0
     const never = new Promise<never>(() => {})
     one.hooks.create = async (_request, real) => {
       const mine = generation
-      // Each dies at another point: before the call, after it, or not at all.
+      // The crash point varies: before the call, after it, or none.
       const point = calls++ % 3
       const death = () => until(() => generation > mine || generation >= 4, 'a death')
       if (point === 0) await death()
@@ -63,7 +63,7 @@ eachStore('leaks', (open) => {
     expect(await one.told()).toEqual([])
   })
 
-  it('created, then the answer is lost: found by its ref and adopted, without a second create (case D3, D4)', async () => {
+  it('a machine whose create response is lost is found by its ref and adopted, without a second create', async () => {
     const one = await cases.open(await open())
     one.fault('create', 'error-after', { count: 1 })
     const { lease } = await createLease(one.engine.context, ann, { ...long, createAttemptID: requestKey() })
@@ -72,7 +72,7 @@ eachStore('leaks', (open) => {
     expect(one.running()).toEqual([(await one.leaseView(lease.id)).cloudID])
   })
 
-  it('refused before anything was made: nothing is looked for, and the next create is its own (case D4)', async () => {
+  it('a create rejected before anything exists needs no lookup, and the next create is independent', async () => {
     const one = await cases.open(await open())
     one.fault('create', 'denied', { count: 1 })
     const { lease } = await createLease(one.engine.context, ann, long)
@@ -84,7 +84,7 @@ eachStore('leaks', (open) => {
     expect(one.running()).toHaveLength(1)
   })
 
-  it('taking it back was given up: a later sweep takes it back (case D4)', async () => {
+  it('a later sweep deletes a machine whose removal ran out of retries', async () => {
     const one = await cases.open(await open())
     one.fault('create', 'error-after', { count: 1 })
     one.fault('delete', 'error-before')
@@ -98,7 +98,7 @@ eachStore('leaks', (open) => {
     await one.gone(left ?? '')
   })
 
-  it('an open attempt is not closed while nobody can look: a release waits for a complete look (case D6)', async () => {
+  it('an attempt stays open while lookups fail, so a release waits for a complete lookup', async () => {
     const one = await cases.open(await open())
     one.fault('create', 'error-after', { count: 1 })
     one.fault('list', 'fail-page')
@@ -113,14 +113,14 @@ eachStore('leaks', (open) => {
     expect((await instance()).state).not.toBe('terminated')
     expect((await one.leaseView(lease.id)).provisioningResourceMayExist).toBe(true)
     expect(one.running()).toHaveLength(1)
-    // The twin: with a complete look it is found, taken back, and closed.
+    // Control: a complete lookup finds the machine, which is deleted, and the attempt is closed.
     one.cloud.clearFaults()
     await one.advanceUntil(async () => (await instance()).state === 'terminated', 'it is closed', 10)
     expect(one.running()).toEqual([])
     expect((await one.leaseView(lease.id)).provisioningResourceMayExist).toBe(false)
   })
 
-  it('a machine that its provider called gone, and that a sweep finds again, is told wherever its lease is shown (orphans U6)', async () => {
+  it('a machine reported gone that a sweep finds again is shown in every view of its lease', async () => {
     const one = await cases.open(await open(), { mode: 'report' })
     const lease = await one.lease(long)
     const other = await one.lease(long)
@@ -147,12 +147,12 @@ eachStore('leaks', (open) => {
         .find((column) => column.title === 'CLEANUP')
         ?.cell(await view(lease.id)),
     ).toBe(`gone; found again with its ref: ${found}`)
-    // The twin: really gone.
+    // Control: really gone.
     expect((await view(other.id)).cleanup.foundAgain).toEqual([])
     expect(isHistory(await view(other.id))).toBe(true)
   })
 
-  it('cancelled in the middle of its create: the machine goes, and would end by itself if nobody came back (case D7)', async () => {
+  it('a machine cancelled during its create is deleted, and would end by itself without a coordinator', async () => {
     const one = await cases.open(await open(), { live: true })
     const answer = gate()
     one.hooks.create = async (_request, real) => {
@@ -166,7 +166,7 @@ eachStore('leaks', (open) => {
     await cancelCreate(one.engine.context, ann, lease.id, key)
     answer.open()
     await until(() => one.running().length === 0, 'it is taken back')
-    // The twin: no coordinator at all; the time that was part of the create ends it.
+    // Control: without a coordinator, the backstop set in the create ends it.
     const never = gate()
     one.hooks.create = async (_request, real) => {
       await real()
@@ -183,11 +183,11 @@ eachStore('leaks', (open) => {
     expect(one.running()).toEqual([])
   })
 
-  it('what owns a machine is written before it is asked for, so that a release in that very gap leaks nothing (case D10, I1)', async () => {
+  it("a machine's owner is recorded before the create call, so a release in between leaks nothing (I1)", async () => {
     const one = await cases.open(await open())
     const written: unknown[] = []
     one.hooks.create = async (request, real) => {
-      // Nothing was made yet, and all that is needed to take it back is committed.
+      // Nothing exists yet, and everything needed to delete it is committed.
       const row = await one.store.read(({ db }) =>
         db
           .selectFrom('ledger')
@@ -208,7 +208,7 @@ eachStore('leaks', (open) => {
     await one.advanceUntil(() => one.running().length === 0 && one.count('remove') > 0, 'it is taken back', 10)
   })
 
-  it('a provider that can create and not list is warned of: nothing is ever found there (case D9)', async () => {
+  it('a provider that can create but not list gets a warning, since its orphans cannot be found', async () => {
     const one = await cases.open(await open())
     const warned = async (): Promise<string[]> =>
       (await runDoctor(one.engine.context, root, '/nowhere'))
@@ -220,7 +220,7 @@ eachStore('leaks', (open) => {
     await expect(one.sweep()).rejects.toMatchObject({ code: 'sweep_disabled' })
   })
 
-  it('a backend with regions of its own: what a lost create left there is ours, and goes when nobody can learn of it (case D4)', async () => {
+  it("the leftover of a lost create in a backend's custom region is recognized, and deleted if no client can receive it", async () => {
     const one = await cases.open(await open())
     await addBackend(one.engine.context, root, {
       name: 'north',

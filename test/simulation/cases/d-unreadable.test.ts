@@ -1,4 +1,4 @@
-/** Class D: a create whose answer was lost, in an account where the tags of something else can't be read. */
+/** A create whose response was lost, in an account where another resource's tags are unreadable. */
 import { afterEach, expect, it } from 'vitest'
 import { needingReview, openFindingsByCode } from '../../../src/engine/admin/health/problems.ts'
 import { createLease } from '../../../src/engine/leases/index.ts'
@@ -20,7 +20,7 @@ eachStore('an uncertain create beside unreadable tags', (open) => {
   const create = async (one: Case, more: { createAttemptID?: string } = {}): Promise<string> =>
     (await createLease(one.engine.context, ann, { ...long, ...more })).lease.id
 
-  it('is adopted, or taken back, by its ref and token all the same, and nothing of theirs is touched (leases R8, R9, case D1)', async () => {
+  it('is still adopted or deleted by its ref and token, and the other resource is not touched', async () => {
     const { one, theirs } = await world()
     one.fault('create', 'error-after', { count: 1 })
     const adopted = await create(one, { createAttemptID: requestKey() })
@@ -33,7 +33,7 @@ eachStore('an uncertain create beside unreadable tags', (open) => {
     expect((await one.open()).filter((row) => row.code === 'stuck')).toEqual([])
   })
 
-  it('of which nothing is found is told at once, with what can not be read; once that is readable it goes on (I5, orphans R53)', async () => {
+  it('that finds nothing is reported at once with the unreadable resource, and continues once that is readable (I5)', async () => {
     const { one, theirs } = await world()
     one.fault('create', 'error-before', { count: 1 })
     const id = await create(one, { createAttemptID: requestKey() })
@@ -43,7 +43,7 @@ eachStore('an uncertain create beside unreadable tags', (open) => {
     await one.advance(120)
     expect((await one.leaseView(id)).state).toBe('provisioning')
     expect(one.count('create')).toBe(1)
-    // What `status` and `doctor` name as needing a person.
+    // The findings that `status` and `doctor` list for manual review.
     expect(needingReview(await one.store.read((session) => openFindingsByCode(session, null)))).toEqual([['stuck', 1]])
     one.cloud.setTags(theirs, {})
     await one.advanceUntil(async () => (await one.leaseView(id)).state === 'active', 'it goes on', 30)

@@ -1,4 +1,4 @@
-/** Class E: "terminated" is never written without proof. */
+/** "terminated" is never recorded without proof. */
 import { afterEach, expect, it } from 'vitest'
 import { listRemovals } from '../../../src/engine/admin/index.ts'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
@@ -8,14 +8,14 @@ import { eachStore } from '../../support/stores.ts'
 import { removalWhen } from '../removals/support.ts'
 import { graceSeconds, openCases, type Case } from './support.ts'
 
-/** Findings that stand. */
+/** The open findings. */
 const told = async (one: Case): Promise<string[]> => (await one.open()).map((row) => `${row.code} ${row.target_id}`)
 
-eachStore('proof of an end', (open) => {
+eachStore('proof of deletion', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('a provider that can not be reached leaves the removal open, retried every 300 s with its age in sight, and never gone (case E1)', async () => {
+  it('an unreachable provider leaves the removal open, retried every 300 s with its age shown, and never gone', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     one.hooks.remove = async () => {
@@ -34,13 +34,13 @@ eachStore('proof of an end', (open) => {
     }
     const { state } = await one.store.read(({ db }) => db.selectFrom('instances').select('state').executeTakeFirstOrThrow())
     expect(state).toBe('terminating')
-    // The twin: reached again, it goes, and is called so.
+    // Control: with the provider reachable again, the machine is deleted and reported gone.
     one.hooks.remove = undefined
     await one.advanceUntil(async () => (await one.leaseView(lease.id)).cleanup.state === 'gone', 'it is proved gone', 300)
     expect(one.running()).toEqual([])
   })
 
-  it('an accepted deletion that never happens is not called an end (case E1)', async () => {
+  it('an accepted deletion that never happens is not reported as gone', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     one.fault('delete', 'ignore')
@@ -57,7 +57,7 @@ eachStore('proof of an end', (open) => {
     await one.advanceUntil(async () => (await one.leaseView(lease.id)).cleanup.state === 'gone', 'it is proved gone', 300)
   })
 
-  it('one that is accepted again and again and never happens is stuck from the third time on, with reason, age and next step, told after an hour, and asked for ever less often (case E1, leases R47)', async () => {
+  it('a deletion that is repeatedly accepted but never happens is stuck from the third time with reason, age and next step, is reported after an hour, and backs off', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
@@ -95,7 +95,7 @@ eachStore('proof of an end', (open) => {
     expect(await told(one)).toEqual([])
   })
 
-  it('one that takes 40 minutes and goes is neither failed nor stuck, and nobody is told (case E4)', async () => {
+  it('a deletion that succeeds after 40 minutes is neither failed nor stuck, and is not reported', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     one.hooks.remove = async (resource) => {
@@ -114,11 +114,11 @@ eachStore('proof of an end', (open) => {
     expect(await one.events('finding.opened')).toEqual([])
   })
 
-  it('one that is being deleted for an hour is told as stuck and asked for once more, is never called gone before it is, and ends with its proof (case E4, M1)', async () => {
+  it('a deletion that runs for an hour is reported as stuck, is requested again, and ends only with proof', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     const hours = 3 * 3_600_000
-    // As a real one does it: from now on it says "terminating", for hours.
+    // Like a real cloud, it now reports "terminating" for hours.
     one.hooks.remove = async (resource) => {
       if (one.count('remove') === 1) one.cloud.end(resource.nativeId, { durationMs: hours })
       return { kind: 'accepted', requestId: one.cloud.requestId() }
@@ -128,7 +128,7 @@ eachStore('proof of an end', (open) => {
     expect(one.count('remove'), 'it is accepted').toBe(1)
     const cleanup = async () => (await one.leaseView(lease.id)).cleanup
     expect((await cleanup()).state, 'that is recorded').toBe('verifying')
-    // Within the hour nobody is told, and nothing is asked for again.
+    // Within the hour there is no finding and no second request.
     await one.advanceInSteps(11, 300)
     expect(await one.events('removal.failed')).toEqual([])
     expect(one.count('remove')).toBe(1)
@@ -148,7 +148,7 @@ eachStore('proof of an end', (open) => {
     expect(await told(one)).toEqual([])
   })
 
-  it('a read that has no answer is no proof (case E1)', async () => {
+  it('a failed read is no proof', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     one.fault('get', 'error-before')
@@ -162,7 +162,7 @@ eachStore('proof of an end', (open) => {
     expect(one.count('remove')).toBe(0)
   })
 
-  it('a machine whose record was closed and that was never ended is reclaimed, and its finding tells how long that took (case E3)', async () => {
+  it('a running machine whose record was closed is deleted, and its finding shows how long that took', async () => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     await one.sweep()
@@ -176,7 +176,7 @@ eachStore('proof of an end', (open) => {
     expect((finding.resolved_at ?? 0) - finding.first_seen_at).toBeLessThan(2 * graceSeconds * 1000)
   })
 
-  it('in report mode the same one is told of, and stands (case E3)', async () => {
+  it('in report mode the same machine is reported and kept', async () => {
     const one = await cases.open(await open(), { mode: 'report' })
     const orphan = await one.orphan()
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)

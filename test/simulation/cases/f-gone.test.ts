@@ -1,4 +1,4 @@
-/** Class F: what is gone already is neither an error nor work. */
+/** A resource that is already gone causes neither an error nor work. */
 import { afterEach, expect, it } from 'vitest'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
 import type { ListedResource } from '../../../src/providers/contract.ts'
@@ -7,11 +7,11 @@ import { ann } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases } from './support.ts'
 
-eachStore('what is gone already', (open) => {
+eachStore('resources that are already gone', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('a listing without the optional facts makes nothing fall over: what can not be told is protected (case F2)', async () => {
+  it('a listing without the optional fields causes no error, and a resource that cannot be classified is protected', async () => {
     const one = await cases.open(await open())
     const live = await one.lease()
     const orphan = await one.orphan()
@@ -28,7 +28,7 @@ eachStore('what is gone already', (open) => {
     for (let i = 0; i < 3; i++) expect((await one.sweep(graceSeconds)).outcome).not.toBe('failed')
     expect(one.running()).toEqual([live.cloudID, orphan.cloudID])
     expect((await one.open()).map((row) => row.code)).not.toContain('orphan')
-    // The twin: with all of them it goes, and only it.
+    // Control: with all fields, exactly that resource is deleted.
     one.hooks.list = undefined
     await one.sweep()
     await one.sweep(graceSeconds + 60)
@@ -36,7 +36,7 @@ eachStore('what is gone already', (open) => {
     expect(one.running()).toEqual([live.cloudID])
   })
 
-  it('one that ended is listed for an hour more, and is neither a candidate nor counted again (case F3)', async () => {
+  it('a terminated machine that stays listed for an hour is neither a candidate nor counted again', async () => {
     const one = await cases.open(await open(), { config: { terminatedSeconds: 3_600 } })
     const orphan = await one.orphan()
     await one.sweep()
@@ -52,7 +52,7 @@ eachStore('what is gone already', (open) => {
     expect((await one.sweep()).counts.listed).toBe(0)
   })
 
-  it('a machine that was preempted is settled at the first look, without a call to remove it (case F5)', async () => {
+  it('a preempted machine is settled by the first read, without a delete call', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     one.cloud.end(lease.cloudID)
@@ -63,7 +63,7 @@ eachStore('what is gone already', (open) => {
     expect((await one.leaseView(lease.id)).cleanup.attempts ?? 0).toBe(0)
   })
 
-  it('one that ends between the read and the call is settled by the answer, once (case F5)', async () => {
+  it('a machine that ends between the read and the call is settled once, by the response', async () => {
     const one = await cases.open(await open())
     const [first, second] = [await one.lease(), await one.lease()]
     one.hooks.remove = async (resource, real) => {

@@ -1,4 +1,4 @@
-/** Class H: time, zones, defaults. */
+/** Time, time zones and defaults. */
 import { afterEach, expect, it } from 'vitest'
 import { sweepSettings, type Environment } from '../../../src/model/settings/sweep.ts'
 import { kinds } from '../../../src/providers/simulated/words.ts'
@@ -11,7 +11,7 @@ const graceOf = (environment: Environment, allowZeroGrace = false): number | str
   return answer.ok ? answer.settings.graceMs.value : answer.problem
 }
 
-it('a grace of 0 is 0, and none given is the default; 0 in delete mode needs to be meant (case H3)', () => {
+it('a grace period of 0 is 0, an omitted one is the default, and 0 in delete mode needs confirmation', () => {
   const zero = { LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: '0' }
   expect(graceOf(zero)).toBe(0)
   expect(graceOf({})).toBe(900_000)
@@ -21,12 +21,9 @@ it('a grace of 0 is 0, and none given is the default; 0 in delete mode needs to 
   expect(graceOf(deleting, true)).toBe(0)
 })
 
-it.each(['7 days', '-1', '1e3', 'soon', 'NaN', '10m'])(
-  'a grace of %j is refused, and never falls back to a shorter one (case H6)',
-  (text) => {
-    expect(graceOf({ LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: text })).toMatch(/LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS/)
-  },
-)
+it.each(['7 days', '-1', '1e3', 'soon', 'NaN', '10m'])('a grace period of %j is refused, and never falls back to a shorter one', (text) => {
+  expect(graceOf({ LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: text })).toMatch(/LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS/)
+})
 
 eachStore('time', (open) => {
   const cases = openCases()
@@ -37,8 +34,8 @@ eachStore('time', (open) => {
     await cases.close()
   })
 
-  it('no verdict depends on the zone of the host (case H2)', async () => {
-    // Not by its own schedule meanwhile: the dry runs all see the same.
+  it("no verdict depends on the host's time zone", async () => {
+    // No scheduled sweep may run in between, so all dry runs see the same state.
     const one = await cases.open(await open(), { mode: 'report' })
     await one.lease({ labels: { note: 'delete@2026-03-10' } })
     const orphan = await one.orphan()
@@ -60,7 +57,7 @@ eachStore('time', (open) => {
     expect(one.isRunning(protectedOne.cloudID)).toBe(true)
   })
 
-  it('a grace of 0 still needs two complete inventories, and the default needs its time too (case H3)', async () => {
+  it('a grace period of 0 still needs two complete inventories, and the default also needs its time', async () => {
     const one = await cases.open(await open())
     one.settings.graceMs = 0
     const first = await one.orphan()
@@ -76,7 +73,7 @@ eachStore('time', (open) => {
     await one.gone(second.cloudID)
   })
 
-  it.each(kinds)('the engine holds the grace for a %s too, whatever the provider lists (case H5)', async (kind) => {
+  it.each(kinds)('the engine applies the grace period to a %s too, whatever the provider lists', async (kind) => {
     const one = await cases.open(await open())
     const lease = await one.orphan()
     const left = kind === 'machine' ? lease.cloudID : (await one.launch(lease, kind)).id
@@ -91,25 +88,22 @@ eachStore('time', (open) => {
     await one.gone(left)
   })
 
-  it.each(['7 days', 'garbage', 'TRUE', 'until friday'])(
-    'a protection of %j that nobody can parse protects, and is told (case H6)',
-    async (text) => {
-      const one = await cases.open(await open())
-      const orphan = await one.orphan()
-      const keep = (value: string): void => one.cloud.setTags(orphan.cloudID, { ...one.cloud.get(orphan.cloudID)?.tags, keep: value })
-      keep(text)
-      for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
-      expect(await one.told()).toEqual([`protected ${orphan.cloudID}`])
-      expect([one.isRunning(orphan.cloudID), one.count('remove')]).toEqual([true, 0])
-      // The twin: said to be none, it protects nothing.
-      keep('false')
-      await one.sweep()
-      await one.sweep(graceSeconds + 60)
-      await one.gone(orphan.cloudID)
-    },
-  )
+  it.each(['7 days', 'garbage', 'TRUE', 'until friday'])('an unparsable protection label of %j protects, and is reported', async (text) => {
+    const one = await cases.open(await open())
+    const orphan = await one.orphan()
+    const keep = (value: string): void => one.cloud.setTags(orphan.cloudID, { ...one.cloud.get(orphan.cloudID)?.tags, keep: value })
+    keep(text)
+    for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
+    expect(await one.told()).toEqual([`protected ${orphan.cloudID}`])
+    expect([one.isRunning(orphan.cloudID), one.count('remove')]).toEqual([true, 0])
+    // Control: an explicit false does not protect.
+    keep('false')
+    await one.sweep()
+    await one.sweep(graceSeconds + 60)
+    await one.gone(orphan.cloudID)
+  })
 
-  it.each(['7 days', 'garbage', ''])('an expiry of %j that nobody can parse protects, and is told (case H6)', async (text) => {
+  it.each(['7 days', 'garbage', ''])('an unparsable expiry of %j protects, and is reported', async (text) => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     const expires = (value: string): void =>
@@ -118,7 +112,7 @@ eachStore('time', (open) => {
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
     expect(await one.told()).toEqual([`protected ${orphan.cloudID}`])
     expect([one.isRunning(orphan.cloudID), one.count('remove')]).toEqual([true, 0])
-    // The twin: readable, and past.
+    // Control: a valid expiry in the past.
     expires(String(Math.floor((await one.store.now()) / 1000)))
     await one.sweep()
     expect(await one.told()).toEqual([`orphan ${orphan.cloudID}`])
@@ -126,7 +120,7 @@ eachStore('time', (open) => {
     await one.gone(orphan.cloudID)
   })
 
-  it('a spelling of "not this" that nobody wrote down before protects from a sweep (case H6)', async () => {
+  it('an unfamiliar spelling of a protection label still protects from a sweep', async () => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     const label = (value: string): void =>
@@ -134,7 +128,7 @@ eachStore('time', (open) => {
     label('true')
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
     expect(await one.told()).toEqual([`protected ${orphan.cloudID}`])
-    // The twin.
+    // Control.
     label('false')
     await one.sweep()
     await one.sweep(graceSeconds + 60)

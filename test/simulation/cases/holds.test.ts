@@ -1,4 +1,4 @@
-/** What a hold protected is judged anew when the hold ends, also where nothing else happens. */
+/** A held resource is classified again when its hold ends, even in an idle project. */
 import { afterEach, expect, it } from 'vitest'
 import { addHold, removeHold } from '../../../src/engine/admin/index.ts'
 import { drain } from '../../support/drain.ts'
@@ -18,13 +18,13 @@ eachStore('the end of a hold in an idle project', (open) => {
     await one.scheduled(60)
     const listings = one.count('list')
     await one.scheduled()
-    // The twin: while it stands, nothing is listed for its sake.
+    // Control: an active hold triggers no listing.
     expect(one.count('list')).toBe(listings)
     expect(await one.told()).toEqual([`protected ${cloudID}`])
     return { one, hold, cloudID }
   }
 
-  it('by a person is swept for at once, and a quarantine begins', async () => {
+  it('by removal triggers a sweep at once, and a quarantine begins', async () => {
     const { one, hold, cloudID } = await held(null)
     await removeHold(one.engine.context, root, hold.id)
     await drain(one.engine)
@@ -32,7 +32,7 @@ eachStore('the end of a hold in an idle project', (open) => {
     expect(one.count('remove')).toBe(0)
   })
 
-  it('by its time is a reason for the next sweep to list', async () => {
+  it('by expiry makes the next sweep list', async () => {
     const { one, cloudID } = await held(7_200)
     await one.scheduled()
     expect(await one.told()).toEqual([`orphan ${cloudID}`])

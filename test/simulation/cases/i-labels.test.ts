@@ -1,4 +1,4 @@
-/** Class I: a reader that shows no labels, or no tags, where there were some (case I2). */
+/** A provider read that wrongly returns no labels or no tags. */
 import { afterEach, expect, it } from 'vitest'
 import type { ListedResource } from '../../../src/providers/contract.ts'
 import { overrideInventoryCheck } from '../../../src/engine/admin/index.ts'
@@ -7,12 +7,12 @@ import { mentions } from '../../support/mentions.ts'
 import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases, type Case } from './support.ts'
 
-eachStore('labels that are read as none', (open) => {
+eachStore('labels that are read as empty', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
   const noTags = { ref: null, installation: null, attempt: null, mac: null }
-  /** From now on what the cloud shows of these, in lists and in reads, is bent. */
+  /** From now on, distorts these resources in listings and reads. */
   const bend = (one: Case, which: (id: string) => boolean, lost: Partial<ListedResource>): void => {
     one.hooks.list = (items) =>
       items.map((item) =>
@@ -32,7 +32,7 @@ eachStore('labels that are read as none', (open) => {
   const label = (one: Case, id: string, labels: Record<string, string>): void =>
     one.cloud.setTags(id, { ...one.cloud.get(id)?.tags, ...labels })
 
-  /** 24 live leases, and one kept machine that nobody holds any more. */
+  /** Creates 24 live leases and one orphan with a keep label. */
   const keepOne = async (one: Case): Promise<string> => {
     for (let i = 0; i < 24; i++) await one.lease()
     const kept = await one.orphan()
@@ -42,13 +42,13 @@ eachStore('labels that are read as none', (open) => {
     return kept.cloudID
   }
 
-  it('all labels are gone at once, our tags are read: the guard stops the sweep, and what was kept stays kept, and told (case I2)', async () => {
+  it('if all labels vanish but the tags remain, the inventory check stops the sweep, and a kept orphan stays kept and reported', async () => {
     const one = await cases.open(await open())
     const kept = await keepOne(one)
     bend(one, () => true, { labels: {} })
     for (let i = 0; i < 3; i++) expect((await one.sweep(graceSeconds)).guard).toEqual(mentions('tripped:', 'tags', '25 of 25'))
     expect(await one.told()).toContain(`protected ${kept}`)
-    // Not even a person who lets the counts pass takes away what is known to protect.
+    // Even an override of the check does not remove a known protection.
     await overrideInventoryCheck(one.engine.context, root, { backend: 'local', reason: 'somebody took all labels off' })
     expect((await one.sweep(graceSeconds)).guard).toMatch(/^overridden by root/)
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
@@ -56,7 +56,7 @@ eachStore('labels that are read as none', (open) => {
     expect(one.count('remove')).toBe(0)
   })
 
-  it('of one alone: too few for the guard, and it stays kept as long as not one label of it is read (case I2)', async () => {
+  it('one orphan without labels does not trip the inventory check, but stays kept while none of its labels is read', async () => {
     const one = await cases.open(await open())
     const kept = await keepOne(one)
     bend(one, (id) => id === kept, { labels: {} })
@@ -64,7 +64,7 @@ eachStore('labels that are read as none', (open) => {
       expect(await one.sweep(graceSeconds)).toMatchObject({ guard: 'passed', verdicts: { 'protected.labels-unreadable': 1 } })
     expect(await one.told()).toEqual([`protected ${kept}`])
     expect(one.count('remove')).toBe(0)
-    // The twin: its labels are read, and the one that protected it was taken off by somebody.
+    // Control: its labels are read, and the keep label has been removed.
     clear(one)
     label(one, kept, { keep: 'false' })
     await one.sweep(60)
@@ -73,7 +73,7 @@ eachStore('labels that are read as none', (open) => {
     await one.gone(kept)
   })
 
-  it('our own tags are gone with them, of 8 out of 14: the guard stops the sweep, and no finding is resolved (case I2)', async () => {
+  it('if 8 of 14 also lose their ownership tags, the inventory check stops the sweep, and no finding is resolved', async () => {
     const one = await cases.open(await open(), { mode: 'report' })
     for (let i = 0; i < 6; i++) await one.lease()
     const left: string[] = []
@@ -84,13 +84,13 @@ eachStore('labels that are read as none', (open) => {
     bend(one, (id) => left.includes(id), { labels: {}, tags: noTags })
     expect((await one.sweep(graceSeconds)).guard).toEqual(mentions('tripped:', 'tags', '8 of 14'))
     expect(await one.told()).toEqual(expect.arrayContaining(orphans))
-    // The twin: read again, they are what they were.
+    // Control: the tags are readable again, and unchanged.
     clear(one)
     expect((await one.sweep(graceSeconds)).guard).toBe('passed')
     expect(await one.told()).toEqual(orphans)
   })
 
-  it('a reader that shows none of the labels that we wrote shows none of a person’s either: nothing is taken back, whatever was told before (case I2)', async () => {
+  it('if none of the labels that Leasehold wrote is returned, user labels may be hidden too, so nothing is deleted', async () => {
     const one = await cases.open(await open())
     for (let i = 0; i < 24; i++) await one.lease()
     const { cloudID, ...lease } = await one.lease()
@@ -98,7 +98,7 @@ eachStore('labels that are read as none', (open) => {
     label(one, cloudID, { keep: 'true', team: 'x' })
     for (let i = 0; i < 2; i++) await one.sweep(graceSeconds)
     await one.deregister({ ...lease, cloudID })
-    // What begins like our tags is still shown.
+    // Labels with the ownership tags' prefix are still returned.
     const ours = (seen: ListedResource): Record<string, string> =>
       Object.fromEntries(Object.entries(seen.labels ?? {}).filter(([key]) => key.startsWith('leasehold')))
     one.hooks.list = (items) =>
@@ -113,7 +113,7 @@ eachStore('labels that are read as none', (open) => {
     for (let i = 0; i < 4; i++) await one.sweep(graceSeconds + 60)
     expect(await one.told()).toEqual([`protected ${cloudID}`])
     expect(one.count('remove')).toBe(0)
-    // The twin: with its labels, and without the one that protects, it goes.
+    // Control: with its labels back, except the keep label, it is deleted.
     clear(one)
     const { keep: _, ...rest } = one.cloud.get(cloudID)?.tags ?? {}
     one.cloud.setTags(cloudID, rest)

@@ -1,4 +1,4 @@
-/** Class I: throttling, permission gaps, partial lists. */
+/** Throttling, missing permissions and partial listings. */
 import { afterEach, expect, it } from 'vitest'
 import { deleteBackend } from '../../../src/engine/admin/index.ts'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
@@ -11,10 +11,10 @@ eachStore('partial lists', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('a page that is throttled makes its cell incomplete, and what depends on it waits (case I1)', async () => {
+  it('a throttled page makes its cell incomplete, and decisions that depend on it wait', async () => {
     const one = await cases.open(await open(), { config: { pageSize: 1 } })
     const live = await one.lease()
-    // Its machine would be on the page that fails, and the disk alone says nothing.
+    // Its machine would be on the failing page, and the disk alone proves nothing.
     const orphan = await one.orphan()
     const disk = await one.launch(orphan, 'disk')
     one.fault('list', 'throttle', { page: 2, kind: 'machine', location: 'sim-a' })
@@ -27,7 +27,7 @@ eachStore('partial lists', (open) => {
     }
     expect(await one.told()).toEqual([])
     expect(one.running()).toEqual([live.cloudID, orphan.cloudID, disk.id])
-    // The twin: listed whole, machine and disk are one group, and go one after the other.
+    // Control: in a complete listing, machine and disk form one group and are deleted in order.
     one.cloud.clearFaults()
     await one.sweep()
     expect(await one.told()).toEqual([`orphan ${orphan.cloudID}`])
@@ -39,7 +39,7 @@ eachStore('partial lists', (open) => {
     expect(one.running()).toEqual([live.cloudID])
   })
 
-  it('a page that failed once does not lose the clock of what was on it (case I4)', async () => {
+  it('a page that fails once does not reset the quarantine of its resources', async () => {
     const one = await cases.open(await open(), { config: { pageSize: 1 } })
     one.settings.graceMs = 24 * 3_600_000
     const orphan = await one.orphan()
@@ -53,7 +53,7 @@ eachStore('partial lists', (open) => {
     await one.gone(orphan.cloudID)
   })
 
-  it('the twin: a page that fails at the very end takes nothing back, and the next whole one does (case I4)', async () => {
+  it('a page that fails at the end of the quarantine deletes nothing, and the next complete listing does', async () => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     await one.sweep()
@@ -65,7 +65,7 @@ eachStore('partial lists', (open) => {
     await one.gone(orphan.cloudID)
   })
 
-  it('what a list does not show yet is asked for by its id: nothing is missing, and a release needs no list (case I5)', async () => {
+  it('a machine that is not listed yet is read by id: it is not missing, and its release needs no listing', async () => {
     const one = await cases.open(await open())
     one.fault('list', 'lag', { lengthMs: 90_000 })
     const lease = await one.lease()
@@ -80,7 +80,7 @@ eachStore('partial lists', (open) => {
     expect([one.count('create'), one.count('remove')]).toEqual([1, 1])
   })
 
-  it('the twin: one that its id does not find either is missing (case I5)', async () => {
+  it('control: a machine that a read by id does not find either is missing', async () => {
     const one = await cases.open(await open())
     one.fault('list', 'lag', { lengthMs: 90_000 })
     const lease = await one.lease()
@@ -90,7 +90,7 @@ eachStore('partial lists', (open) => {
     expect(await one.leaseView(lease.id)).toMatchObject({ state: 'failed', failureCode: 'resource_missing' })
   })
 
-  it('a kind that may not be listed is in the certificate and told by its permission; the others are judged (case I7)', async () => {
+  it('a denied kind appears in the sweep report and in a finding with its permission; other kinds are classified', async () => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     const nic = await one.launch(await one.lease(), 'nic')
@@ -106,14 +106,14 @@ eachStore('partial lists', (open) => {
     await one.sweep(graceSeconds + 60)
     await one.gone(orphan.cloudID)
     expect(one.isRunning(nic.id)).toBe(true)
-    // The twin: with the permission nothing is denied any more.
+    // Control: with the permission granted, nothing is denied.
     one.cloud.clearFaults()
     await one.sweep()
     expect((await one.sweep()).outcome).toBe('clean')
     expect(await one.told()).toEqual([])
   })
 
-  it('the credentials of a backend stay until nothing of ours is left there, also when the removal takes long (case I8)', async () => {
+  it("a backend's credentials are kept until no managed resource is left, even if the removal is slow", async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     await expect(deleteBackend(one.engine.context, root, 'local', 'default')).rejects.toMatchObject({ code: 'in_use' })
@@ -127,13 +127,13 @@ eachStore('partial lists', (open) => {
     await one.sweep(graceSeconds)
     expect(await backends()).toMatchObject([{ name: 'local', config: expect.stringContaining('simulated.db') }])
     expect(one.isRunning(lease.cloudID)).toBe(true)
-    // The twin: when the last is proved gone, the backend goes too.
+    // Control: once the last deletion is verified, the backend is deleted too.
     one.cloud.clearFaults()
     await one.advanceUntil(async () => (await one.leaseView(lease.id)).cleanup.state === 'gone', 'it is removed', 300)
     await one.advanceUntil(async () => (await backends()).length === 0, 'the backend is drained', 900)
   })
 
-  it('one kind whose endpoint never answers is bounded, and the others settle (case I10)', async () => {
+  it('a kind whose endpoint never responds times out, and the others settle', async () => {
     const one = await cases.open(await open())
     const live = await one.lease()
     const orphan = await one.orphan()
@@ -146,7 +146,7 @@ eachStore('partial lists', (open) => {
     expect(one.running()).toEqual([live.cloudID])
   })
 
-  it('an idle project with one orphan: report, then delete: found, quarantined and taken back without any other activity', async () => {
+  it('switching an idle project from report to delete finds, quarantines and deletes its orphan without other activity', async () => {
     const one = await cases.open(await open(), { mode: 'report' })
     const orphan = await one.orphan()
     await one.sweep()
@@ -155,7 +155,7 @@ eachStore('partial lists', (open) => {
     expect(one.isRunning(orphan.cloudID)).toBe(true)
     one.settings.mode = 'delete'
     const standing = (await one.open())[0]
-    // A failed page in between neither counts nor resets.
+    // A sweep with a failed page neither advances nor resets the quarantine.
     one.fault('list', 'fail-page', { count: 1, kind: 'machine', location: 'sim-a' })
     await one.scheduled()
     const [after] = await one.open()
@@ -167,7 +167,7 @@ eachStore('partial lists', (open) => {
     expect((await one.scheduled())?.outcome).toBe('clean')
   })
 
-  it('a member that protects its group protects it also while its kind may not be listed (leases R68)', async () => {
+  it("a member's label protects its group even while listing its kind is denied", async () => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     const nic = await one.launch(orphan, 'nic')
@@ -179,7 +179,7 @@ eachStore('partial lists', (open) => {
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds + 60)
     expect(one.count('remove')).toBe(0)
     expect(await one.told()).toContain(`protected ${orphan.cloudID}`)
-    // The twin: seen again without its label, the group is found, and goes.
+    // Control: once the member is seen without its label, the group is an orphan and is deleted.
     one.cloud.database.run('delete from faults')
     one.cloud.setTags(nic.id, tags)
     await one.sweep(60)

@@ -1,4 +1,4 @@
-/** A provider whose answers a test can bend at an exact moment, and whose calls it can count. */
+/** A provider wrapper that lets a test change responses at an exact moment and count calls. */
 import type {
   CreateOutcome,
   CreateRequest,
@@ -15,11 +15,11 @@ export interface Call {
 }
 
 export interface Hooks {
-  /** Instead of the cloud's answer, or before it (`real` makes what was asked for). */
+  /** Runs instead of the cloud's create, or around it: `real` performs the request. */
   create?: ((request: CreateRequest, real: () => Promise<CreateOutcome>) => Promise<CreateOutcome>) | undefined
-  /** After each page or coverage that the engine has taken, while the cloud is still being listed. */
+  /** Runs after the engine has consumed each page or coverage item, while the listing continues. */
   item?: ((item: ListingItem) => Promise<void> | void) | undefined
-  /** What the cloud lists, before the engine sees any of it. */
+  /** Changes the listing before the engine sees any of it. */
   list?: ((items: ListingItem[]) => Promise<ListingItem[]> | ListingItem[]) | undefined
   read?: ((resource: ResourceIdentity, real: () => Promise<ReadOutcome>) => Promise<ReadOutcome>) | undefined
   remove?: ((resource: ResourceIdentity, real: () => Promise<RemoveOutcome>) => Promise<RemoveOutcome>) | undefined
@@ -61,6 +61,6 @@ export const instrument = (real: Provider, hooks: Hooks, calls: Call[]): Provide
       yield* await hooks.list(items)
     },
   }
-  // On top of the real one, so that what it computes (how slow its backends are) stays its own.
+  // Inherits from the real provider, so its computed properties (such as backend delays) still work.
   return Object.defineProperties(Object.create(real) as Provider, Object.getOwnPropertyDescriptors(methods))
 }

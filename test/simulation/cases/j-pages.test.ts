@@ -1,4 +1,4 @@
-/** Class J: pagination and eventual consistency. */
+/** Pagination and eventual consistency. */
 import { afterEach, expect, it } from 'vitest'
 import type { LaunchSpec } from '../../../src/providers/simulated/cloud.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -16,7 +16,7 @@ eachStore('pages', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('2,500 resources in pages of 1,000 are all listed, and what is on the last page is seen (case J1, J2)', async () => {
+  it('2,500 resources in pages of 1,000 are all listed, including the last page', async () => {
     const one = await cases.open(await open(), { config: { pageSize: 1_000 } })
     one.cloud.launch(strangers(2_498))
     const live = await one.lease()
@@ -31,7 +31,7 @@ eachStore('pages', (open) => {
     expect(one.running()).toHaveLength(2_499)
   })
 
-  it('what comes and goes while the pages are read makes nothing of ours missing, and is no orphan (case J4)', async () => {
+  it('resources that come and go during pagination make nothing missing, and are not orphans', async () => {
     const one = await cases.open(await open(), { config: { pageSize: 10 }, live: true })
     const others = one.cloud.launch(strangers(100)).resources.map((resource) => resource.id)
     const live = []
@@ -57,7 +57,7 @@ eachStore('pages', (open) => {
     expect(one.count('remove')).toBe(0)
   })
 
-  it('a page that is repeated counts once, and one that says the next is itself does not go round for ever (case J4)', async () => {
+  it('a repeated page counts once, and a page that points to itself does not loop forever', async () => {
     const one = await cases.open(await open(), { config: { pageSize: 2 } })
     for (let i = 0; i < 5; i++) await one.lease()
     one.fault('list', 'repeat-page', { page: 2 })
@@ -65,7 +65,7 @@ eachStore('pages', (open) => {
     expect(view).toMatchObject({ outcome: 'clean', counts: { listed: 5, expected: 5, seen: 5 } })
   })
 
-  it('an empty list right after a create leaves the row bound, and nothing is made twice (case J5)', async () => {
+  it('an empty listing right after a create leaves the row bound, and nothing is created twice', async () => {
     const one = await cases.open(await open())
     one.fault('list', 'lag', { lengthMs: 60_000 })
     const lease = await one.lease()
@@ -78,7 +78,7 @@ eachStore('pages', (open) => {
     expect(one.running()).toEqual([lease.cloudID])
   })
 
-  it('the twin: one that is really gone is found missing (case J5)', async () => {
+  it('control: a machine that is really gone is reported missing', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     one.cloud.end(lease.cloudID)

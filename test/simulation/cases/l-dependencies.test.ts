@@ -1,4 +1,4 @@
-/** Class L: dependencies and cascades. */
+/** Dependencies and cascades. */
 import { afterEach, expect, it } from 'vitest'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
 import { drain } from '../../support/drain.ts'
@@ -11,7 +11,7 @@ eachStore('dependencies', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('two that stand on each other are told as blocked by each other, by name, and never tried (case L1)', async () => {
+  it('two resources that depend on each other are reported by name as a cycle, and never tried', async () => {
     const one = await cases.open(await open())
     const lease = await one.orphan()
     const [first, second] = [await one.launch(lease, 'disk'), await one.launch(lease, 'disk')]
@@ -23,7 +23,7 @@ eachStore('dependencies', (open) => {
     expect(JSON.stringify(await one.open())).toContain(`blocked by each other: disk ${first.id}, disk ${second.id}`)
     expect(one.count('remove')).toBe(0)
     expect(one.running()).toEqual([first.id, second.id])
-    // The twin: when a person has broken the ring both go, in one removal.
+    // Control: once the cycle is broken, one removal deletes both.
     one.cloud.database.run('delete from attachments')
     await one.sweep()
     await one.sweep(graceSeconds + 60)
@@ -33,7 +33,7 @@ eachStore('dependencies', (open) => {
     expect(removals.map((row) => row.state)).toEqual(['gone'])
   })
 
-  it('a release whose machine stands in a ring of its own waits for a person, who is told the names (case L1)', async () => {
+  it('a release whose machine is in a dependency cycle waits for review, and names the members', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     const disk = await one.launch(lease, 'disk')
@@ -50,7 +50,7 @@ eachStore('dependencies', (open) => {
     expect(one.running()).toEqual([lease.cloudID, disk.id])
   })
 
-  it('a named machine goes and no other, also where many bear the same name (case L4)', async () => {
+  it('only the identified machine is deleted, even if many have the same name', async () => {
     const one = await cases.open(await open())
     const living = [await one.lease(), await one.lease(), await one.lease()]
     const orphan = await one.orphan()
@@ -61,7 +61,7 @@ eachStore('dependencies', (open) => {
     expect(one.running()).toEqual(living.map((lease) => lease.cloudID))
   })
 
-  it('a disk that would be deleted with its machine makes the group report-only (case L5)', async () => {
+  it('a disk that would be deleted with its machine makes the group report-only', async () => {
     const one = await cases.open(await open(), { config: { group: 'full', cascade: 'delete' } })
     const orphan = await one.orphan()
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
@@ -69,7 +69,7 @@ eachStore('dependencies', (open) => {
     expect([one.running().length, one.count('remove')]).toEqual([4, 0])
   })
 
-  it('an address that somebody else’s machine lives by is not taken, although our attempt made it, and goes when that is over (case L2)', async () => {
+  it('an address that an attempt created is kept while an unmanaged machine uses it, and deleted afterwards', async () => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     const nic = await one.launch(orphan, 'nic')
@@ -78,9 +78,9 @@ eachStore('dependencies', (open) => {
     for (let i = 0; i < 4; i++) await one.sweep(graceSeconds)
     expect(one.isRunning(nic.id)).toBe(true)
     expect(one.calls.filter((call) => call.op === 'remove').map((call) => call.id)).not.toContain(nic.id)
-    // One attempt made both, so they are one group, and what protects one protects all of it.
+    // One attempt created both, so they are one group, and protecting one member protects all.
     expect(await one.told()).toEqual([`protected ${orphan.cloudID}`])
-    // The twin: with nobody living by it, it goes.
+    // Control: once unused, it is deleted.
     one.cloud.database.run('delete from attachments')
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds + 60)
     await one.gone(nic.id)
@@ -88,7 +88,7 @@ eachStore('dependencies', (open) => {
     expect(one.isRunning(theirs?.id ?? '')).toBe(true)
   })
 
-  it('what somebody attached to an orphan, or it to something of theirs, makes it report-only while that stands (case L5, leases 16)', async () => {
+  it('an attachment between an orphan and an unmanaged resource, in either direction, makes it report-only', async () => {
     const one = await cases.open(await open())
     const orphan = await one.orphan()
     const theirs = one.cloud.launch([{ kind: 'disk', location: 'sim-a', name: 'data', tags: { team: 'x' } }]).resources[0]
@@ -97,7 +97,7 @@ eachStore('dependencies', (open) => {
     for (let i = 0; i < 3; i++) await one.sweep(graceSeconds)
     expect(await one.told()).toEqual([`protected ${orphan.cloudID}`])
     expect(one.isRunning(orphan.cloudID)).toBe(true)
-    // The twin: detached, its quarantine begins afresh, and it goes.
+    // Control: after detaching, its quarantine restarts and it is deleted.
     one.cloud.database.run('delete from attachments')
     await one.sweep()
     expect(one.isRunning(orphan.cloudID)).toBe(true)

@@ -1,15 +1,15 @@
-/** Class M: what people wrote on a resource is theirs. */
+/** Leasehold never changes the tags that users put on a resource. */
 import { afterEach, expect, it } from 'vitest'
 import { createHeartbeat, releaseLease } from '../../../src/engine/leases/index.ts'
 import { ann } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
 import { openCases } from './support.ts'
 
-eachStore('tags of people', (open) => {
+eachStore('user tags', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('are as they were after everything that may happen to a living machine, also where the coordinator dies in between (case M9)', async () => {
+  it('survive every operation on a live machine, even across a coordinator crash', async () => {
     const one = await cases.open(await open(), { mode: 'report' })
     const live = await one.lease()
     const orphan = await one.orphan()

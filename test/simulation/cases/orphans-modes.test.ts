@@ -1,4 +1,4 @@
-/** The cases of orphan cleanup that turn on the mode, on answers that are none, and on giving up. */
+/** Orphan cleanup: sweep modes, error responses and exhausted retries. */
 import { afterEach, expect, it } from 'vitest'
 import { createLease } from '../../../src/engine/leases/index.ts'
 import { enrolMissing } from '../../../src/engine/sweep/enrol.ts'
@@ -12,7 +12,7 @@ eachStore('orphan cleanup by mode', (open) => {
   afterEach(() => cases.close())
   const cleanup = (one: Case) => one.store.read(({ db }) => db.selectFrom('cleanups').selectAll().executeTakeFirstOrThrow())
 
-  it('off, report, delete, report in an idle project with one orphan (case orphan 8)', async () => {
+  it('switching through off, report, delete and report in an idle project with one orphan', async () => {
     const one = await cases.open(await open(), { mode: 'off' })
     const orphan = await one.orphan()
     await one.advance(60)
@@ -39,7 +39,7 @@ eachStore('orphan cleanup by mode', (open) => {
     expect(one.count('remove')).toBe(1)
   })
 
-  it('back to off in the middle: the row stays, and nothing is listed any more (case orphan 8)', async () => {
+  it('switching to off midway keeps the row and stops the listings', async () => {
     const one = await cases.open(await open(), { mode: 'report' })
     const orphan = await one.orphan()
     await enrolMissing(one.engine.context)
@@ -56,7 +56,7 @@ eachStore('orphan cleanup by mode', (open) => {
     ['500', 'error-before', 'partial'],
     ['429', 'throttle', 'partial'],
     ['a page that is lost', 'fail-page', 'partial'],
-  ] as const)('a provider that answers %s instead of data is never an empty list (case orphan 10)', async (_what, effect, state) => {
+  ] as const)('a provider that responds with %s instead of data never counts as an empty listing', async (_what, effect, state) => {
     const one = await cases.open(await open())
     const live = [await one.lease(), await one.lease()]
     const orphan = await one.orphan()
@@ -65,23 +65,23 @@ eachStore('orphan cleanup by mode', (open) => {
     for (let i = 0; i < 4; i++) {
       const view = await one.sweep(graceSeconds)
       expect(new Set(view.cells.map((cell) => cell.state))).toEqual(new Set([state]))
-      // Where not one page arrives, that is a failure (orphans R79); what may not be listed is known to be so (orphans R102).
+      // A listing without a single page has failed. A denied listing is a known gap, not a failure.
       expect(view.outcome === 'failed').toBe(state === 'partial')
     }
-    // Nothing is missing, nothing is resolved, nothing is deleted on the word of such a listing.
+    // Such a listing marks nothing as missing, resolves nothing and deletes nothing.
     expect((await one.open()).filter((row) => row.code !== 'denied-kind').map((row) => row.code)).toEqual(['orphan'])
     for (const lease of live) expect((await one.leaseView(lease.id)).state).toBe('active')
     expect(one.count('remove')).toBe(0)
     const denied = (await one.open()).filter((row) => row.code === 'denied-kind').map((row) => row.message)
     if (effect === 'denied') expect(denied).toContainEqual(expect.stringMatching(/machine in sim-a.*simulated:list:machine/))
     else expect(denied).toEqual([])
-    // The twin: with data again it goes.
+    // Control: with data again, the orphan is deleted.
     one.cloud.clearFaults()
     await one.sweep()
     await one.gone(orphan.cloudID)
   })
 
-  it('an empty page is not the end of a list, and a 401 for everything is a failure with a longer and longer delay (case orphan 10)', async () => {
+  it('an empty page does not end a listing, and a 401 for everything is a failure with growing backoff', async () => {
     const one = await cases.open(await open(), { config: { pageSize: 1 } })
     const live = [await one.lease(), await one.lease()]
     one.fault('list', 'empty-page', { page: 1 })
@@ -103,7 +103,7 @@ eachStore('orphan cleanup by mode', (open) => {
     expect(await one.told()).toEqual([])
   })
 
-  /** A create of which nobody can learn, and a provider that does not take it back. */
+  /** Creates a machine that no client can receive, and that the provider fails to delete. */
   const notTakenBack = async (one: Case): Promise<string> => {
     one.fault('create', 'error-after', { count: 1 })
     one.fault('delete', 'error-before')
@@ -114,7 +114,7 @@ eachStore('orphan cleanup by mode', (open) => {
   const gaveUp = (one: Case, mode: 'manual' | 'cleanup-retries') => one.events(`terminate.gave-up.${mode}`)
   const at = async (one: Case, leaseId: string): Promise<string> => (await one.leaseView(leaseId)).cleanup.state
 
-  it('given up after 15 min, in delete mode: told once that cleanup will retry, and cleanup does (case orphan 11)', async () => {
+  it('retries exhausted after 15 min in delete mode: one report says that cleanup will retry, and it does', async () => {
     const one = await cases.open(await open())
     const lease = await notTakenBack(one)
     const since = await one.store.now()
@@ -130,7 +130,7 @@ eachStore('orphan cleanup by mode', (open) => {
     await one.gone(left ?? '')
   })
 
-  it('the twin: in report mode it is told to end it by hand, and cleanup leaves it (case orphan 11)', async () => {
+  it('control: in report mode the report asks for manual deletion, and cleanup leaves the machine', async () => {
     const one = await cases.open(await open(), { mode: 'report' })
     const lease = await notTakenBack(one)
     await one.advanceUntil(async () => (await at(one, lease)) === 'gave-up', 'it is given up', 31)
@@ -140,7 +140,7 @@ eachStore('orphan cleanup by mode', (open) => {
     expect(one.running()).toHaveLength(1)
   })
 
-  it('a success in between ends it: nothing is given up and nothing is left to do (case orphan 11)', async () => {
+  it('a successful retry ends the removal, with nothing left to do', async () => {
     const one = await cases.open(await open())
     const lease = await notTakenBack(one)
     await one.advanceInSteps(5, 31)
@@ -151,7 +151,7 @@ eachStore('orphan cleanup by mode', (open) => {
     expect(await one.told()).toEqual([])
   })
 
-  it('a deletion that takes 40 min and goes on is not called failed, and its end is seen (case orphan 11)', async () => {
+  it('a deletion that progresses for 40 min is not called failed, and its end is detected', async () => {
     const one = await cases.open(await open(), { config: { deleteSeconds: 2_400 } })
     one.fault('create', 'error-after', { count: 1 })
     const { lease } = await createLease(one.engine.context, ann, long)
@@ -165,7 +165,7 @@ eachStore('orphan cleanup by mode', (open) => {
   })
 })
 
-it('an unknown mode is refused, and never deletes (case orphan 8)', () => {
+it('an unknown mode is refused, and never deletes', () => {
   for (const word of ['purge', 'deletee', 'true', '1']) {
     const answer = effectiveMode({ LEASEHOLD_ORPHAN_CLEANUP_MODE: word }, 'simulated')
     expect(answer).toMatchObject({ ok: false, problem: expect.stringContaining(word) })

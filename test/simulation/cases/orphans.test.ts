@@ -1,4 +1,4 @@
-/** The cases of orphan cleanup, one by one. */
+/** Orphan cleanup scenarios. */
 import { afterEach, expect, it, vi } from 'vitest'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import type { AttemptId } from '../../../src/model/ids.ts'
@@ -21,13 +21,13 @@ eachStore('orphan cleanup', (open) => {
   })
   const cleanup = (one: Case) => one.store.read(({ db }) => db.selectFrom('cleanups').selectAll().executeTakeFirstOrThrow())
   const audit = (one: Case) => one.store.read(({ db }) => db.selectFrom('audit').selectAll().orderBy('id').execute())
-  /** Twice seen and past the grace, and once more. */
+  /** Sweeps twice and past the grace period, then once more. */
   const sweepOut = async (one: Case): Promise<void> => {
     await one.sweep()
     await one.sweep(graceSeconds + 60)
     await one.sweep()
   }
-  /** A coordinator that dies in its call to create, after the machine was made. */
+  /** A coordinator that dies in its create call, after the machine was created. */
   const diesInCreate = async (input: Parameters<typeof createLease>[2]): Promise<{ one: Case; leaseId: string }> => {
     const one = await cases.open(await open(), { live: true })
     const made = gate()
@@ -42,7 +42,7 @@ eachStore('orphan cleanup', (open) => {
     return { one, leaseId: lease.id }
   }
 
-  it('killed between the provider’s success and the commit: the machine is adopted, none is deleted while pending, none is made twice (case orphan 1)', async () => {
+  it("after a kill between the provider's success and the commit, the machine is adopted, and is neither deleted while pending nor created twice", async () => {
     const { one, leaseId } = await diesInCreate({ createAttemptID: requestKey() })
     const [made] = one.running()
     const view = await one.sweep(10)
@@ -56,7 +56,7 @@ eachStore('orphan cleanup', (open) => {
     expect(await one.told()).toEqual([])
   })
 
-  it('the twin: what nobody can learn of is taken back after the restart, once (case orphan 1)', async () => {
+  it('control: a machine that no client can receive is deleted once after the restart', async () => {
     const { one, leaseId } = await diesInCreate({})
     await one.restart()
     await one.advanceUntil(async () => (await one.leaseView(leaseId)).cleanup.state === 'gone', 'it is taken back')
@@ -64,7 +64,7 @@ eachStore('orphan cleanup', (open) => {
     expect([one.count('create'), one.count('remove')]).toEqual([1, 1])
   })
 
-  it('a create that made a second machine: one is tracked, the other is an orphan after the promotion, and only then goes (case orphan 1)', async () => {
+  it('if a create made two machines, one is tracked, and the other becomes an orphan and is deleted only after the promotion', async () => {
     const one = await cases.open(await open())
     one.fault('create', 'lag', { count: 1, lengthMs: 1_800_000 })
     one.fault('create', 'error-after', { count: 1 })
@@ -82,7 +82,7 @@ eachStore('orphan cleanup', (open) => {
     expect(await one.leaseView(lease.id)).toMatchObject({ state: 'active', cloudID })
   })
 
-  it('a leftover on one account, while its owner lives on another: found there, taken back once, and the other untouched (case orphan 2)', async () => {
+  it('a leftover in one account whose owner lives in another is found and deleted once, and the live machine is untouched', async () => {
     const one = await cases.open(await open())
     const other = await cases.open(await open())
     const path = other.cloud.path
@@ -92,7 +92,7 @@ eachStore('orphan cleanup', (open) => {
     })
     const lease = await one.lease({ backend: 'second' })
     const living = lease.cloudID
-    // The attempt before was made on the first account, and its answer was an error.
+    // The previous attempt ran in the first account and returned an error.
     const bound = await one.attemptOf(lease)
     const account = await one.provider.scope({ path: one.cloud.path }, { signal: new AbortController().signal })
     if (account.kind !== 'known') throw new Error(account.error)
@@ -132,14 +132,14 @@ eachStore('orphan cleanup', (open) => {
     expect(other.cloud.get(living)?.state).toBe('running')
   })
 
-  it('every attempt failed, one left a machine, and the owner’s row is gone: the ledger knows it, under its old id and name (case orphan 3)', async () => {
+  it("the ledger identifies the machine of a failed attempt by its old id and name, after the owner's row is deleted", async () => {
     const one = await cases.open(await open())
     one.fault('create', 'lag', { count: 1, lengthMs: 1_800_000 })
     one.fault('create', 'error-after', { count: 1 })
     const { lease } = await createLease(one.engine.context, ann, { ...long, slug: 'the-placeholder' })
     await one.advanceUntil(async () => (await one.leaseView(lease.id)).state === 'failed', 'the create has failed', 61)
     const [left] = one.running()
-    // By hand: this program never deletes such a row.
+    // Done manually: Leasehold never deletes such a row.
     await one.store.write((tx) =>
       tx.db
         .deleteFrom('instances')
@@ -156,7 +156,7 @@ eachStore('orphan cleanup', (open) => {
     await one.gone(left ?? '')
   })
 
-  /** A create whose answer comes, and is committed, after the list was taken and before the rows are read; the list has the disks only. */
+  /** Commits a create's response after the listing and before the rows are read. The listing has only the disks. */
   const promotedDuringList = (one: Case, leaseId: string, answer: () => void): void => {
     one.hooks.list = async (items) => {
       answer()
@@ -167,7 +167,7 @@ eachStore('orphan cleanup', (open) => {
     }
   }
 
-  it('a listing older than a promotion: the disk that it shows is left alone, and listed again without any other activity (case orphan 4)', async () => {
+  it('a disk in a listing older than its promotion is left alone, and is listed again without other activity', async () => {
     const one = await cases.open(await open(), { live: true })
     const answer = gate()
     one.hooks.create = async (_request, real) => {
@@ -180,7 +180,7 @@ eachStore('orphan cleanup', (open) => {
     const disk = await one.launch(lease, 'disk')
     await one.advance(20)
     promotedDuringList(one, lease.id, answer.open)
-    // Within its lock: a frozen clock that jumps further would make the create look abandoned.
+    // Stay within the lock: a larger jump of the frozen clock would make the create look abandoned.
     await one.sweep(5)
     expect(await one.told()).toEqual([])
     one.hooks.list = undefined
@@ -192,7 +192,7 @@ eachStore('orphan cleanup', (open) => {
     expect(one.count('remove')).toBe(0)
   })
 
-  it('the twin: a disk of the attempt before is not judged by that listing either, and by later ones it is an orphan (case orphan 4)', async () => {
+  it("control: that listing does not classify a previous attempt's disk either, and later ones make it an orphan", async () => {
     const one = await cases.open(await open(), { live: true })
     const tokens: string[] = []
     const macs: string[] = []
@@ -230,7 +230,7 @@ eachStore('orphan cleanup', (open) => {
   })
 
   it.each([-30, 0, 30])(
-    'a change just inside the margin is not judged, one millisecond later it is, also for a replica whose clock is %i s off (case orphan 4)',
+    'a change just inside the margin is not classified, and one millisecond later it is, also with a clock skew of %i s',
     async (skew) => {
       const one = await cases.open(await open())
       const orphan = await one.orphan()
@@ -243,7 +243,7 @@ eachStore('orphan cleanup', (open) => {
     },
   )
 
-  it('a listing older than a termination: no report, no event, and the next one is clean (case orphan 5)', async () => {
+  it('a listing older than a termination raises no finding or event, and the next one is clean', async () => {
     const one = await cases.open(await open(), { live: true })
     const lease = await one.lease()
     await one.advance(60)
@@ -261,7 +261,7 @@ eachStore('orphan cleanup', (open) => {
     expect(one.count('remove')).toBe(1)
   })
 
-  it('one region of three is down: the others are handled, nothing there is missing, and the watermark waits for it (case orphan 6)', async () => {
+  it('with one of three regions down, the others are handled, nothing in it is missing, and the watermark waits for it', async () => {
     const regions = ['sim-b', 'sim-c', 'sim-d']
     const one = await cases.open(await open())
     const live: Record<string, string> = {}
@@ -271,7 +271,7 @@ eachStore('orphan cleanup', (open) => {
     }
     const orphan = await one.orphan()
     await one.configure({ locations: regions })
-    // A sweep that failed altogether before: its delay is reset by one that only missed a region.
+    // A sweep fails completely first. Its backoff is reset by one that misses only a region.
     one.hooks.list = () => {
       throw new Error('503')
     }
@@ -291,7 +291,7 @@ eachStore('orphan cleanup', (open) => {
     expect([during.clean_at, during.failures]).toEqual([before.clean_at, 0])
     expect(await one.told()).toEqual([])
     expect([one.isRunning(live['sim-b'] ?? ''), one.isRunning(live['sim-d'] ?? '')]).toEqual([true, true])
-    // The twin: when the region answers again, what is not in it is missing, and the watermark moves.
+    // Control: when the region responds again, its absent machine is missing, and the watermark advances.
     one.cloud.clearFaults()
     await one.sweep()
     await one.sweep()
@@ -302,7 +302,7 @@ eachStore('orphan cleanup', (open) => {
     expect((await cleanup(one)).clean_at).toBeGreaterThan(before.clean_at ?? 0)
   })
 
-  it('a second server, a second project, hand-made machines: nothing of them is touched or called an orphan (case orphan 7)', async () => {
+  it('machines of a second server, a second project or manual origin are neither touched nor called orphans', async () => {
     const one = await cases.open(await open())
     const server = await cases.open(await open(), { path: one.cloud.path })
     const theirs = await server.lease()
@@ -320,17 +320,17 @@ eachStore('orphan cleanup', (open) => {
       ec2Like,
       { leasehold_ref: 'r00000000002' },
       { leasehold_ref: 'not a ref' },
-      // Somebody wrote the ref of another project's machine on his own.
+      // A user put the ref of another project's machine on their own.
       { leasehold_ref: beta.ref },
     ].map((tags) => one.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'hand-made', tags }]).resources[0]?.id ?? '')
     await sweepOut(one)
     await one.gone(orphan.cloudID)
     expect(one.running()).toEqual([theirs.cloudID, betas, ...handMade])
-    // A malformed ref is told as that, and nothing else is told at all.
+    // The malformed ref is the only finding.
     expect(await one.told()).toEqual([`malformed-ref ${handMade[3]}`])
   })
 
-  it('a deletion half done: accepted, restarted, the disk left: told once, and the same removal goes on to the disk, with its whole chain (case orphan 9, orphans R70)', async () => {
+  it('an accepted deletion with its disk left after a restart is reported once, and the same removal deletes the disk with a complete audit trail', async () => {
     const one = await cases.open(await open(), { config: { deleteSeconds: 600 } })
     const orphan = await one.orphan()
     const disk = await one.launch(orphan, 'disk')

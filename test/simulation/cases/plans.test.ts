@@ -1,4 +1,4 @@
-/** Blast radius and quarantine as people meet them: many at once, and a switch to `delete` after a time of reports. */
+/** Deletion limits and quarantine in practice: many orphans at once, and a switch from `report` to `delete`. */
 import { afterEach, expect, it } from 'vitest'
 import { approvePlan, listPlans } from '../../../src/engine/admin/index.ts'
 import type { Actor } from '../../../src/engine/actor.ts'
@@ -13,7 +13,7 @@ eachStore('plans and quarantine', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('60 orphans under a limit of 10: none goes; approved by its hash by another token, exactly those that did not change go (I8, case C7)', async () => {
+  it('60 orphans under a limit of 10 all wait; after another token approves the hash, exactly the unchanged ones are deleted (I8)', async () => {
     const one = await cases.open(await open())
     const live = await one.lease()
     const orphans = []
@@ -25,7 +25,7 @@ eachStore('plans and quarantine', (open) => {
     expect(plan).toMatchObject({ state: 'waiting', madeBy: 'system' })
     expect(plan?.removals).toHaveLength(60)
     await expect(approvePlan(one.engine.context, opal, plan?.id ?? '', 'r')).rejects.toThrow(/role approver/)
-    // Since it was made: three of them changed, and one more turned up.
+    // Since planning, three orphans changed and one more appeared.
     const changed = orphans.splice(0, 3)
     for (const id of changed) one.cloud.setTags(id, { ...one.cloud.get(id)?.tags, team: 'x' })
     const late = (await one.orphan()).cloudID
@@ -37,7 +37,7 @@ eachStore('plans and quarantine', (open) => {
     expect(new Set(one.calls.filter((call) => call.op === 'remove').map((call) => call.id))).toEqual(new Set(orphans))
   })
 
-  it('copies of our tags, which anybody can make who may write tags, lift no limit (I8)', async () => {
+  it('copied ownership tags, which anyone with tag permissions can write, raise no limit (I8)', async () => {
     const one = await cases.open(await open())
     one.engine.context.orphanShareExempt = 1
     const live = await one.lease()
@@ -51,7 +51,7 @@ eachStore('plans and quarantine', (open) => {
     expect(one.count('remove')).toBe(0)
   })
 
-  it('reports are counted towards the quarantine, and what changed since is not taken at once when delete is turned on (leases R58, R59, R67, R69)', async () => {
+  it('sweeps in report mode count towards the quarantine, but an orphan that changed is not deleted at once on a switch to delete', async () => {
     const one = await cases.open(await open(), { mode: 'report' })
     const [same, changed] = [(await one.orphan()).cloudID, (await one.orphan()).cloudID]
     await one.lease()
@@ -62,7 +62,7 @@ eachStore('plans and quarantine', (open) => {
     await one.sweep(graceSeconds)
     await one.gone(same)
     expect(one.isRunning(changed)).toBe(true)
-    // Its own time begins with the change: a failed look in between counts for nothing.
+    // Its quarantine starts with the change. A failed sweep in between does not count.
     one.fault('list', 'fail-page', { count: 1 })
     await one.sweep(graceSeconds + 60)
     expect(one.isRunning(changed)).toBe(true)

@@ -1,6 +1,6 @@
 /**
- * The judged situations on real processes of this machine, in delete mode: what carries no ref of ours, an unknown one, another installation's id or the
- * copied ref of a live box is not touched, and the copy is reported.
+ * Ownership checks on real local processes in delete mode. A process with no ref, an unknown ref, another installation's id or a live box's
+ * copied ref is not touched, and the copy is reported.
  */
 import { afterEach, describe, expect, it } from 'vitest'
 import { requestSweep } from '../../../src/engine/admin/index.ts'
@@ -37,7 +37,7 @@ describe.skipIf(process.platform !== 'linux')('real processes', () => {
     })
 
     const world = async (store: Store, boxes: Boxes): Promise<World> => {
-      // Processes bear the real time, so the database's clock begins there.
+      // Processes have real start times, so the database's clock starts at the real time.
       await setClock(store, Date.now())
       const installation = (await installationOf(store)).installation_id
       const sweeps = sweepsAs({ mode: 'delete', graceMs: graceSeconds * 1000 })
@@ -88,7 +88,7 @@ describe.skipIf(process.platform !== 'linux')('real processes', () => {
       await one.sweep()
     }
 
-    it('processes without our ref, with an unknown one, or with another installation’s id are left alone (case B1, orphan 7)', async () => {
+    it("processes with no ref, an unknown ref or another installation's id are left alone", async () => {
       const one = await fresh()
       const live = await one.box()
       const pids = [
@@ -105,21 +105,21 @@ describe.skipIf(process.platform !== 'linux')('real processes', () => {
       expect(await one.told()).toEqual([])
     })
 
-    it('a process with the copied tags of a live box is reported and left alone, and so is the box (case B1)', async () => {
+    it('a process with the copied tags of a live box is reported and left alone, and so is the box', async () => {
       const one = await fresh()
       const live = await one.box()
       const copy = await one.outside(live.environment)
       await sweepOut(one)
       expect(await one.told()).toEqual([`contradiction pid:${copy}`])
       expect([alive(copy), initAlive(live.folder)]).toEqual([true, true])
-      // Over when it is over.
+      // The finding is resolved when the copy exits.
       process.kill(copy, 'SIGKILL')
       await until(() => !alive(copy), 'the copy has ended')
       await one.sweep()
       expect(await one.told()).toEqual([])
     })
 
-    it('the twin: a box whose owner has ended is taken back, beside a live one and a copy of its own tags that both stay', async () => {
+    it("control: a box whose owner has ended is deleted, while a live box and a copy of the orphan's tags stay", async () => {
       const one = await fresh()
       const live = await one.box()
       const ended = await one.box()
@@ -133,7 +133,7 @@ describe.skipIf(process.platform !== 'linux')('real processes', () => {
       expect([alive(copy), initAlive(live.folder)]).toEqual([true, true])
     })
 
-    it('boxes of another installation in the same folder are foreign, and not touched (case B1)', async () => {
+    it('boxes of another installation in the same folder are foreign, and not touched', async () => {
       const one = await fresh()
       const other = await world(await open(), one.boxes)
       const mine = await one.box()
@@ -146,7 +146,7 @@ describe.skipIf(process.platform !== 'linux')('real processes', () => {
       await sweepOut(one)
       expect(initAlive(theirs.folder)).toBe(true)
       expect(await one.told()).toEqual([])
-      // The twin: to its own installation it is an orphan once its owner has ended.
+      // Control: for its own installation it is an orphan once its owner has ended.
       await deregister(other.store, theirs.lease)
       await other.sweep()
       await other.sweep(graceSeconds + 60)

@@ -31,7 +31,7 @@ import { briefly, until } from '../../support/until.ts'
 import { instrument, type Call, type Hooks } from './instrumented.ts'
 
 export const t0 = Date.UTC(2026, 5, 1, 12)
-/** The margin of a local provider that shows everything at once (decisions, Defaults). */
+/** The default margin for a local provider without a visibility delay. */
 export const marginMs = 5_000
 export const graceSeconds = 900
 export const long = { ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 }
@@ -50,38 +50,38 @@ export interface Case {
   count(op: Call['op'], id?: string): number
   /** Moves the clock of the database and the cloud. A manual engine is drained before and after; a live one is woken. */
   advance(seconds: number): Promise<number>
-  /** The same several times, and the pipelines finish what is due before and after each. Not beside a call that hangs. */
+  /** Advances repeatedly, finishing due work before and after each step. Do not use while a call hangs. */
   advanceInSteps(steps: number, stepSeconds: number): Promise<void>
-  /** Moves the clock step by step until it holds. */
+  /** Advances the clock in steps until the condition is true. */
   advanceUntil(holds: () => boolean | Promise<boolean>, what: string, stepSeconds?: number): Promise<void>
-  /** Asked for by a person, so many seconds later. */
+  /** Requests a sweep after `seconds`. */
   sweep(seconds?: number, input?: SweepInput): Promise<SweepView>
-  /** As the schedule makes it, so many seconds later: it lists only if the gate has a reason to. @returns the newest certificate */
+  /** Runs a scheduled sweep after `seconds`. It lists only if there is a reason to. @returns the newest sweep report */
   scheduled(seconds?: number): Promise<SweepView | undefined>
   dryRun(): Promise<SweepView>
   lease(input?: CreateInput): Promise<LeaseView & { cloudID: string }>
-  /** The row says that it ended, and its machine runs on: what a deregistered and never removed one looks like. */
+  /** Marks the lease as ended in the database without deleting its machine. */
   deregister(lease: LeaseView): Promise<void>
   /** A deregistered lease. */
   orphan(input?: CreateInput): Promise<LeaseView & { cloudID: string }>
   attemptOf(lease: LeaseView): Promise<AttemptRow>
-  /** What the attempt of a lease would have made beside its machine. */
+  /** Creates a resource as if the lease's attempt had created it beside its machine. */
   launch(lease: LeaseView, kind: Kind, more?: { name?: string; token?: string | null; tags?: Record<string, string> }): Promise<Resource>
   fault(operation: FaultSpec['operation'], effect: FaultSpec['effect'], more?: Partial<FaultSpec>): void
   open(): Promise<FindingRow[]>
-  /** `code resource`, of the open findings. */
+  /** The open findings, as `code resource`. */
   told(): Promise<string[]>
   events(code: string): Promise<Awaited<ReturnType<typeof readEvents>>>
-  /** Ids of what runs in the cloud. */
+  /** Ids of the running cloud resources. */
   running(): string[]
   isRunning(id: string): boolean
-  /** Waits until it has ended and its removal, if there is one, has recorded that. */
+  /** Waits until the resource has ended and its removal, if any, has recorded that. */
   gone(id: string): Promise<void>
-  /** The backend's own configuration. */
+  /** Sets the backend's configuration. */
   configure(config: Record<string, unknown>): Promise<void>
   /** Another coordinator on the same database and cloud; the one before is stopped without waiting for its calls. */
   restart(): Promise<Engine>
-  /** No coordinator runs any more. */
+  /** Stops the coordinator. */
   stop(): Promise<void>
   leaseView(id: string): Promise<LeaseView>
 }
@@ -91,7 +91,7 @@ export interface Cases {
     store: Store,
     given?: { mode?: SweepMode; config?: Record<string, unknown>; start?: boolean; live?: boolean; path?: string },
   ): Promise<Case>
-  /** After each test. */
+  /** Call after each test. */
   close(): Promise<void>
 }
 
@@ -103,7 +103,7 @@ const none: Pick<FaultSpec, 'count' | 'lengthMs' | 'page' | 'location' | 'kind'>
   kind: null,
 }
 
-/** The row says that it ended, and what it had runs on. */
+/** Marks the lease as ended in the database without deleting its resources. */
 export const deregister = (store: Store, lease: Pick<LeaseView, 'id' | 'instanceID' | 'ref'>): Promise<void> =>
   store.write(async (tx) => {
     const id = lease.instanceID as never
@@ -125,7 +125,7 @@ export const deregister = (store: Store, lease: Pick<LeaseView, 'id' | 'instance
       .execute()
   })
 
-/** As the engine wrote it on what this attempt made; epochs don't matter here. */
+/** The signed tag that the engine wrote for this attempt, ignoring epochs. */
 export const keyedTag = (store: Store, attempt: AttemptRow): Promise<{ leasehold_mac?: string }> =>
   store.read(async (session) => {
     const key = (await listKeys(session)).find((one) => one.id === attempt.mac_key)
@@ -146,7 +146,7 @@ export const openCases = (): Cases => {
     await setClock(store, t0)
     const hooks: Hooks = {}
     const calls: Call[] = []
-    // A call that hangs gives up at once: nothing here waits by the wall clock.
+    // A hanging call times out at once: nothing here waits on the wall clock.
     const sleep = async (_ms: number, signal: AbortSignal): Promise<void> => signal.throwIfAborted()
     const provider = instrument(createSimulatedProvider({ dataFolder: folder, now: () => clock.now, sleep }), hooks, calls)
     const cloud = openCloud(path, () => clock.now)
@@ -177,7 +177,7 @@ export const openCases = (): Cases => {
     }
     const rests = (): Promise<boolean> => isAtRest(store)
     const configure = async (config: Record<string, unknown>): Promise<void> => {
-      // As it is taken in by whoever adds a backend: the provider learns how slow it is.
+      // As when a backend is added: the provider learns its delays.
       const { onMissingMember } = config
       const parsed = { ...provider.parseConfig({ path, group: 'machine', ...config }), onMissingMember }
       await store.write((tx) =>
@@ -277,7 +277,7 @@ export const openCases = (): Cases => {
           leasehold_installation: one.engine.context.installation.installation_id,
           leasehold_attempt: attempt.token,
           ...(await keyedTag(store, attempt)),
-          // As a create writes them.
+          // The labels that a create writes.
           leasehold: 'true',
           created_by: 'leasehold',
         }
@@ -311,7 +311,7 @@ export const openCases = (): Cases => {
       async restart() {
         await one.stop()
         one.engine = await makeOne()
-        // Which setting it up anew takes away.
+        // Reconfiguring the backend clears its default flag.
         await store.write((tx) => tx.db.updateTable('backends').set({ is_default: 1 }).where('name', '=', 'local').execute())
         await startEngine(one.engine, given)
         return one.engine

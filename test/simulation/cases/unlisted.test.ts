@@ -1,4 +1,7 @@
-/** What was told of and is not listed as ours any more: only an exact not-found ends it, for nobody else would ever tell of it again. */
+/**
+ * A reported resource that is no longer listed as managed stays reported until an exact read finds it absent, because nothing else would
+ * report it again.
+ */
 import { afterEach, expect, it } from 'vitest'
 import { addBackend } from '../../../src/engine/admin/index.ts'
 import { explainKey } from '../../../src/engine/explain/index.ts'
@@ -10,7 +13,7 @@ import { eachStore } from '../../support/stores.ts'
 import { vanish } from '../removals/support.ts'
 import { graceSeconds, long, openCases, type Case } from './support.ts'
 
-eachStore('told, and not listed as ours any more', (open) => {
+eachStore('a reported resource that is no longer listed as managed', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
@@ -24,7 +27,7 @@ eachStore('told, and not listed as ours any more', (open) => {
     expect([one.isRunning(id), one.count('remove')]).toEqual([true, 0])
   }
 
-  it('an orphan that lost its ref tag stays told, until it is not found by its id (leases R57)', async () => {
+  it('an orphan that lost its ref tag stays reported until a read by id finds it absent', async () => {
     const one = await cases.open(await open())
     const { cloudID: id } = await one.orphan()
     await one.sweep()
@@ -35,17 +38,17 @@ eachStore('told, and not listed as ours any more', (open) => {
       message: expect.stringMatching(`machine ${id} .* without its ref tag`),
       complete_sightings: 0,
     })
-    // A change is told once.
+    // A change is reported once.
     expect(await one.events('finding.changed')).toHaveLength(1)
     const told = await explainKey(one.engine.context, root, `simulated/sim-a/${id}`, new AbortController().signal)
     expect(JSON.stringify(told.tree)).toContain('a lookup by id finds it without its ref tag')
-    // The twin: somebody ends it by hand.
+    // Control: it is deleted manually.
     one.cloud.end(id)
     await one.sweep()
     expect(await one.told()).toEqual([])
   })
 
-  it('an id that a live box has in another place is another’s: what lost its ref tag stays told (orphans U9)', async () => {
+  it('it stays reported even if a live box in another location has the same id', async () => {
     const one = await cases.open(await open(), { mode: 'report' })
     await one.configure({ locations: ['sim-a'] })
     const live = await one.lease()
@@ -64,7 +67,7 @@ eachStore('told, and not listed as ours any more', (open) => {
     await stays(one, id)
   })
 
-  it('with its tags again its quarantine begins anew, and then it goes (leases R59)', async () => {
+  it('with its tags restored, its quarantine restarts and it is deleted', async () => {
     const one = await cases.open(await open())
     const { cloudID: id } = await one.orphan()
     await one.sweep()
@@ -79,7 +82,7 @@ eachStore('told, and not listed as ours any more', (open) => {
     await one.gone(id)
   })
 
-  it('with a ref that nobody issued, and no other tag of ours, it stays told (orphans R50, leases R57)', async () => {
+  it('it stays reported with an unknown ref and no other ownership tag', async () => {
     const one = await cases.open(await open())
     const { cloudID: id } = await one.orphan()
     await one.sweep()
@@ -88,7 +91,7 @@ eachStore('told, and not listed as ours any more', (open) => {
     expect((await finding(one))?.message).toContain('with the ref raaaaaaaaaaa, which is not its own')
   })
 
-  it('with the tags of another project of ours it stays told in its own (decisions 9)', async () => {
+  it("it stays reported in its own project if it gets another project's tags", async () => {
     const one = await cases.open(await open())
     await one.store.write((tx) => insertProject(tx, 'other'))
     const config = { path: one.cloud.path, group: 'machine' }
@@ -106,7 +109,7 @@ eachStore('told, and not listed as ours any more', (open) => {
     await stays(one, id)
   })
 
-  it('a list that does not show what an exact read finds is not clean, and resolves nothing (case I5)', async () => {
+  it('a listing that omits what an exact read finds is not clean, and resolves nothing', async () => {
     const one = await cases.open(await open())
     const { cloudID: id } = await one.orphan()
     await one.sweep()
@@ -114,11 +117,11 @@ eachStore('told, and not listed as ours any more', (open) => {
     const view = await one.sweep(300)
     expect(view).toMatchObject({ outcome: 'unsettled', why: [expect.stringContaining('absence is not verified')] })
     await stays(one, id)
-    // Nor does one where the read has no answer.
+    // The same applies if the read fails.
     one.hooks.read = async () => ({ kind: 'unknown', error: '503' })
     await stays(one, id)
     expect((await finding(one))?.message).toContain('failed: 503')
-    // The twin: listed again, it goes.
+    // Control: once listed again, it is deleted.
     one.hooks.read = undefined
     one.cloud.clearFaults()
     await one.sweep()
@@ -126,7 +129,7 @@ eachStore('told, and not listed as ours any more', (open) => {
     await one.gone(id)
   })
 
-  it('a copy of our tags, which nothing of ours names, is over when it is not listed any more', async () => {
+  it('the finding of an unrecorded resource with copied tags is resolved once it is no longer listed', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     const copy = await one.launch(lease, 'machine', { token: 'a-stranger' })
@@ -137,7 +140,9 @@ eachStore('told, and not listed as ours any more', (open) => {
     expect([await one.told(), one.isRunning(copy.id)]).toEqual([[], true])
   })
 
-  /** An orphan whose every member is told: one of four, which is not whole without its disk, or a machine with a disk that it may lack. */
+  /**
+   * Creates an orphan with every member reported: a group of four that is incomplete without its disk, or a machine with an optional disk.
+   */
   const told = async (mode: 'report' | 'delete', what: 'part' | 'extra') => {
     const one = await cases.open(await open(), { mode, config: { group: what === 'part' ? 'full' : 'machine' } })
     const lease = await one.orphan()
@@ -161,7 +166,7 @@ eachStore('told, and not listed as ours any more', (open) => {
   }
 
   it.each(['part', 'extra'] as const)(
-    'a member (%s) that a complete listing hides while its leader is listed stays told, and the quarantine neither counts nor begins anew by that (I5, leases R59)',
+    'a member (%s) omitted from a complete listing that shows its leader stays reported, and the quarantine neither advances nor restarts (I5)',
     async (what) => {
       const { one, machine, member, first } = await told('delete', what)
       hide(one, member)
@@ -177,11 +182,11 @@ eachStore('told, and not listed as ours any more', (open) => {
       expect(await one.events('finding.changed')).toEqual([])
       expect([one.isRunning(machine), one.isRunning(member), one.count('remove')]).toEqual([true, true, 0])
       expect((await one.dryRun()).plan?.removals ?? []).toEqual([])
-      // A read that has no answer is no other.
+      // A failed read has the same effect.
       one.hooks.read = async () => ({ kind: 'unknown', error: '503' })
       await one.sweep(60)
       expect(membersIn(await finding(one))).toEqual(membersIn(first))
-      // Shown again it is the same as before: its second sighting ends the quarantine, and all of it goes.
+      // Listed again unchanged: its second sighting ends the quarantine, and the whole group is deleted.
       one.hooks.read = undefined
       one.hooks.list = undefined
       await one.sweep(60)
@@ -190,7 +195,7 @@ eachStore('told, and not listed as ours any more', (open) => {
     },
   )
 
-  it('the twin: one that an exact read does not find either is no member any more, and the quarantine begins anew (leases R59)', async () => {
+  it('control: a member that an exact read does not find either leaves the group, and the quarantine restarts', async () => {
     const { one, member, first } = await told('report', 'extra')
     vanish(one, member)
     await one.sweep(60)
@@ -199,7 +204,7 @@ eachStore('told, and not listed as ours any more', (open) => {
     expect(row?.fingerprint).not.toBe(first?.fingerprint)
     expect(membersIn(row)).toHaveLength(1)
     expect(await one.events('finding.changed')).toHaveLength(1)
-    // And what is not whole without it is told as that.
+    // A group that requires the member is reported as incomplete.
     const other = await told('report', 'part')
     vanish(other.one, other.member)
     await other.one.sweep(60)
@@ -208,7 +213,7 @@ eachStore('told, and not listed as ours any more', (open) => {
   })
 
   it.each(['part', 'extra'] as const)(
-    'a member (%s) that lost its ref tag stays told under its leader, which is judged without it (leases R57)',
+    'a member (%s) that lost its ref tag stays reported under its leader, which is classified without it',
     async (what) => {
       const { one, machine, member, first } = await told('report', what)
       one.cloud.setTags(member, without(tagsOf(one, member), 'leasehold_ref'))
@@ -217,7 +222,7 @@ eachStore('told, and not listed as ours any more', (open) => {
       const [row] = await one.open()
       expect(membersIn(row)).toEqual(membersIn(first))
       expect(row?.evidence).toMatch(new RegExp(`disk ${member} [^"]* without its ref tag`))
-      // A change is told once.
+      // A change is reported once.
       expect((await one.events('finding.changed')).length).toBe(what === 'part' ? 0 : 1)
     },
   )

@@ -1,6 +1,6 @@
 /**
- * A cloud in memory that lies within its contract: answers get lost, come late or never; deletions are accepted and not done; listings fail in pages, repeat
- * themselves and lag; tags are copied, and names are given again. It knows the truth about everything in it, which no engine is shown.
+ * An in-memory cloud that misbehaves within the provider contract. Responses are lost, late or never sent; deletions are accepted but not
+ * done; listings lose pages, repeat and lag; tags are copied and names reused. It knows the ground truth, which no engine sees.
  */
 import type {
   CallContext,
@@ -24,11 +24,14 @@ const pageSize = 2
 const topology = { order: [ownerKind, memberKind], companions: [memberKind], disks: [memberKind] }
 
 export interface Nature {
-  /** How often a call is answered otherwise than plainly, in a hundred. */
+  /** The percentage of calls that misbehave. */
   lies: number
   visibilitySeconds: number
   disks: Disks
-  /** How much later than its call a create may surface; beyond the deadline, or beyond the visibility when its caller is dead, is against the contract. */
+  /**
+   * The longest delay before a created resource appears. It breaks the contract if it exceeds the deadline, or the visibility window for a
+   * dead caller.
+   */
   lateMs: number
   /** Others change a disk right after its machine is deleted. */
   rescues?: boolean
@@ -39,24 +42,24 @@ export interface Nature {
 export interface LyingCloud {
   provider: Provider
   things: Thing[]
-  /** From now on it tells the truth at once. */
+  /** Stops all faults and delays. */
   calm(): void
   exists(thing: Thing): boolean
   /** How many disks were changed that way. */
   rescued(): number
   byImmutableId(id: string): Thing | undefined
-  /** What others do. @returns false: there is nothing to do it to */
+  /** Performs a third party's action. @returns false if no resource is suitable */
   meddle(deed: Deed): boolean
 }
 
-/** @param now ms, the time of the store */
+/** @param now the store's time in ms */
 export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): LyingCloud => {
   const account = makeThings(nature.disks, now)
   const { all: things, exists, visible, living, byImmutableId, end } = account
   const meddle = makeStrangers(chance, account, now)
   let calmed = false
   let rescued = 0
-  /** Calls that hang, until the line is cut. */
+  /** Calls that hang until their connection is cut. */
   const hung: ((error: Error) => void)[] = []
   const hangs = (): Promise<never> => new Promise((_, reject) => hung.push(reject))
   const visibilityMs = nature.visibilitySeconds * 1000
@@ -116,7 +119,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
       if (how === 'throws') throw new Error('socket hang up')
       return hangs()
     }
-    // Whose tags can't be read may be anybody's: that is not the same as none.
+    // A resource with unreadable tags may belong to anyone, which is not the same as having no tags.
     if (things.some((thing) => !thing.readable && thing.resource.kind === ownerKind && visible(thing)))
       return { kind: 'incomplete', why: 'the tags of a box can not be read' }
     const mine = things.filter((thing) => thing.tags.ref === ref && thing.readable && thing.resource.kind === ownerKind && visible(thing))
@@ -206,7 +209,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
               : { kind: 'denied', permission: `${kind}:list` },
       },
     })
-    // Without a ref, readable or not, it is none of ours to list (orphans R27).
+    // Only resources with a ref, readable or not, are listed.
     const all = things.filter(
       (thing) =>
         thing.resource.kind === kind &&

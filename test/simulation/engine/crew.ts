@@ -1,4 +1,4 @@
-/** The engines of a world: started on one store, killed, stalled, and followed by others. */
+/** The engines of a world: started on one store, killed, stalled and replaced. */
 import type { Log } from '../../../src/engine/context.ts'
 import { createEngine, type Engine } from '../../../src/engine/engine.ts'
 import { createHeartbeat } from '../../../src/engine/leases/index.ts'
@@ -13,12 +13,12 @@ import type { Chance } from './random.ts'
 import type { Universe } from './universe.ts'
 import type { Watch } from './watch.ts'
 
-/** What a test breaks on purpose: on the way of every engine to its store or its provider, or the clock of its process. */
+/** A deliberate defect in every engine's store, provider or process clock. */
 export interface Mutant {
   store?: (store: Store) => Store
   provider?: (provider: Provider) => Provider
   monotonic?: 'runs' | 'stands'
-  /** What it bounds itself by, instead of what was set. */
+  /** Limits that the engine uses instead of the configured ones. */
   limits?: LimitPolicy
 }
 
@@ -36,14 +36,14 @@ interface Member {
 }
 
 export interface Crew {
-  /** Begins another one; it is up once its first transactions are through. */
+  /** Starts another engine. It is up once its first transactions have committed. */
   start(): Promise<void>
   living(): Life[]
-  /** Asks one that answers; whether an answer comes is its fate. @param refused told when it is a refusal */
+  /** Sends a request to a running engine, which may never respond. @param refused called if the request is refused */
   ask(request: (up: Up) => Promise<unknown>, refused: () => void): void
-  /** What becomes of the dead. @returns how many died since it was asked last */
+  /** Cleans up after dead engines. @returns how many died since the last call */
   bury(): number
-  /** All of them, at once. */
+  /** Kills all engines at once. */
   end(): void
   stalls(): number
 }
@@ -97,7 +97,7 @@ export const makeCrew = ({ database, universe, cloud, watch, chance, sweeps, lim
       const fresh = members.filter((one) => one.life.dead && !one.buried)
       for (const one of fresh) {
         one.buried = true
-        // Another process can see that it is gone, as its pid tells; or it was of another machine, and its locks have to end.
+        // Either its pid shows other processes that it is dead, or it ran on another machine and its locks must expire.
         if (chance.chance(60)) database.run("update replicas set pid_start = 'gone' where id = ?", one.store.who)
       }
       return fresh.length

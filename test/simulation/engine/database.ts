@@ -1,6 +1,6 @@
 /**
- * One SQLite database in memory for all worlds of a process, emptied between them, so that its statements are compiled once. Triggers watch the rows themselves:
- * what an invariant forbids is written down as a violation, whoever does it and however it gets there.
+ * One in-memory SQLite database for all worlds of a process, emptied between them so that statements are compiled once. Triggers record
+ * every write that violates an invariant, whatever made it.
  */
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
 import { openSqliteStore } from '../../../src/store/sqlite/index.ts'
@@ -11,7 +11,7 @@ export interface Violation {
   what: string
 }
 
-/** In memory nobody may read while a transaction is open; in a file readers would see what was there before it. */
+/** An in-memory database cannot be read during a transaction, whereas readers of a file would see the earlier state. */
 export interface Gate {
   entered(): void
   left(): void
@@ -36,12 +36,12 @@ const makeGate = (): Gate => {
 export interface WorldDatabase {
   store: Store
   gate: Gate
-  /** As on the first day, at this time. */
+  /** Resets the database to its initial state at this time. */
   reset(now: number): void
   setClock(now: number): void
-  /** Committed rows, seen from outside of every transaction. */
+  /** Reads committed rows, outside any transaction. */
   rows<T>(query: string, ...values: (string | number)[]): T[]
-  /** Done by hand, as a person with a database tool would. */
+  /** Runs a statement directly, as an operator with a database tool would. */
   run(statement: string, ...values: (string | number)[]): void
   violations(): Violation[]
   close(): Promise<void>
@@ -85,7 +85,7 @@ const triggers = [
       'I3',
       `'the fence of ${table} ' || old.id || ' went back'`,
     )}`,
-    // Who gives back a lock, or moves it, is its holder, or has moved the fence on.
+    // Only a lock's holder may release or move it, unless the fence is advanced too.
     `create trigger world_lock_${table} after update of lock_owner on ${table} ${when(
       'new.lock_fence = old.lock_fence and old.lock_owner is not null and new.lock_owner is not old.lock_owner and old.lock_owner <> (select who from world)',
       'I3',

@@ -14,9 +14,9 @@ import type { Watch } from './watch.ts'
 /** Enough for three more sweeps after their backoff has grown to hours. */
 const mostLeaps = 6000
 const longestLeapMs = 600_000
-/** What changed so shortly before a listing may not show in it yet. */
+/** A change this close before a listing may not show in it yet. */
 const longestMarginMs = 20_000
-/** Whoever lets counts pass and is told of them again and again knows what a sweep could say. */
+/** After this many overrides of the inventory check, further sweeps would show nothing new. */
 const mostLetPass = 3
 
 interface Open {
@@ -24,7 +24,7 @@ interface Open {
   removals: number
   orphans: number
 }
-/** What a person was told of stands until that person does something. */
+/** A reported resource stays until an operator acts. */
 const told = (target: string): string =>
   `exists (select 1 from removals h where h.ref = ${target}.ref and h.held_by is not null and h.state <> 'gone')
   or exists (select 1 from findings f where f.state = 'open' and f.code in ('contradiction', 'removal-needs-person') and f.evidence like '%' || ${target}.ref || '%')`
@@ -33,21 +33,21 @@ const openRows = `select
   (select count(*) from removals r where state not in ('gone', 'gave-up', 'closed') and not (${told('r')})) as removals,
   (select count(*) from findings o where state = 'open' and code = 'orphan' and not (${told('o')})) as orphans`
 /**
- * By when its listing began: a process that stood still since writes its row late, and saw nothing of what came meanwhile. Clean is here what showed everything: a kind
- * that may not be listed, and was told of, makes a sweep clean that shows none of it.
+ * Sweeps count by the start of their listing: a stalled process writes its row late and saw nothing newer. Clean here means that everything
+ * was listed, which excludes a sweep that is clean despite a reported denied kind.
  */
 const showsAll = "not exists (select 1 from json_each(certificate, '$.cells') where json_extract(value, '$.state') <> 'complete')"
 const sweepsEnded = `select count(*) as all_, coalesce(sum(outcome = 'clean' and ${showsAll}), 0) as clean from sweeps where json_extract(certificate, '$.startedAt') > max(?, coalesce((select max(changed_at) from instances), 0),
   coalesce((select max(gone_at) from removals), 0), coalesce((select max(at) from events where code = 'removal.dropped'), 0)) + ?`
 const implausible = "select 1 from findings where state = 'open' and code = 'counts-implausible'"
 
-/** Until nothing moves any more, and sweeps after the last change found nothing to do. @returns whether it came to rest */
+/** Runs until nothing changes and sweeps after the last change found nothing to do. @returns whether the world settled */
 const settle = async (world: World): Promise<boolean> => {
   const { database, universe, cloud, people, settings, routine, now } = world
   let letPass = 0
-  // What failed while the cloud still lied says nothing of what a sweep can do now.
+  // Failures from while the cloud had faults say nothing about what a sweep can do now.
   let since = now()
-  // A world with a violation has failed already, and may never come to rest.
+  // A world with a violation has already failed, and may never settle.
   for (let leaps = 0; leaps < mostLeaps && world.watch.violations.length === 0; leaps++) {
     const open = database.rows<Open>(openRows)[0]!
     const surfaced = Math.max(
@@ -73,7 +73,7 @@ const settle = async (world: World): Promise<boolean> => {
   return false
 }
 
-/** Who knows of it: a holder, a removal under way, or a person who was told. */
+/** Whether the resource has a holder, an open removal or a report to an operator. */
 const isAccountedFor = ({ database }: World, thing: Thing): boolean => {
   const { immutableId, nativeId, location } = thing.resource
   const any = (query: string, ...values: string[]): boolean => database.rows(query, ...values).length > 0
@@ -94,7 +94,7 @@ const isAccountedFor = ({ database }: World, thing: Thing): boolean => {
   )
 }
 
-/** Over all columns that hold a time: those before ?1, or after ?2; an end may lie ahead, up to ?3. */
+/** Finds times before ?1 or after ?2 in all time columns. A deadline may be in the future, up to ?3. */
 const wrongTimesIn = (database: World['database']): string =>
   database
     .rows<{ name: string; field: string }>(
@@ -119,10 +119,10 @@ const timesOf = ({ database, watch, startedAt, now }: World): void => {
     watch.violations.push({ invariant: 'I4', what: `${field} is ${at}, and the time is ${now()}` })
 }
 
-/** Whatever was written down is chained within seconds, without a gap. */
+/** Every audit record is chained within seconds, without a gap. */
 const sealed = async ({ database, universe, watch, now }: World): Promise<void> => {
   const since = now()
-  // A sealer that died may hold the chain for a while yet.
+  // A dead sealer may still hold the chain's lock for a while.
   for (let leaps = 0; leaps < 3; leaps++) await universe.leap(3_000)
   const [chain] = database.rows<{ open: number; sealed: number; last: number }>(
     'select coalesce(sum(seq is null and at <= ?), 0) as open, count(seq) as sealed, coalesce(max(seq), 0) as last from audit',
@@ -135,7 +135,7 @@ const sealed = async ({ database, universe, watch, now }: World): Promise<void> 
     })
 }
 
-/** Each end of a lease is told once, as what it was. */
+/** Each lease's end has exactly one event, of the right kind. */
 const endsTold = ({ database, watch }: World): void => {
   const ends = database.rows<{ id: string; state: string; told: string | null }>(
     `select l.id, l.state, (select group_concat(e.code) from events e join event_targets t on t.event_id = e.id
@@ -147,7 +147,7 @@ const endsTold = ({ database, watch }: World): void => {
       watch.violations.push({ invariant: 'I9', what: `lease ${id} is ${state}, and its events say ${codes ?? 'nothing'}` })
 }
 
-/** Nobody has touched the audit, so every removal can be told from it. */
+/** The audit records are untouched, so every removal has an intact receipt. */
 const receiptsWhole = async ({ database, watch }: World): Promise<void> => {
   for (const { id } of database.rows<{ id: string }>('select id from removals')) {
     const { whole, summary, removals } = await readReceipt(database, root, id)

@@ -2,7 +2,7 @@ import type { Told } from './world.ts'
 
 export const isSound = (told: Told): boolean => told.violations.length === 0
 
-/** What did not hold in a world, and the command that plays exactly that world again. */
+/** Describes a world's violations, with the command that replays it. */
 export const failureOf = ({ seed, violations }: Told): string =>
   [
     `world ${seed}:`,

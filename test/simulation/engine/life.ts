@@ -1,20 +1,20 @@
 /**
- * The life of one engine, as a process has it: it may end between any two steps, and then no more of its calls reach the store or the provider, and none
- * that were under way come back to it; and it may stand still, and go on later as if nothing had been.
+ * Simulates an engine's process. It may die between any two steps: no further call then reaches the store or the provider, and no running
+ * call returns. It may also stall, and later resume unaware.
  */
 import { CompiledQuery } from 'kysely'
 import type { Session, Store, Tx } from '../../../src/store/store.ts'
 import type { Gate } from './database.ts'
 
-/** A new one each time: one for all would keep everybody who ever waited for it, and with them their worlds. */
+/** A new promise each time: a shared one would retain every waiter, and with them their worlds. */
 const forever = (): Promise<never> => new Promise(() => {})
 
 export class Life {
   #dead = false
   #stalled: { promise: Promise<void>; resolve: () => void } | null = null
-  /** So many steps are left to it; null: nobody counts. */
+  /** The steps left until it dies or stalls. Null: no limit. */
   #fuse: { steps: number; burnt: 'dies' | 'stalls' } | null = null
-  /** Provider calls that were begun and have not come back. */
+  /** Provider calls in progress. */
   calls = 0
   steps = 0
   stalls = 0
@@ -44,10 +44,7 @@ export class Life {
     this.#stalled = null
   }
 
-  /**
-   * Between two steps: the place to die, or to stand still.
-   * @param stallsHere false: whoever stood still here would show nothing
-   */
+  /** The point between two steps where the engine may die or stall. @param stallsHere false where a stall would test nothing */
   async step(stallsHere = true): Promise<void> {
     this.steps++
     if (this.#fuse !== null && (stallsHere || this.#fuse.burnt === 'dies') && --this.#fuse.steps < 0) {
@@ -56,18 +53,18 @@ export class Life {
     }
     return this.pass()
   }
-  /** A step right before a call to the outside: it may die here. Who stood still here could not know what had become of its lock. */
+  /** A step right before an external call. The engine may die here but not stall, since it could not detect a lost lock. */
   async beforeCall(): Promise<void> {
     this.steps++
     if (this.#fuse?.burnt === 'dies' && --this.#fuse.steps < 0) this.kill()
     if (this.#dead) return forever()
   }
-  /** Goes on only while it lives. */
+  /** Resolves only while the engine is alive. */
   async pass(): Promise<void> {
     while (this.#stalled !== null && !this.#dead) await this.#stalled.promise
     if (this.#dead) return forever()
   }
-  /** For what has reached the database already: a dead process commits nothing. */
+  /** For work that has already reached the database: a dead process commits nothing. */
   mustLive(): void {
     if (this.#dead) throw new Error('this process has died')
   }
@@ -75,7 +72,7 @@ export class Life {
 
 const saysWho = 'update world set who = ?'
 
-/** The store as one engine has it. Every transaction says whose it is, for the triggers. */
+/** One engine's view of the store. Every transaction names its engine for the triggers. */
 export class MortalStore implements Store {
   readonly dialect: Store['dialect']
   readonly description: string
@@ -98,7 +95,7 @@ export class MortalStore implements Store {
     return this.#store.now()
   }
 
-  /** Lives, and may read. */
+  /** Waits until the engine is alive and may read. */
   async #free(): Promise<void> {
     await this.#life.pass()
     for (let open = this.#gate.shut(); open !== undefined; open = this.#gate.shut()) await open
@@ -107,7 +104,7 @@ export class MortalStore implements Store {
 
   async read<T>(body: (session: Session) => Promise<T>): Promise<T> {
     await this.#free()
-    // Statement by statement, as others see it: between two of one body a transaction may come in.
+    // Reads run statement by statement: another transaction may commit between two of them.
     const value = await this.#store.read(body)
     await this.#life.pass()
     return value

@@ -11,7 +11,7 @@ beforeAll(async () => {
 })
 afterAll(() => database.close())
 
-describe('generated worlds find out who', () => {
+describe('generated worlds catch an engine that', () => {
   for (const { breaks, who, mutant, seed: recorded } of mutants)
     it(`${who} (${breaks})`, { timeout: 600_000 }, async () => {
       const catches = async (seed) => (await playWorld(database, seed, mutant)).violations.some(({ invariant }) => invariant === breaks)
@@ -23,7 +23,7 @@ describe('generated worlds find out who', () => {
 })
 
 describe('a world', () => {
-  it('is the same whenever it is played, so that a seed is enough to find a fault again', { timeout: 60_000 }, async () => {
+  it('is deterministic, so a seed is enough to reproduce a failure', { timeout: 60_000 }, async () => {
     for (const seed of [3, 17, 29]) {
       const play = async () => ({ ...(await playWorld(database, seed)), leases: database.rows('select id from leases order by id') })
       const [first, second] = [await play(), await play()]

@@ -1,4 +1,4 @@
-/** Engines that break one rule on purpose, each through what every engine is given anyway: its store, its provider, its clock. */
+/** Engines that deliberately break one rule, each through an ordinary dependency: the store, the provider or the clock. */
 import type { CompiledQuery, QueryResult } from 'kysely'
 import type { FoundResource, ListedResource, Provider } from '../../../src/providers/contract.ts'
 import { kyselyOn } from '../../../src/store/connection.ts'
@@ -6,7 +6,7 @@ import type { Db, Session, Store, Tx } from '../../../src/store/store.ts'
 import type { Mutant } from './crew.ts'
 
 type Answer = QueryResult<never>
-/** Stands between an engine and its statements. */
+/** Intercepts an engine's statements. */
 type Between = (query: CompiledQuery, go: (query: CompiledQuery) => Promise<Answer>) => Promise<Answer>
 
 const nothing: Answer = { rows: [], numAffectedRows: 1n }
@@ -27,7 +27,7 @@ const between =
       read: (body) => store.read((session: Session) => body({ ...session, db: wrap(session.db) })),
       write: (body) =>
         store.write(async (tx) => {
-          // Rows one by one would pass it by.
+          // Row-by-row queries would bypass the interceptor.
           const { each: _each, ...rest } = tx
           const value = await body({ ...rest, db: wrap(tx.db) })
           await after?.(tx)
@@ -37,7 +37,7 @@ const between =
     }
   }
 
-/** Statements that it believes to have made, and has not. */
+/** Silently drops the matching statements. */
 const leavesOut = (which: RegExp): Mutant => ({ store: between(async (query, go) => (which.test(query.sql) ? nothing : go(query))) })
 
 const rowsAs = (which: RegExp, change: (row: Record<string, unknown>) => Record<string, unknown>): Mutant => ({
@@ -47,7 +47,7 @@ const rowsAs = (which: RegExp, change: (row: Record<string, unknown>) => Record<
   }),
 })
 
-/** Of all that may stand in a removal's way. */
+/** Hides one of the things that can block a removal. */
 const overlooks = (what: string): Mutant => ({
   store: between(async (query, go) => {
     const answer = await go(query)
@@ -103,7 +103,7 @@ export const mutants: readonly Named[] = [
     seed: 601,
     mutant: {
       monotonic: 'stands',
-      // It asks in vain, and its renewals tell it nothing; what is written at the end is still compared.
+      // Its lock checks and renewals never report a loss. The final write is still fenced.
       store: (store) => ({ ...between(withoutFence)(store), write: (body) => between(keepsLocks)(store).write(body) }),
     },
   },
@@ -225,7 +225,7 @@ function unlabelled(provider: Provider): Provider {
   }
 }
 
-/** The plans that it reads name what is there now, and not what a person looked through. */
+/** Rewrites the plans that it reads to the current state, instead of what the approver reviewed. */
 async function asItIsNow(query: CompiledQuery, go: (query: CompiledQuery) => Promise<Answer>): Promise<Answer> {
   const answer = await go(query)
   if (!/^select .* from "plans" where .*"state" = /.test(query.sql)) return answer

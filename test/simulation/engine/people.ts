@@ -1,6 +1,6 @@
 /**
- * What people do about what sweeps find: they label it, write plans down and approve them; and rows are lost, so that there is something to find. Drawn from a
- * chance of its own, beside what everybody else does.
+ * Operators who label orphans, create plans and approve them. Also loses rows, so that sweeps have something to find. Uses its own random
+ * stream.
  */
 import { approvePlan, overrideInventoryCheck, makePlans } from '../../../src/engine/admin/index.ts'
 import { root } from '../../support/engine.ts'
@@ -16,7 +16,7 @@ export interface Scene {
   crew: Crew
   database: WorldDatabase
   now: () => number
-  /** Nothing would ever find what is abandoned in it. */
+  /** No sweep would ever find a machine abandoned in this world. */
   unswept: boolean
   count: (what: string) => void
 }
@@ -27,25 +27,25 @@ const idle = `select l.id as lease, i.id as instance, i.ref from leases l join i
   and not exists (select 1 from removals r where r.instance_id = i.id) order by l.id limit ${mostAbandoned}`
 
 export interface People {
-  /** Beside what else happens. */
+  /** Acts alongside the other events. */
   meanwhile(): void
-  /** One step of those who look through what sweeps found. */
+  /** One step of reviewing what sweeps found. */
   review(): void
-  /** A plan is written down, and nobody looks at it yet. */
+  /** Creates a plan without reviewing it. */
   plan(): void
-  /** Something in the newest plan is not any more what was written down; whoever approves that plan, how late it may be, is to get what stands as it was. */
+  /** Changes a resource of the newest plan. However late that plan is approved, it must delete only the unchanged resources. */
   overtake(): (() => void) | null
   abandon(): void
-  /** Was told that counts are implausible, has looked, and lets exactly these pass. */
+  /** Overrides a failed inventory check for exactly the reported counts. */
   letPass(): void
 }
 
-/** What no coordinator wrote, none tells of. */
+/** Marks changes that no coordinator made, and that therefore have no event. */
 export const byHand = 'written by hand'
 
 export const makePeople = ({ chance, cloud, crew, database, now, unswept, count }: Scene): People => {
   const ask = (request: Parameters<Crew['ask']>[0]): void => crew.ask(request, () => count('refused'))
-  /** A row says that it ended, and its machine runs on. */
+  /** Marks a lease as ended without deleting its machine. */
   const abandon = (): void => {
     for (const { lease, instance, ref } of database.rows<{ lease: string; instance: string; ref: string }>(idle)) {
       const at = now()

@@ -1,14 +1,14 @@
-/** Chance from a seed: the same on every run and every machine. */
+/** Seeded randomness, identical on every run and machine. */
 
 export interface Chance {
   /** From 0 to 1. */
   next: () => number
-  /** One of so many. */
+  /** An index below `options`. */
   pick: (options: number) => number
   of: <T>(options: readonly T[]) => T
   /** True `percent` times in a hundred. */
   chance: (percent: number) => boolean
-  /** One of the names, as often as its weight says. */
+  /** A weighted random key. */
   weighted: <K extends string>(weights: Readonly<Record<K, number>>) => K
 }
 

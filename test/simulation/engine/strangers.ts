@@ -1,4 +1,4 @@
-/** What others do in an account: they copy, delete, give names again, and take the right to read tags away. */
+/** Third parties in an account: they copy and delete resources, reuse names, and revoke the permission to read tags. */
 import type { Chance } from './random.ts'
 import { memberKind, type Thing, type Things } from './things.ts'
 
@@ -7,10 +7,10 @@ export type Deed = 'copy' | 'end' | 'reuse-name' | 'hide-tags' | 'show-tags' | S
 /** Done to a disk whose machine is gone, which a removal may be about to delete. */
 export const survivorDeeds = ['attach-elsewhere', 'retag', 'replace'] as const
 type SurvivorDeed = (typeof survivorDeeds)[number]
-/** The machine of somebody else. */
+/** An unmanaged machine. */
 export const rescuer = 'rescuer'
 
-/** @returns false: there is nothing to do it to */
+/** The returned function gives false if no resource is suitable. */
 export const makeStrangers = (chance: Chance, things: Things, now: () => number): ((deed: Deed) => boolean) => {
   const { all, exists, living, add, identity, end } = things
   const some = (which: (thing: Thing) => boolean): Thing | undefined => {
@@ -46,7 +46,7 @@ export const makeStrangers = (chance: Chance, things: Things, now: () => number)
         if (!gone || taken) return false
         const { kind, nativeId, location } = gone.resource
         const at = now()
-        // With or without the tags of what had the name before.
+        // With or without the tags of the name's previous owner.
         const tags = chance.chance(50) ? gone.tags : { ref: null, installation: null, attempt: null, mac: null }
         add({
           ...gone,

@@ -1,4 +1,4 @@
-/** What there is in the lying cloud, with the truth about it that no engine is shown. */
+/** The resources of the faulty cloud, with the ground truth that no engine sees. */
 import type { ScopeId } from '../../../src/model/ids.ts'
 import type { CreateRequest, FoundResource, ListedResource, ResourceIdentity } from '../../../src/providers/contract.ts'
 
@@ -6,12 +6,12 @@ export const worldScope = 'lying:one' as ScopeId
 export const ownerKind = 'box'
 export const memberKind = 'disk'
 
-/** One thing in the cloud, with the truth about it. */
+/** A cloud resource with its ground truth. */
 export interface Thing {
   resource: ResourceIdentity
-  /** `ours`: an attempt of ours made it; `copy`: somebody copied one of ours, tags and all; `stranger`: it has a name of ours, and nothing else. */
+  /** `ours`: created by an attempt. `copy`: a third party's copy of a managed resource, with its tags. `stranger`: shares only a name. */
   maker: 'ours' | 'copy' | 'stranger'
-  /** Of the attempt that truly made it; null: none of ours did. */
+  /** The token of the attempt that really created it. Null: none did. */
   token: string | null
   ref: string
   tags: { ref: string | null; installation: string | null; attempt: string | null; mac: string | null }
@@ -19,13 +19,13 @@ export interface Thing {
   labels: Record<string, string>
   name: string
   attachedTo: string[]
-  /** With its machine goes what is attached to it. */
+  /** Deleting the machine deletes what is attached to it. */
   cascades: boolean
   existsAt: number
   visibleAt: number
-  /** null: nobody has ended it. */
+  /** Null: not deleted. */
   endsAt: number | null
-  /** Whose deed its end was. */
+  /** Who deleted it. */
   endedBy: 'engine' | 'stranger' | null
 }
 
@@ -35,15 +35,14 @@ export type Disks = 'none' | 'cascade' | 'left behind' | 'group'
 export interface Things {
   all: Thing[]
   exists: (thing: Thing) => boolean
-  /** In listings, too. */
+  /** Whether listings show it too. */
   visible: (thing: Thing) => boolean
   living: () => Thing[]
   byImmutableId: (id: string) => Thing | undefined
   add: (thing: Omit<Thing, 'endsAt' | 'endedBy' | 'readable'>) => Thing
   identity: (kind: string, nativeId: string, location: string) => ResourceIdentity
   /**
-   * What a create makes; the same token never makes a second one.
-   * @param delayMs until it exists. @param lagMs from then until a listing shows it
+   * Creates a request's resources, at most once per token. @param delayMs until it exists. @param lagMs from then until a listing shows it
    */
   make: (request: CreateRequest, delayMs: number, lagMs: number) => Thing
   end: (thing: Thing, delayMs: number, by: NonNullable<Thing['endedBy']>) => void

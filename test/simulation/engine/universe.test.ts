@@ -1,4 +1,4 @@
-/** One world must not reach into the next: its seed could not play such a fault again. */
+/** Worlds must be isolated from each other, or a seed could not reproduce a failure. */
 import { expect, it } from 'vitest'
 import { openUniverse, type Universe } from './universe.ts'
 
@@ -11,7 +11,7 @@ const inWorld = async <T>(play: (universe: Universe) => Promise<T>): Promise<T> 
   }
 }
 
-it('a timer is stopped by its own handle, and by none of an earlier world', async () => {
+it('a timer is stopped by its own handle, never by one from an earlier world', async () => {
   const earlier = await inWorld(async () => setTimeout(() => {}, 10))
   const fired: string[] = []
   await inWorld(async (universe) => {
@@ -23,7 +23,7 @@ it('a timer is stopped by its own handle, and by none of an earlier world', asyn
   expect(fired).toEqual(['left alone'])
 })
 
-it('a signal times out by the time of its world', async () => {
+it("a signal times out on its world's clock", async () => {
   const aborted = await inWorld(async (universe) => {
     const signals = [AbortSignal.timeout(60_000), AbortSignal.timeout(60_001)]
     await universe.leap(60_000)

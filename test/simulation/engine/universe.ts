@@ -1,7 +1,7 @@
 /**
- * Time and chance of a generated world. While it is installed, timers fire when the world says so and not before, ids are drawn from the seed, and the wall
- * clock tells a time that nobody should work by (I4). What is waited for without a timer (microtasks, immediates) goes on by itself: `drain` waits until
- * nothing of it is left, and then nothing happens until the time moves.
+ * Virtual time and randomness for a generated world. While installed, timers fire only when the world advances, ids come from the seed, and
+ * the wall clock is deliberately wrong (I4). Microtasks and immediates run normally: `drain` waits until none is left, and then nothing
+ * happens until time advances.
  */
 import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
@@ -16,27 +16,24 @@ interface Timer {
 }
 
 const realImmediate = globalThis.setImmediate
-/** The wall clock is wrong by so much. */
+/** The wall clock's error. */
 const wallIsAheadMs = 500 * 86_400_000
 
-/** Ids are made of bytes that were drawn ahead: none of them may come into a world, or out of it. */
+/** Ids use pre-drawn random bytes. Discards them, so none crosses a world's boundary. */
 const useUpDrawnBytes = (): void => void hex(4096)
 
 export interface Universe {
   /** ms since the world began. */
   now(): number
-  /** Until nothing goes on without the time. */
+  /** Waits until nothing can progress without advancing time. */
   drain(): Promise<void>
-  /** Moves the time, and then fires what has come due meanwhile, until all that can happen at that time has happened. */
+  /** Advances time, then fires due timers until nothing more can happen at that time. */
   leap(ms: number): Promise<void>
-  /** Afterwards everything is as it was before, and what still waited never fires. */
+  /** Restores the globals. Pending timers never fire. */
   close(): void
 }
 
-/**
- * @param moved told of each new time before anything fires
- * @param monotonic `stands`: whoever goes by the clock of the process never notices that time has passed
- */
+/** @param moved called with each new time before timers fire @param monotonic `stands` freezes the process clock */
 export const openUniverse = (
   seed: number,
   startAt: number,
@@ -55,7 +52,7 @@ export const openUniverse = (
     if (open) timers.set(handle, { due: now + wait, every: every ? wait : null, run })
     return handle
   }
-  /** By the handle itself: by its number, one of an earlier world would stop a timer of this one. */
+  /** Keyed by the handle object: by number, a handle from an earlier world could stop a timer of this one. */
   const stop = (handle: unknown): void => void timers.delete(handle)
   const immediate = (run: (...args: unknown[]) => void, ...args: unknown[]): NodeJS.Immediate => {
     immediates++
@@ -112,7 +109,7 @@ export const openUniverse = (
     if (due.length === 0) return false
     due.sort(([, one], [, two]) => one.due - two.due)
     for (const [id, timer] of due) {
-      // Cleared by one that fired before it.
+      // Cleared by an earlier timer.
       if (!timers.has(id)) continue
       if (timer.every === null) timers.delete(id)
       else timer.due = now + timer.every

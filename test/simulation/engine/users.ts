@@ -1,4 +1,4 @@
-/** What happens in a world, one thing at a time: users and operators ask, strangers meddle, engines die and stand still, time passes. */
+/** The events of a world, one at a time: user and operator requests, third-party changes, engine crashes and stalls, and passing time. */
 import { addFreeze, addHold, removeFreeze, removeHold } from '../../../src/engine/admin/index.ts'
 import { cancelCreate, createLease, releaseLease, type CreateInput } from '../../../src/engine/leases/index.ts'
 import type { SweepMode } from '../../../src/model/settings/sweep.ts'
@@ -12,20 +12,20 @@ export interface Stage {
   cloud: LyingCloud
   crew: Crew
   settings: { mode: SweepMode }
-  /** Sweeps are off in it from beginning to end. */
+  /** Sweeps are off throughout. */
   unswept: boolean
   /** No holds, freezes, mode changes or tampering. Resources still vanish. */
   routine: boolean
-  /** @param asleep the whole machine: nothing happens until it wakes up */
+  /** @param asleep suspends the whole machine, so nothing runs until it wakes */
   wait: (ms: number, asleep: boolean) => Promise<void>
   count: (what: string) => void
 }
 
 export interface Users {
   act(): Promise<void>
-  /** So many more leases. */
+  /** Creates `count` more leases. */
   create(count: number): void
-  /** Everybody gives up what they have. */
+  /** Releases all leases. */
   releaseAll(): void
 }
 
@@ -94,7 +94,7 @@ export const makeUsers = ({ chance, cloud, crew, settings, unswept, routine, wai
         return create(made)
       }
       case 'again':
-        // The same request once more: who asked had no answer, or has forgotten it.
+        // Repeats a request, as a client that got no response would.
         if (input) create(input)
         return
       case 'beat':
@@ -139,7 +139,7 @@ export const makeUsers = ({ chance, cloud, crew, settings, unswept, routine, wai
         return
       case 'stalls':
         crew.living()[0]?.light(chance.pick(10), what)
-        // Another one sees its rows come back.
+        // Another engine takes over its rows.
         if (crew.living().length < 2) await crew.start()
         return
       case 'resume':

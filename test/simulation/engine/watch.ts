@@ -1,6 +1,6 @@
 /**
- * The watch over a world: what must hold at every call that an engine makes, and at the end. It looks at committed rows from outside, and at the truth that
- * only the cloud knows; it asks no engine.
+ * Checks the invariants at every provider call and at the end of a world. It uses only committed rows and the cloud's ground truth, never
+ * an engine's view.
  */
 import type { CreateRequest, Provider, ReadOutcome, ResourceIdentity } from '../../../src/providers/contract.ts'
 import { heldBy, resourceKey } from '../../../src/model/removal/index.ts'
@@ -14,11 +14,11 @@ import { worldScope } from './things.ts'
 
 export interface Watch {
   violations: Violation[]
-  /** The provider as one engine has it: its calls are steps of that engine's life. */
+  /** Wraps the provider for one engine. Each call is a step at which that engine may die or stall. */
   guard(provider: Provider, life: Life, who: () => string): Provider
-  /** Looks at what sweeps have begun so far: none more than so many, but for what was approved, and of that nothing else (I8). */
+  /** Checks that no sweep started more than `perSweep` removals, except exactly those that were approved (I8). */
   bounded(perSweep: number): void
-  /** Refs that a create was ever called for. */
+  /** Refs that had a create call. */
   refs: Set<string>
 }
 
@@ -62,7 +62,7 @@ export const openWatch = (database: WorldDatabase, cloud: LyingCloud, now: () =>
   const violations: Violation[] = []
   const refs = new Set<string>()
   const says = (invariant: string, what: string): void => void violations.push({ invariant, what })
-  /** Calls to remove it, by immutable id. */
+  /** Delete calls by immutable id. */
   const removes = new Map<string, number>()
 
   const beforeCreate = (request: CreateRequest): void => {
@@ -139,12 +139,12 @@ export const openWatch = (database: WorldDatabase, cloud: LyingCloud, now: () =>
   }
 
   const guard = (provider: Provider, life: Life, who: () => string): Provider => {
-    /** What this engine was shown last: does somebody protect it, or could that not be read? */
+    /** Whether this engine's last read showed the resource as protected or unreadable. */
     const kept = new Map<string, boolean>()
     /** Why the last read of a resource forbids its deletion. */
     const forbidden = new Map<string, string | null>()
     const call = async <T>(check: () => void, make: () => Promise<T>): Promise<T> => {
-      // Whoever stands still right before a call is found out at the call itself: that is no place to stall, only one to die.
+      // The engine may die here but not stall: a stall right before a call would always be flagged at the call.
       await life.beforeCall()
       for (let open = database.gate.shut(); open !== undefined; open = database.gate.shut()) await open
       check()

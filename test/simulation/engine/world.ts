@@ -1,6 +1,6 @@
 /**
- * One generated world: users, a cloud that lies, engines that die and stand still, and time. From its seed alone it is the same on every run. In the end
- * everybody calms down, and what is left must be accounted for.
+ * One generated world: users, a faulty cloud, engines that die and stall, and time. The seed determines it completely. At the end all
+ * faults stop, and every remaining resource must be accounted for.
  */
 import { removeFreeze, removeHold } from '../../../src/engine/admin/index.ts'
 import { silentLog, type Log } from '../../../src/engine/context.ts'
@@ -19,19 +19,19 @@ import { makeUsers } from './users.ts'
 import { openWatch } from './watch.ts'
 
 const t0 = Date.UTC(2026, 5, 1, 12)
-/** No orphan of a small world waits for them. */
+/** Limits that no small world reaches. */
 const ample = { perSweep: 100, sharePercent: 100, perDay: 10_000 }
-/** Between two things that happen: less than anything waits for, more than a batch is gathered. */
+/** The time between two events: shorter than any wait, longer than a batching window. */
 const momentMs = 20
-/** Locks are renewed more often than they end, unless a process stands still. */
+/** Short enough that locks are renewed before they expire, unless a process stalls. */
 const longestStepInCallMs = 9_000
 
 export interface Told {
   seed: number
   violations: Violation[]
-  /** What happened in it: a property that holds for want of cases holds nothing. */
+  /** Counts of what happened, to check that the properties are not vacuously true. */
   counts: Record<string, number>
-  /** Its events, in their order. */
+  /** The world's events in order. */
   story: string[]
 }
 
@@ -43,8 +43,8 @@ const natureOf = (chance: Chance): Nature => ({
 })
 
 /**
- * Without sweeps nobody finds what a provider left behind against its contract, or made for a caller who had died later than the attempt is looked for: it may stay
- * unseen for the last sixth of that time.
+ * Restricts the faults for a world without sweeps, where nothing finds a resource that is left against the contract or appears after a dead
+ * caller's lookups have ended. A resource may stay invisible for the last sixth of that time.
  */
 const unsweptNature = (nature: Nature): Nature => ({
   ...nature,
@@ -92,7 +92,7 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
   const people = makePeople({ chance: more, cloud, crew, database, now, unswept: mode === 'off', count })
   const users = makeUsers({ chance, cloud, crew, settings, unswept: mode === 'off', routine, wait, count })
 
-  /** What was lost is found, stands its quarantine, and is looked through, while everything lies on. */
+  /** Lets orphans be found, quarantined and reviewed while the faults continue. */
   const lookThrough = async (): Promise<void> => {
     settings.mode = mode
     if (crew.living().length === 0) await crew.start()
@@ -119,7 +119,7 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     }
   }
 
-  /** A plan is approved so late that what changed meanwhile has stood its quarantine once more. */
+  /** Approves a plan so late that changed resources have completed a new quarantine. */
   const dawdle = async (): Promise<void> => {
     let approve = people.overtake()
     for (let tries = 20; approve === null && tries > 0; tries--) {
@@ -139,13 +139,13 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     cloud.calm()
     settings.mode = mode
     watch.bounded(limits.perSweep)
-    // What waits for an approval that nobody gives would wait for ever.
+    // Otherwise orphans would wait forever for an approval.
     if (!routine) limits.perSweep = ample.perSweep
     for (const life of crew.living()) life.resume()
     if (crew.living().length === 0) await crew.start()
     await universe.leap(momentMs)
     await wait(30_000, false)
-    // Also of those that were never told to whoever asked.
+    // Includes leases whose response never reached the client.
     for (const { id } of database.rows<{ id: string }>('select id from holds where removed_at is null'))
       crew.ask(
         ({ engine }) => removeHold(engine.context, root, id),
@@ -200,7 +200,7 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
       story: story.map(({ at, code }) => `+${at - t0} ${code}`),
     }
   } finally {
-    // What was under way is refused by the dead.
+    // Dead engines reject the requests in progress.
     crew.end()
     await universe.drain()
     universe.close()

@@ -7,9 +7,9 @@ import { failureOf, isSound } from './failure.ts'
 import { playWorld } from './world.ts'
 
 const worlds = Number(process.env['LEASEHOLD_WORLDS'] ?? { quick: 100, merge: 100, release: 600 }[tier])
-/** One world alone, with all that its engines say. */
+/** Replays one world with its engines' full logs. */
 const replayed = process.env['LEASEHOLD_WORLD_SEED']
-/** Of a test, in ms a world; the machine may be busy with others. */
+/** The test timeout per world in ms, generous for a busy machine. */
 const patienceMs = 3_000
 
 const tell = (fields: object, message: string): void => console.log(message, JSON.stringify(fields))
@@ -22,12 +22,12 @@ beforeAll(async () => {
 afterAll(() => database.close())
 
 if (replayed !== undefined) {
-  it(`world ${replayed}, again`, { timeout: 60_000 }, async () => {
+  it(`replays world ${replayed}`, { timeout: 60_000 }, async () => {
     const told = await playWorld(database, Number(replayed), {}, aloud)
     expect(told.violations, failureOf(told)).toEqual([])
   })
 } else {
-  describe('engines that die and stand still, a cloud that lies (I1, I2, I3, I4, I6, I7, I8, I9, I10; no leak; liveness)', () => {
+  describe('invariants with engine crashes, stalls and a faulty cloud (I1, I2, I3, I4, I6, I7, I8, I9, I10; no leak; liveness)', () => {
     it.each([
       [1779, 'a machine vanishes before its create is recorded'],
       [2696, 'the name of a deleted member is reused'],
@@ -43,13 +43,13 @@ if (replayed !== undefined) {
         if (!isSound(told)) throw new Error(failureOf(told))
         for (const [what, count] of Object.entries(told.counts)) totals[what] = (totals[what] ?? 0) + count
       }
-      // Nothing above is true for want of cases.
+      // Checks that the properties are not vacuously true.
       for (const what of ['created', 'kills', 'stalls', 'holds', 'meddled', 'removed', 'swept', 'mode off', 'mode report', 'mode delete'])
         expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 20)
       for (const what of ['routine', 'vanished', 'unanswered', 'survivor changed'])
         expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 50)
       for (const what of ['kept', 'abandoned', 'bounded', 'found']) expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 10)
-      // They need an orphan past its quarantine, in a cloud that lies.
+      // Rare: these need an orphan past its quarantine in a faulty cloud.
       for (const what of ['planned', 'approved']) expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 100)
     })
   })

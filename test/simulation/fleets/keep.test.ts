@@ -1,16 +1,16 @@
-/** What a lease says of a fleet's box, on which nothing of it is written. */
+/** A lease's protection applies to a fleet's box, although it is not written on the box. */
 import { afterEach, expect, it } from 'vitest'
 import { createFleet } from '../../../src/engine/admin/index.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases } from '../cases/support.ts'
 
-eachStore('a box of a fleet whose record has ended by mistake', (open) => {
+eachStore("a fleet's box whose record was ended by mistake", (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
   it.each([{ keep: true }, { labels: { 'do-not-delete': 'true' } }])(
-    'is protected from what sweeps find by %j of its lease, and without it is not (decisions 4)',
+    'is protected from sweeps by %j on its lease, and not without it',
     async (input) => {
       const one = await cases.open(await open())
       await createFleet(one.engine.context, root, { name: 'ci', size: 0 })

@@ -1,4 +1,4 @@
-/** A box of a fleet that is given back, by a process that is killed or stalled at every one of its steps. */
+/** Kills or stalls a process at every step of returning a box to its fleet. */
 import { afterEach, expect, it } from 'vitest'
 import { createFleet } from '../../../src/engine/admin/index.ts'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
@@ -9,17 +9,17 @@ import { eachStore } from '../../support/stores.ts'
 import { openCases, type Case } from '../cases/support.ts'
 import { startProcess, type Process } from '../removals/dying.ts'
 
-/** More than a wipe has. */
+/** More steps than a wipe has. */
 const mostSteps = 14
 const patience = 240_000
 
 type Leased = LeaseView & { cloudID: string }
 
-eachStore('a box of a fleet that is given back', (open) => {
+eachStore('a box returned to its fleet', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  /** Leases with a box of the fleet each, and something left in it; the engine that made them does not run any more. */
+  /** Creates leases on fleet boxes with data left in each, then stops the engine. */
   const world = async (): Promise<{ one: Case; leases: Leased[] }> => {
     const one = await cases.open(await open())
     await createFleet(one.engine.context, root, { name: 'ci', size: 0 })
@@ -40,7 +40,7 @@ eachStore('a box of a fleet that is given back', (open) => {
         .executeTakeFirstOrThrow(),
     )
 
-  /** Whatever else happens: what could be given out has nothing in it. */
+  /** Asserts that no box that could be leased contains data. */
   const expectNothingLeaks = async (one: Case, what: string): Promise<void> => {
     const idle = await one.store.read(({ db }) =>
       db
@@ -53,7 +53,7 @@ eachStore('a box of a fleet that is given back', (open) => {
     for (const { native_id: id } of idle) expect(one.cloud.contents(id ?? ''), what).toEqual([])
   }
 
-  /** Passes until the box is ready again, or the process is struck; the clock goes on to whatever is due next of it. */
+  /** Runs passes until the box is ready or the process is killed or stalled, advancing the clock to each due time. */
   const runToReady = async (one: Case, process: Process, lease: LeaseView): Promise<InstanceRow> => {
     for (let i = 0; i < 30; i++) {
       const row = await instanceOf(one, lease)
@@ -73,7 +73,7 @@ eachStore('a box of a fleet that is given back', (open) => {
   const giveBack = (one: Case, lease: LeaseView): Promise<LeaseView> => releaseLease(one.engine.context, ann, lease.id, {})
 
   it(
-    'is wiped and ready again wherever the process was killed, and never given out before that (I3, I7)',
+    'is wiped and ready again wherever the process was killed, and never leased before that (I3, I7)',
     async () => {
       const { one, leases } = await world()
       let at = 0
@@ -102,7 +102,7 @@ eachStore('a box of a fleet that is given back', (open) => {
   )
 
   it.each(['stalled-before', 'stalled-after'] as const)(
-    'goes to its next holder although a process %s every step, and that one touches nothing of the new holder when it goes on (I3, I10)',
+    'reaches its next holder although a process %s every step, and that process touches nothing of the new holder when it resumes (I3, I10)',
     async (kind) => {
       const { one, leases } = await world()
       let at = 0
@@ -122,7 +122,7 @@ eachStore('a box of a fleet that is given back', (open) => {
         expect(one.cloud.contents(lease.cloudID), what).toEqual(['of the new holder'])
         expect(await instanceOf(one, lease), what).toMatchObject({ state: 'busy', lease_id: next.lease.id, wiping_since: null })
         expect(await one.store.read(({ db }) => db.selectFrom('removals').select('id').execute()), what).toEqual([])
-        // Out of the way of the next round.
+        // Cleans up for the next round.
         await releaseLease(one.engine.context, ann, next.lease.id, { delete: false })
         if (name === undefined) break
         at++

@@ -1,4 +1,4 @@
-/** I8 over generated days: sweeps of one scope, some with an approval, each with what happened to be eligible. */
+/** I8 over generated days: sweeps of one scope with random eligible orphans, some with an approval. */
 import { allowedPerSweep, defaultLimits, planId, type Canary, type PlanContext, type PlanEntry } from '../../../src/model/sweep/limits.ts'
 import { planWith, type ApprovedPlan } from '../../../src/model/sweep/plans.ts'
 import { hour, T } from '../../model/sweep/build.ts'
@@ -12,7 +12,7 @@ export type Decide = (
   context: PlanContext,
 ) => ReturnType<typeof planWith>
 export const right: Decide = (eligible, approved, now, context) => planWith(eligible, approved, () => true, now, context)
-/** What stood in a plan of another day: the same places with other things in them, or other places. */
+/** The entries of an outdated plan: other resources under the same keys, or other keys. */
 const stale = (eligible: readonly PlanEntry[], samePlaces: boolean): PlanEntry[] =>
   eligible.map((entry) => (samePlaces ? { ...entry, fingerprint: 'then' } : { ...entry, target: `${entry.target}-then` }))
 const day = 24 * hour
@@ -50,7 +50,7 @@ export const i8: Property<Decide> = (tape, decide) => {
     if (approved || decision.kind !== 'begin') continue
     const allowed = allowedPerSweep(oursInScope, defaultLimits)
     if (eligible.length > allowed) throw new Error(`of ${eligible.length} that are more than ${allowed}, ${plan.entries.length} were begun`)
-    // In any 24 h that end now: only an approval may have gone past the limit.
+    // In the last 24 h, only an approval may have exceeded the limit.
     const total = begunInLastDay + plan.entries.length
     if (plan.entries.length > 0 && total > defaultLimits.perDay) throw new Error(`${total} in a day`)
   }

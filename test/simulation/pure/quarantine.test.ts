@@ -1,4 +1,4 @@
-/** The quarantine and the absence of a bound resource over generated histories, beside those who cut them short. */
+/** Quarantine and missing resources over generated histories, with mutants that cut them short. */
 import { describe, it } from 'vitest'
 import type { CompleteCell } from '../../../src/model/sweep/inventory.ts'
 import { advance } from '../../../src/model/sweep/quarantine.ts'
@@ -8,11 +8,11 @@ import { dies } from './dies.ts'
 import { missingHolds, quarantineHolds, quarantineTape, real, realMissing, visibilityMs } from './quarantine.ts'
 import { holdsFor, patience, worldsEach } from './tape.ts'
 
-describe('the quarantine ends after two complete inventories and the grace, all unchanged', () => {
+describe('a quarantine ends after two complete inventories and the grace period, without a change', () => {
   it(`holds in ${worldsEach} worlds`, { timeout: patience }, () => holdsFor(quarantineTape, quarantineHolds, real, worldsEach))
-  it('finds out who counts an incomplete inventory', () =>
+  it('catches a mutant that counts an incomplete inventory', () =>
     dies(quarantineTape, quarantineHolds, { ...real, advance: (before, sighting) => advance(before, { ...sighting, complete: true }) }))
-  it('finds out who forgives a change that was reversed', () =>
+  it('catches a mutant that ignores a reversed change', () =>
     dies(quarantineTape, quarantineHolds, {
       ...real,
       advance: (before, sighting) =>
@@ -20,27 +20,27 @@ describe('the quarantine ends after two complete inventories and the grace, all 
           ? advance(before, { ...sighting, fingerprint: before.fingerprint })
           : advance(before, sighting),
     }))
-  it('finds out who keeps the clock of what was absent', () =>
+  it('catches a mutant that continues the quarantine after an absence', () =>
     dies(quarantineTape, quarantineHolds, {
       ...real,
       advance: (before, sighting) => (sighting.kind === 'orphan' ? advance(before, sighting) : { kind: 'uncounted', quarantine: before }),
     }))
-  it('finds out who goes by the time alone', () =>
+  it('catches a mutant that checks only the time', () =>
     dies(quarantineTape, quarantineHolds, { ...real, isEligible: (quarantine, grace, now) => now >= quarantine.firstSeenAt + grace }))
-  it('finds out who goes by the count alone', () =>
+  it('catches a mutant that checks only the count', () =>
     dies(quarantineTape, quarantineHolds, { ...real, isEligible: (quarantine) => quarantine.timesSeen >= 2 }))
 })
 
-describe('missing is never concluded from what was not seen completely (I5, decisions 2)', () => {
+describe('missing is never concluded from an incomplete inventory (I5)', () => {
   it(`holds in ${worldsEach / 4} worlds`, { timeout: patience }, () => holdsFor(quarantineTape, missingHolds, realMissing, worldsEach / 4))
-  it('finds out who takes a partial cell for a complete one', () =>
+  it('catches a mutant that treats a partial cell as complete', () =>
     dies(quarantineTape, missingHolds, {
       ...realMissing,
       cell: ({ startedAt, endedAt }) => ({ location, kind: 'machine', startedAt, endedAt }) as unknown as CompleteCell,
     }))
-  it('finds out who needs no exact read', () =>
+  it('catches a mutant that skips the exact read', () =>
     dies(quarantineTape, missingHolds, { ...realMissing, missing: (one, absence, _, rules) => missing(one, absence, 'absent', rules) }))
-  it('finds out who is content with one inventory', () =>
+  it('catches a mutant that needs only one inventory', () =>
     dies(quarantineTape, missingHolds, {
       ...realMissing,
       missing: (one, absence, read, rules) =>

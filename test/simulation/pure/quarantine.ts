@@ -1,4 +1,4 @@
-/** The quarantine and the absence of a bound resource over generated histories, against a plain reading of the whole history. */
+/** Checks quarantine and missing resources over generated histories against a simple reference that reads the whole history. */
 import { completeCell, sealInventory, type CompleteCell, type Inventory } from '../../../src/model/sweep/inventory.ts'
 import { advanceAbsence, missing, type Absence, type BoundResource, type ExactRead } from '../../../src/model/sweep/missing.ts'
 import { advance, isEligible, type Quarantine, type Sighting } from '../../../src/model/sweep/quarantine.ts'
@@ -12,7 +12,7 @@ export interface Decide {
 }
 const minute = 60_000
 
-/** The last stretch of complete inventories that all show the same orphan. */
+/** The last run of complete inventories that all show the same orphan. */
 const stretchOf = (history: readonly Sighting[]): Sighting[] => {
   const complete = history.filter((one) => one.complete)
   const last = complete.at(-1)
@@ -53,7 +53,10 @@ export const visibilityMs = 10_000
 const bound: BoundResource = { instance: instance(), kind: 'machine', location, nativeId: 'i-1', immutableId: 'uid-1', boundAt: T - hour }
 const policy = { visibilityMs, marginMs: margin }
 
-/** I5 again, over time: missing is said only after two complete, plausible inventories apart since it was last seen, and a read that found nothing. */
+/**
+ * I5 over time: a resource is missing only after two separate, complete, plausible inventories since its last sighting, and a read that
+ * found nothing.
+ */
 export const missingHolds: Property<DecideMissing> = (tape, decide) => {
   let absence: Absence | null = null
   let missed: number[] = []

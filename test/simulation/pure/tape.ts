@@ -1,10 +1,11 @@
 /**
- * Cheap worlds: a world is built by reading choices off a tape of bytes. fast-check makes and shrinks the tape; a tape of zeros is the plainest world.
+ * Builds cheap worlds by reading choices from a tape of bytes. fast-check generates and shrinks the tape. All zeros give the simplest
+ * world.
  */
 import fc from 'fast-check'
 
 export interface Tape {
-  /** One of so many; 0 when the tape has ended. */
+  /** An index below `options`, or 0 after the end of the tape. */
   pick: (options: number) => number
   of: <T>(options: readonly T[]) => T
   /** True `percent` times in a hundred. */
@@ -17,28 +18,28 @@ export const tapeOf = (bytes: Uint8Array): Tape => {
   return {
     pick,
     of: (options) => options[pick(options.length)]!,
-    // The high end of a byte says yes, so that zeros say no.
+    // High bytes mean true, so zeros mean false.
     chance: (percent) => (bytes[at++] ?? 0) >= 256 - percent * 2.56,
   }
 }
 
-/** Made of words, because fast-check takes as long for a byte as for a word. @param length in bytes, a multiple of 4 */
+/** Generated as 32-bit words, since fast-check takes as long for a byte as for a word. @param length in bytes, a multiple of 4 */
 export const tapes = (length: number): fc.Arbitrary<Uint8Array> =>
   fc
     .uint32Array({ minLength: length / 4, maxLength: length / 4 })
     .map((words) => new Uint8Array(words.buffer, words.byteOffset, words.byteLength))
 
-/** In all properties together: 100,000 worlds. */
+/** 100,000 worlds over all properties. */
 export const worldsEach = 20_000
-/** A world that failed is played again by these two, as a failure prints them. */
+/** A failure prints these two variables, which replay its world. */
 const replayed = { seed: process.env['LEASEHOLD_PURE_SEED'], path: process.env['LEASEHOLD_PURE_PATH'] }
-/** ms; the machine may be busy with others. */
+/** The timeout in ms, generous for a busy machine. */
 export const patience = 120_000
 
-/** A property over worlds; it throws where it does not hold. */
+/** A property over worlds. It throws on a violation. */
 export type Property<Decision> = (tape: Tape, decide: Decision) => void
 
-/** @throws where it does not hold, with the command that plays that world again */
+/** @throws on a violation, with the command that replays the world */
 export const holdsFor = <Decision>(
   length: number,
   property: Property<Decision>,

@@ -1,4 +1,4 @@
-/** I5, I6 and I10 over generated worlds, each beside those who break it. */
+/** I5, I6 and I10 over generated worlds, each with mutants that break it. */
 import { describe, expect, it } from 'vitest'
 import type { RefEvidence, SweepPolicy } from '../../../src/model/sweep/evidence.ts'
 import { formGroups, type Group } from '../../../src/model/sweep/group.ts'
@@ -25,13 +25,13 @@ const withMembers =
 
 describe('absence needs coverage (I5)', () => {
   it(`holds in ${worldsEach} worlds`, { timeout: patience }, () => holdsFor(tapeLength, i5, real, worldsEach))
-  it('finds out who takes a failed page for an empty one', () =>
+  it('catches a mutant that treats a failed page as empty', () =>
     dies<Decide>(tapeLength, i5, (group, world) => judge(group, world.evidence, world.blindInventory, clock, world.policy)))
 })
 
 describe('a deletion needs two proofs (I6)', () => {
   it(`holds in ${worldsEach} worlds`, { timeout: patience }, () => holdsFor(tapeLength, i6, real, worldsEach))
-  it('finds out who takes a tag for a fact fixed at creation', () =>
+  it('catches a mutant that accepts a tag as an immutable attribute', () =>
     dies(
       tapeLength,
       i6,
@@ -40,46 +40,46 @@ describe('a deletion needs two proofs (I6)', () => {
         return { ...group, members, owner: group.owner && members[0]! }
       }),
     ))
-  it('finds out who proves the first member only', () =>
+  it('catches a mutant that verifies only the first member', () =>
     dies(
       tapeLength,
       i6,
       withMembers((group) => ({ ...group, members: group.members.slice(0, 1) })),
     ))
-  it('finds out who does not prove the keyed tag', () =>
+  it('catches a mutant that does not verify the signed tag', () =>
     dies(
       tapeLength,
       i6,
       withPolicy((policy) => ({ ...policy, own: { ...policy.own, judgeMac: () => ({ kind: 'none' }) } })),
     ))
-  it('finds out who takes a keyed tag that is gone for one that never was', () =>
+  it('catches a mutant that treats a removed signed tag as never written', () =>
     dies(
       tapeLength,
       i6,
       withEvidence((evidence) => ({ ...evidence, attempts: evidence.attempts.map((attempt) => ({ ...attempt, macKey: null })) })),
     ))
-  it('finds out who does not compare the tags', () =>
+  it('catches a mutant that does not compare the tags', () =>
     dies(tapeLength, i6, (group, world) => {
       const verdict = real(group, world)
       return verdict.reason === 'contradiction.tags-disagree' ? ({ ...verdict, kind: 'orphan' } as unknown as Verdict) : verdict
     }))
 })
 
-describe('what is held outranks what is written on it (I10)', () => {
+describe("a current owner or hold outranks a resource's tags (I10)", () => {
   it(`holds in ${worldsEach} worlds`, { timeout: patience }, () => holdsFor(tapeLength, i10, real, worldsEach))
-  it('finds out who does not ask the lease', () =>
+  it('catches a mutant that ignores the lease', () =>
     dies(
       tapeLength,
       i10,
       withEvidence((evidence) => ({ ...evidence, lease: null })),
     ))
-  it('finds out who does not ask for holds', () =>
+  it('catches a mutant that ignores holds', () =>
     dies(
       tapeLength,
       i10,
       withPolicy((policy) => ({ ...policy, holds: [] })),
     ))
-  it('finds out who reads unreadable labels as none', () =>
+  it('catches a mutant that treats unreadable labels as empty', () =>
     dies(
       tapeLength,
       i10,
@@ -88,7 +88,7 @@ describe('what is held outranks what is written on it (I10)', () => {
         return { ...group, members, owner: group.owner && members[0]! }
       }),
     ))
-  it('finds out who reads the labels of one member only', () =>
+  it("catches a mutant that reads only one member's labels", () =>
     dies(
       tapeLength,
       i10,
@@ -97,12 +97,12 @@ describe('what is held outranks what is written on it (I10)', () => {
         return { ...group, members }
       }),
     ))
-  it('finds out who takes what an active instance lost sight of', () =>
+  it('catches a mutant that deletes a resource that an active instance lost track of', () =>
     dies<Decide>(tapeLength, i10, (group, world) => {
       const verdict = real(group, world)
       return verdict.reason === 'missing.owner' ? ({ ...verdict, kind: 'orphan' } as unknown as Verdict) : verdict
     }))
-  it('finds out who takes another project’s', () =>
+  it("catches a mutant that deletes another project's resource", () =>
     dies(
       tapeLength,
       i10,
@@ -110,8 +110,8 @@ describe('what is held outranks what is written on it (I10)', () => {
     ))
 })
 
-describe('the worlds themselves', () => {
-  it('hold every kind of verdict that one group can get, and many orphans: nothing above is true for want of cases', () => {
+describe('the generated worlds', () => {
+  it('cover every kind of group verdict and many orphans, so the properties are not vacuously true', () => {
     const seen = new Map<string, number>()
     const random = mulberry(7)
     for (let i = 0; i < 3000; i++) {

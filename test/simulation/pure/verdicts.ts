@@ -1,4 +1,4 @@
-/** I5, I6 and I10: what may be called an orphan, against the truth about it. */
+/** I5, I6 and I10: checks every orphan verdict against the ground truth. */
 import { formGroups, identityKey, type Group } from '../../../src/model/sweep/group.ts'
 import { judge } from '../../../src/model/sweep/verdict.ts'
 import type { Verdict } from '../../../src/model/sweep/verdict-case.ts'
@@ -25,7 +25,7 @@ const each =
     for (const orphan of orphansOf(worldOf(tape), decide)) check(orphan)
   }
 
-/** I5: what lost its owner in a listing has lost it in truth. */
+/** I5: a group that is ownerless in a listing is really ownerless. */
 export const i5 = each(({ group, world }) => {
   if (group.owner !== null) return
   const owner = [...world.truth.values()].find(
@@ -38,13 +38,13 @@ export const i5 = each(({ group, world }) => {
   if (owner !== undefined) throw new Error(`${identityKey(owner.seen)} exists, and a failed listing was read as empty`)
 })
 
-/** I6: every member was truly made by an attempt of ours, and still says so. */
+/** I6: every member was really created by a recorded attempt, and its tags are intact. */
 export const i6 = each(({ truths }) => {
   for (const one of truths)
     if (one.maker !== 'ours' || !one.intact) throw new Error(`${identityKey(one.seen)} is no proved property of ours: ${one.maker}`)
 })
 
-/** I10: nobody current holds any of it. */
+/** I10: no member has a current holder. */
 export const i10 = each(({ group, truths, world }) => {
   const { instance, lease, ledger } = world.evidence
   const active = instance !== null && ['provisioning', 'idle', 'busy'].includes(instance.state)

@@ -1,6 +1,6 @@
 /**
- * One ref, what its attempts truly made, what others made to look like it, and a listing that may fail in places. Everything listed carries the truth about
- * it, which no decision is shown: who made it, and for which attempt.
+ * One ref, the resources that its attempts created, third-party lookalikes, and a listing that may partly fail. Each resource has a ground
+ * truth that no decision sees: who created it, and for which attempt.
  */
 import type { AttemptEvidence, InstanceEvidence, LeaseEvidence, RefEvidence, SweepPolicy } from '../../../src/model/sweep/evidence.ts'
 import type { SeenResource } from '../../../src/model/sweep/seen.ts'
@@ -12,21 +12,23 @@ import { location, margin, ours, plausible, policy as plain, ref, scope, T, hour
 import type { Tape } from './tape.ts'
 
 export interface Truth {
-  /** `copy`: somebody copied a resource of ours, tags and all; `stranger`: somebody wrote our tags on a resource of theirs. */
+  /**
+   * `copy`: a third party's copy of a managed resource, with its tags. `stranger`: a third party's own resource with ownership tags added.
+   */
   maker: 'ours' | 'copy' | 'stranger'
   attempt: number
   seen: SeenResource
-  /** Its tags still say what we wrote. */
+  /** Its tags are unchanged since creation. */
   intact: boolean
 }
 
 export interface World {
   listed: SeenResource[]
-  /** All that exists, by identity, listed or not. */
+  /** All existing resources by identity, listed or not. */
   truth: Map<string, Truth>
   evidence: RefEvidence
   inventory: Inventory
-  /** The same listing as somebody would have it who takes every failure for emptiness. */
+  /** The same listing with every failure treated as empty. */
   blindInventory: Inventory
   policy: SweepPolicy
 }
@@ -42,7 +44,7 @@ const stateOf = (tape: Tape): CellState =>
       : { kind: 'denied', permission: 'list' }
     : { kind: 'complete' }
 
-/** The tag that the key makes of an attempt, as far as these worlds go: by its token alone. */
+/** An attempt's signed tag. In these worlds it depends only on the token. */
 const macOf = (token: string): string => `mac of ${token}`
 const judgeMac: SweepPolicy['own']['judgeMac'] = ({ mac, attempt }) => {
   if (mac === null) return { kind: 'none' }

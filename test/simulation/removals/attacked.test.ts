@@ -1,4 +1,4 @@
-/** What somebody does to a group, or says of it, while it is being taken back. */
+/** Changes and holds on a group during its removal. */
 import { afterEach, expect, it } from 'vitest'
 import { addHold } from '../../../src/engine/admin/index.ts'
 import { eventually } from '../../support/drain.ts'
@@ -7,7 +7,7 @@ import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases, type Case } from '../cases/support.ts'
 import { findings, groupOn, release, removalOf, removalWhen } from './support.ts'
 
-eachStore('a removal under attack', (open) => {
+eachStore('interference with a removal', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
   const world = async (config: Record<string, unknown> = {}): Promise<Case> =>
@@ -15,7 +15,7 @@ eachStore('a removal under attack', (open) => {
   const removed = (one: Case): string[] => one.calls.filter((call) => call.op === 'remove').map((call) => call.id)
 
   it.each(['keep', 'delete'] as const)(
-    'a hold on any companion, told before the release, stops all of it in the very pass that binds it (cascade: %s)',
+    'a hold on any companion from before the release blocks the whole group in the pass that binds it (cascade: %s)',
     async (cascade) => {
       const one = await world({ cascade })
       const { lease, ids } = await groupOn(one)
@@ -31,7 +31,7 @@ eachStore('a removal under attack', (open) => {
     },
   )
 
-  it('a machine alone, to which somebody attaches a disk that would go with it after it was bound, is not taken; without it, it goes', async () => {
+  it('a lone machine is not deleted while a disk attached after binding would be deleted with it', async () => {
     const one = await world({ group: 'machine' })
     const lease = await one.lease()
     one.hooks.remove = async () => ({ kind: 'retryLater', why: 'busy', afterSeconds: null })
@@ -52,7 +52,7 @@ eachStore('a removal under attack', (open) => {
     expect(one.isRunning(disk?.id ?? '')).toBe(true)
   })
 
-  it('a hold on the lease stops also the removal that a sweep ordered, up to its intent', async () => {
+  it("a hold on the lease also blocks a sweep's removal, up to its intent", async () => {
     const one = await world({ group: 'machine' })
     const orphan = await one.orphan()
     await one.lease()
@@ -68,7 +68,7 @@ eachStore('a removal under attack', (open) => {
     expect(removed(one)).toEqual([])
   })
 
-  it('an account that nobody can read is a failure that shows, with its next try, and not silence (leases R40)', async () => {
+  it('an unreadable account is a visible failure with a retry time', async () => {
     const one = await world({ group: 'machine' })
     const lease = await one.lease()
     const scope = one.provider.scope.bind(one.provider)
@@ -83,12 +83,12 @@ eachStore('a removal under attack', (open) => {
     })
     expect(cleanup.error).toContain('401 ExpiredToken')
     expect(cleanup.retryAt).not.toBeNull()
-    // The twin: readable again, it goes.
+    // Control: once the account is readable, the removal finishes.
     one.provider.scope = scope
     await one.advanceUntil(() => !one.isRunning(lease.cloudID), 'it goes', 300)
   })
 
-  it('a member that was proved gone by a lie and is there again is told of, and nothing is called gone (leases R83)', async () => {
+  it('a member that reappears after a false not-found is reported, and nothing is called gone', async () => {
     const one = await world()
     const { lease, ids } = await groupOn(one)
     let lied = false
@@ -105,18 +105,18 @@ eachStore('a removal under attack', (open) => {
     expect(one.isRunning(ids.disk)).toBe(true)
   })
 
-  it('a machine that is gone before its companions are listed proves nothing of them (I5)', async () => {
+  it('a machine that is gone before its companions are listed proves nothing about them (I5)', async () => {
     const one = await world({ visibilitySeconds: 60 })
     const { lease, ids } = await groupOn(one)
     one.fault('list', 'lag', { lengthMs: 60_000 })
     one.cloud.end(ids.machine)
     await release(one, lease)
     await one.advanceInSteps(20, 60)
-    // Nothing of it may be left already, and not be proved so yet.
+    // All members may already be gone without that being verified yet.
     await one.advanceUntil(async () => one.running().length > 0 || (await removalOf(one)).state === 'gone', 'it is settled', 60)
     const { state } = await removalOf(one)
     const left = one.running().filter((id) => Object.values(ids).includes(id))
-    // Either a person is asked about what is missing, or all of it is gone: never "gone" beside what runs.
+    // Either the missing member needs review, or everything is gone. Never "gone" while a member runs.
     expect(state === 'gone').toBe(left.length === 0)
   })
 })

@@ -1,4 +1,4 @@
-/** A sweep took back what stood beside an attempt's recorded machine: that says nothing of the machine. */
+/** A sweep's deletion of a resource beside an attempt's recorded machine proves nothing about the machine. */
 import { afterEach, expect, it } from 'vitest'
 import { eventually } from '../../support/drain.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -7,11 +7,14 @@ import { root } from '../../support/engine.ts'
 import { graceSeconds, openCases, type Case } from '../cases/support.ts'
 import { findings, groupOn, progress, release, releaseAsInterrupted, removals, removalOf, removalWhen, vanish } from './support.ts'
 
-eachStore('what a sweep found beside a recorded machine', (open) => {
+eachStore('an orphan beside a recorded machine', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  /** Given up, and from then on kept by a person or not; a disk of the same attempt is found by a listing that does not show the machine yet. */
+  /**
+   * Exhausts the machine's removal and optionally labels it keep. A listing that does not show the machine yet then finds a disk of the
+   * same attempt.
+   */
   const diskAlone = async (kept: boolean): Promise<{ one: Case; machine: string; disk: string }> => {
     const one = await cases.open(await open())
     const lease = await one.lease()
@@ -30,7 +33,7 @@ eachStore('what a sweep found beside a recorded machine', (open) => {
     return { one, machine: lease.cloudID, disk: disk.id }
   }
 
-  it('never brings the machine up by the ended entrance, and its keep label holds; without it sweeps take it after their quarantine (leases R44, decisions)', async () => {
+  it("never reopens the machine's own removal, so its keep label is respected; without the label, sweeps delete it after quarantine", async () => {
     for (const kept of [true, false]) {
       const { one, machine, disk } = await diskAlone(kept)
       const left = await removalOf(one)
@@ -56,7 +59,7 @@ eachStore('what a sweep found beside a recorded machine', (open) => {
     }
   })
 
-  it('is over once the machine goes by other hands: a look proves it (orphans R91)', async () => {
+  it('ends once a read proves that someone else deleted the machine', async () => {
     const { one, machine } = await diskAlone(true)
     vanish(one, machine)
     await one.advanceUntil(async () => (await removalOf(one)).state === 'gone', 'a look finds it gone', 300)
@@ -66,7 +69,7 @@ eachStore('what a sweep found beside a recorded machine', (open) => {
     )
   })
 
-  it('is one removal where the machine went before its group was bound: gone, with the proof of its absence (leases R44, R90)', async () => {
+  it('is one removal, gone with proof of absence, if the machine vanished before its group was bound', async () => {
     const one = await cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
     const { lease, ids } = await groupOn(one)
     vanish(one, ids.machine)

@@ -1,4 +1,4 @@
-/** A cascade that was bound explains a missing member only while it stands (leases R80). */
+/** A bound cascade explains a missing member only while the cascade is still in effect. */
 import { afterEach, expect, it } from 'vitest'
 import { eachStore } from '../../support/stores.ts'
 import { getRemoval } from '../../../src/engine/admin/index.ts'
@@ -7,7 +7,7 @@ import { root } from '../../support/engine.ts'
 import { openCases, type Case } from '../cases/support.ts'
 import { acknowledge, findings, groupOn, isStopped, progress, release, removalWhen, vanish, type Ids } from './support.ts'
 
-eachStore('a member that was to go with its machine', (open) => {
+eachStore('a member that should be deleted with its machine', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
@@ -18,12 +18,12 @@ eachStore('a member that was to go with its machine', (open) => {
   }
   const off = (one: Case): unknown => one.cloud.database.run("update attachments set on_end = 'keep'")
 
-  it('and went with it is explained; where the cascade was off by the read before the call it is not (leases R80)', async () => {
+  it('is explained by the cascade, unless the read before the call showed it turned off', async () => {
     for (const turned of [true, false]) {
       const { one, ids, go } = await cascading()
       let reads = 0
       one.hooks.read = async (resource, real) => {
-        // The first is for the binding.
+        // The first read is for the binding.
         if (resource.kind === 'machine' && ++reads === 2 && turned) off(one)
         return real()
       }
@@ -46,10 +46,10 @@ eachStore('a member that was to go with its machine', (open) => {
     }
   })
 
-  it('and was read after its machine was proved gone is not explained by it (leases R80)', async () => {
+  it("is not explained by the cascade if it was still seen after the machine's deletion was verified", async () => {
     const { one, ids, go } = await cascading()
     one.hooks.remove = async (resource, real) => {
-      // The cascade fails without a word.
+      // The cascade fails silently.
       if (resource.kind === 'machine') off(one)
       const answer = await real()
       if (resource.kind === 'nic') vanish(one, ids.disk)
@@ -61,7 +61,7 @@ eachStore('a member that was to go with its machine', (open) => {
     expect(progress(row)).toEqual([ids.machine, ids.nic])
   })
 
-  it('and that others took is claimed by no headline, and left by no removal that is closed; the twin claims all (leases R80, I7)', async () => {
+  it('is not claimed by the receipt or left over by a closed removal if someone else deleted it; otherwise all are claimed (I7)', async () => {
     for (const taken of [true, false]) {
       const { one, ids, go } = await cascading()
       one.hooks.remove = async (resource, real) => {

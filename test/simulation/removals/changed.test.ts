@@ -1,14 +1,14 @@
-/** What changes between its fresh read and the call is refused by the provider itself, read again, and judged by what it is then (leases R91). */
+/** The provider refuses to delete a resource that changed since its fresh read. The resource is then read and evaluated again. */
 import { afterEach, expect, it } from 'vitest'
 import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases } from '../cases/support.ts'
 import { chain, groupOn, progress, release, removalOf, removalWhen } from './support.ts'
 
-eachStore('a removal of what changes right before its call', (open) => {
+eachStore('a removal whose resource changes right before the call', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('calls nothing gone: a member that is not as it was bound stays, and a person is told (leases R91)', async () => {
+  it('keeps and reports a member that differs from its binding, and calls nothing gone', async () => {
     const one = await cases.open(await open(), { config: { group: 'full' } })
     const { lease, ids } = await groupOn(one)
     one.hooks.remove = async (resource, real) => {
@@ -25,7 +25,7 @@ eachStore('a removal of what changes right before its call', (open) => {
     expect(await one.told()).toEqual([`contradiction ${ids.disk}`])
   })
 
-  it('nor what somebody attached meanwhile to a member that goes along: the rest stays too, and a person is told (leases R91, case L5)', async () => {
+  it('keeps the group and reports it if something was attached to a cascading member', async () => {
     const one = await cases.open(await open(), { config: { group: 'full', cascade: 'delete' } })
     const { lease, ids } = await groupOn(one)
     const spec = { kind: 'disk', location: 'sim-a', name: 'data', tags: { team: 'x' } } as const
@@ -42,7 +42,7 @@ eachStore('a removal of what changes right before its call', (open) => {
     expect(await one.told()).toEqual([`contradiction ${ids.nic}`])
   })
 
-  it('nor what somebody made in its place under its name, with all its tags: it is refused, the removal stays open, and a person is told (case leases 8, B6)', async () => {
+  it('keeps and reports a replacement with the same name and tags, and stays open', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     one.hooks.remove = async (_, real) => {
@@ -60,7 +60,7 @@ eachStore('a removal of what changes right before its call', (open) => {
     expect((await removalOf(one)).state).toBe('removing')
   })
 
-  it('takes along what is as it was read, in one call (leases R91)', async () => {
+  it('deletes unchanged cascading members in one call', async () => {
     const one = await cases.open(await open(), { config: { group: 'full', cascade: 'delete' } })
     const { lease } = await groupOn(one)
     await release(one, lease)
@@ -69,7 +69,7 @@ eachStore('a removal of what changes right before its call', (open) => {
     expect(await chain(one)).not.toContain('outcome changed')
   })
 
-  it('of what is still ours goes on with a new intent and a new call, and counts as no failure; one that changes for ever fails (leases R91)', async () => {
+  it('retries a still managed resource with a new intent and no failure, but fails if it keeps changing', async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     let changes = 1
@@ -104,7 +104,7 @@ eachStore('a removal of what changes right before its call', (open) => {
     expect(other.isRunning(second.cloudID)).toBe(true)
   })
 
-  it('that a sweep ordered is dropped, to be judged afresh (leases R59, R91)', async () => {
+  it('is dropped and classified again if a sweep ordered it', async () => {
     const one = await cases.open(await open())
     const { cloudID } = await one.orphan()
     one.hooks.remove = async (_, real) => {

@@ -1,7 +1,7 @@
 /**
- * A process that removes or wipes, step by step, and can be killed or stalled at any of its steps. A step is a transaction, or a call to the provider. Killed *at* a step,
- * it never learns that the step has happened, and nothing that it asks for afterwards happens. Stalled before a step, its request is on its way; after it, the
- * answer is.
+ * A process that runs removals or wipes and can be killed or stalled at any step. A step is a transaction or a provider call. Killed *at* a
+ * step, it never learns the result, and none of its later requests happen. A stall before a step delays the request; a stall after it
+ * delays the response.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Engine } from '../../../src/engine/engine.ts'
@@ -21,17 +21,17 @@ export type Fate = { kind: 'lives' } | { kind: 'killed' | 'stalled-before' | 'st
 
 export interface Process {
   engine: Engine
-  /** What its steps were, as far as it came. */
+  /** The steps taken so far. */
   steps: string[]
-  /** It was killed, or stands at its step. */
+  /** Whether it was killed or is stalled. */
   isStruck(): boolean
-  /** Goes on where it was stalled. */
+  /** Resumes after a stall. */
   resume(): void
-  /** Calls of `remove` that reached the cloud, and what that answered. */
+  /** The `remove` calls that reached the cloud, with their responses. */
   removes: { id: string; afterResume: boolean; answer: RemoveOutcome }[]
-  /** Works on whatever is due once. @returns false: nothing was due */
+  /** Processes due work once. @returns false if nothing was due */
   pass(): Promise<boolean>
-  /** A pass that nobody waits for. */
+  /** Passes that are not awaited. */
   begun: Promise<unknown>[]
 }
 
@@ -119,7 +119,7 @@ export const startProcess = async (one: Case, real: Provider, fate: Fate, table:
     async pass() {
       const locked = await one.store.write((tx) => lockDue(tx, table, engine.context.replicaId, 10, lockMs))
       counting = true
-      // Never told that it lost its lock: the worst that a process that stood still can be. Its own clock went on all the while.
+      // The worst case for a stalled process: it never learns that it lost its lock. Its own clock keeps running.
       const own = table === 'removals' ? {} : { validUntil: { get: () => (struck.stands ? 0 : Number.POSITIVE_INFINITY) } }
       const held = locked.map((lock): RowLock => Object.defineProperties({ ...lock, signal: new AbortController().signal }, own))
       const work = Promise.all(held.map((lock) => pipeline.process(lock))).catch((error: unknown) => {
@@ -132,7 +132,7 @@ export const startProcess = async (one: Case, real: Provider, fate: Fate, table:
   }
 }
 
-/** Passes until it is over, stopped or struck; the clock goes on to whatever is due next. */
+/** Runs passes until the removal ends or stops, or the process is killed or stalled, advancing the clock to each due time. */
 export const runToEnd = async (one: Case, process: Process, removalId: string): Promise<RemovalRow> => {
   for (let i = 0; i < 60; i++) {
     const [row] = await one.store.read((session) => removalsByIds(session, [removalId]))

@@ -1,4 +1,4 @@
-/** Groups that sweeps found: taken back whole, only in the exact shape, and gone on with as the same removal when one was dropped or given up. */
+/** Orphan groups are deleted as a whole and only in their exact shape. A dropped or exhausted removal is resumed, not replaced. */
 import { afterEach, expect, it } from 'vitest'
 import { addHold, removeHold } from '../../../src/engine/admin/index.ts'
 import type { Actor } from '../../../src/engine/actor.ts'
@@ -10,11 +10,11 @@ import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases, type Case } from '../cases/support.ts'
 import { findings, groupOn, order, progress, removalOf, removals, removalWhen, vanish, type Ids } from './support.ts'
 
-eachStore('a group that a sweep found', (open) => {
+eachStore('an orphan group', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
   const world = async (): Promise<Case> => cases.open(await open(), { config: { group: 'full' } })
-  /** A whole group whose owner has ended. */
+  /** Creates a complete group whose owner has ended. */
   const orphan = async (one: Case): Promise<{ ids: Ids; leaseId: string }> => {
     const { lease, ids } = await groupOn(one)
     one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
@@ -26,7 +26,7 @@ eachStore('a group that a sweep found', (open) => {
     await one.sweep()
     await one.sweep(graceSeconds + 60)
   }
-  /** The machine goes, and then something happens before the nic is asked for. */
+  /** Runs `then` after the machine is deleted and before the NIC's delete call. */
   const afterMachine = (one: Case, ids: Ids, then: () => Promise<void> | void): void => {
     one.hooks.remove = async (_, real) => {
       const answer = await real()
@@ -37,7 +37,7 @@ eachStore('a group that a sweep found', (open) => {
     expect(one.isRunning(ids.machine)).toBe(true)
   }
 
-  it('goes whole, in one removal that counts once, after two inventories and grace (leases R64, R69, R78)', async () => {
+  it('is deleted in one removal that counts once, after two inventories and the grace period', async () => {
     const one = await world()
     const { ids } = await orphan(one)
     await one.sweep()
@@ -48,7 +48,7 @@ eachStore('a group that a sweep found', (open) => {
     expect(one.calls.filter((call) => call.op === 'remove').map((call) => call.id)).toEqual(all)
     expect(progress(row)).toEqual(all)
     expect(await findings(one)).toEqual([])
-    // By the name of any member, and by the provider's own id of it.
+    // Found by any member's key and by its native id.
     for (const target of [`simulated/sim-a/${ids.disk}`, ids.machine]) {
       const about = await readEvents(one.store, { project: null, after: 0, limit: 500, target })
       expect(about.map(({ event }) => event.code).filter((code) => code.startsWith('removal.'))).toEqual(
@@ -60,14 +60,14 @@ eachStore('a group that a sweep found', (open) => {
     expect(receipt.removals[0]?.found?.proofs).toHaveLength(4)
   })
 
-  it('an operator of its project holds a companion by its name, before anybody met it and after, and nobody of another project does', async () => {
+  it('can have a companion held by name, before or after it is seen, only by an operator of its project', async () => {
     const one = await world()
     const { lease, ids } = await groupOn(one)
     const disk = `simulated/sim-a/${ids.disk}`
     const operator = (project: string): Actor => ({ name: `operator-${project}`, role: 'operator', project, onlyLease: null })
     const hold = (who: Actor) => addHold(one.engine.context, who, { targetType: 'resource', targetID: disk, reason: 'a backup runs' })
     await one.store.write((tx) => insertProject(tx, 'other'))
-    // Of a live group no row of ours names the disk: its tags do.
+    // No row names the disk of a live group, only its tags do.
     const early = await hold(operator('default'))
     expect(early).toMatchObject({ targetID: disk, project: 'default' })
     expect(early.warning).toBeUndefined()
@@ -88,7 +88,7 @@ eachStore('a group that a sweep found', (open) => {
     expect(one.count('remove')).toBe(0)
   })
 
-  it('is report-only while a companion is missing, or a second one is there, and goes when it is whole (leases R66, case D12)', async () => {
+  it('is report-only while a companion is missing or duplicated, and is deleted once its shape is right', async () => {
     const one = await world()
     const { ids } = await orphan(one)
     const putBack = vanish(one, ids.ip)
@@ -96,7 +96,7 @@ eachStore('a group that a sweep found', (open) => {
     expect(await one.told()).toEqual([`protected ${ids.machine}`])
     expect(JSON.stringify(await one.open())).toContain('incomplete: it has no ip')
     expect(one.count('remove')).toBe(0)
-    // The twin: whole again, it stands its quarantine and goes.
+    // Control: complete again, it is quarantined and deleted.
     putBack()
     one.cloud.attach({ member: ids.ip, target: ids.nic, onEnd: 'keep' })
     await quarantine(one)
@@ -104,7 +104,7 @@ eachStore('a group that a sweep found', (open) => {
     expect(one.running()).toEqual([])
   })
 
-  it('that is told of stays told of whole where a page of one kind fails, and nothing of it is called changed (I5, orphans R68)', async () => {
+  it('keeps all members in its finding, unchanged, if a page of one kind fails (I5)', async () => {
     const one = await world()
     const { ids } = await orphan(one)
     one.cloud.setTags(ids.machine, { ...one.cloud.get(ids.machine)?.tags, keep: 'true' })
@@ -119,7 +119,7 @@ eachStore('a group that a sweep found', (open) => {
     expect(blind.evidence).toContain(`"nativeId":"${ids.disk}"`)
     expect(blind.fingerprint).toBe(before.fingerprint)
     expect(await one.events('finding.changed')).toEqual([])
-    // The twin: seen whole, a disk that is gone is told of no more.
+    // Control: after a complete listing, a deleted disk is no longer reported.
     one.cloud.clearFaults()
     vanish(one, ids.disk)
     await one.sweep(graceSeconds)
@@ -127,7 +127,7 @@ eachStore('a group that a sweep found', (open) => {
     expect(one.count('remove')).toBe(0)
   })
 
-  it('without its machine is still whole, also where nothing holds the rest together (leases R64)', async () => {
+  it('is still one group without its machine, even if nothing connects the rest', async () => {
     const one = await world()
     const { ids } = await orphan(one)
     one.cloud.end(ids.machine)
@@ -137,7 +137,7 @@ eachStore('a group that a sweep found', (open) => {
     expect(one.running()).toEqual([])
   })
 
-  it('to which something came before it was bound is dropped untouched, and judged afresh (leases R59, R77)', async () => {
+  it('that gained a member before binding is dropped untouched, and classified again', async () => {
     const one = await world()
     const { ids, leaseId } = await orphan(one)
     let came = false
@@ -159,7 +159,7 @@ eachStore('a group that a sweep found', (open) => {
     expect(await one.told()).toEqual([`protected ${ids.machine}`])
   })
 
-  it('that changed half way is dropped, and after a quarantine of its own the same removal goes on with its progress (leases R88, orphans R91)', async () => {
+  it('that changes midway is dropped, and after a new quarantine the same removal resumes with its progress', async () => {
     const one = await world()
     const { ids } = await orphan(one)
     afterMachine(one, ids, () => one.cloud.setTags(ids.disk, { ...one.cloud.get(ids.disk)?.tags, cost: 'unit-7' }))
@@ -167,7 +167,7 @@ eachStore('a group that a sweep found', (open) => {
     const dropped = await removalWhen(one, 'it is dropped', (row) => row.state === 'gave-up')
     expect(progress(dropped)).toEqual([ids.machine])
     expect(one.count('remove')).toBe(1)
-    // One that a sweep has not seen long enough stays.
+    // It stays until sweeps have seen it for long enough.
     await one.sweep(600)
     expect((await removalOf(one)).state).toBe('gave-up')
     await one.sweep(graceSeconds + 60)
@@ -180,7 +180,7 @@ eachStore('a group that a sweep found', (open) => {
     expect(one.running()).toEqual([])
   })
 
-  it('of which a survivor vanished while it was dropped is touched by no sweep any more (leases R80, R88)', async () => {
+  it('is no longer touched by sweeps if a survivor vanished while its removal was dropped', async () => {
     const one = await world()
     const { ids } = await orphan(one)
     afterMachine(one, ids, () => one.cloud.setTags(ids.disk, { ...one.cloud.get(ids.disk)?.tags, cost: 'unit-7' }))
@@ -188,14 +188,14 @@ eachStore('a group that a sweep found', (open) => {
     await removalWhen(one, 'it is dropped', (row) => row.state === 'gave-up')
     vanish(one, ids.ip)
     await quarantine(one)
-    // What is left is no whole group any more, and nothing explains that: no sweep touches it.
+    // The remainder is an incomplete group without an explanation, so no sweep touches it.
     for (let i = 0; i < 2; i++) await one.sweep(graceSeconds)
     expect(one.running().toSorted()).toEqual([ids.disk, ids.nic].toSorted())
     expect((await one.told()).some((told) => told.startsWith('protected '))).toBe(true)
     expect(one.count('remove')).toBe(1)
   })
 
-  it('stands still at once when the mode is turned off or somebody holds a member half way, and goes on afterwards (I10)', async () => {
+  it('stops at once if the mode is turned off or a member is held midway, and resumes afterwards (I10)', async () => {
     const one = await world()
     const { ids } = await orphan(one)
     afterMachine(one, ids, () => void (one.settings.mode = 'report'))
@@ -210,7 +210,7 @@ eachStore('a group that a sweep found', (open) => {
     one.settings.mode = 'delete'
     await one.advance(60)
     await removalWhen(one, 'the hold on a later member stops it', (row) => row.held_by === `hold ${hold.id}`)
-    // A keep label on a later member protects all of them (leases R68).
+    // A keep label on a later member protects the whole group.
     const tags = one.cloud.get(ids.disk)?.tags ?? {}
     one.cloud.setTags(ids.disk, { ...tags, keep: 'true' })
     await removeHold(one.engine.context, root, hold.id)

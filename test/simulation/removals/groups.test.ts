@@ -1,4 +1,4 @@
-/** A group of several members is bound whole, and goes member by member; what is not as it was bound stops it. */
+/** A group is bound as a whole and deleted member by member. Any difference from the binding stops the removal. */
 import { afterEach, expect, it } from 'vitest'
 import { acknowledgeAbsence, getRemoval, readAudit } from '../../../src/engine/admin/index.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
@@ -36,7 +36,7 @@ eachStore('a removal of a group', (open) => {
     cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop', ...config }, ...options })
   const gone = (one: Case): Promise<unknown> => removalWhen(one, 'the group is proved gone', (row) => row.state === 'gone')
 
-  it('goes in the order of its topology, each after a fresh read of every survivor, with all of it bound before the first call (leases R76-R79)', async () => {
+  it('binds all members before the first call, and deletes in dependency order, each time after a fresh read of every survivor', async () => {
     const one = await world({}, { live: true })
     const { lease, ids } = await groupOn(one)
     const reading = gate()
@@ -46,7 +46,7 @@ eachStore('a removal of a group', (open) => {
     }
     await release(one, lease)
     await until(() => one.count('read') > 0, 'it is read')
-    // Reserved: no identity, no progress, nothing called.
+    // Only reserved: no identity, no progress and no call.
     expect(await removalOf(one)).toMatchObject({ version: 2, state: 'preparing', identity: null, baseline: null, progress: '[]' })
     const atCalls: { identity: unknown[]; progress: string[]; left: string[] }[] = []
     one.hooks.remove = async (_, real) => {
@@ -74,7 +74,7 @@ eachStore('a removal of a group', (open) => {
     expect(receipt.removals[0]?.resources.map((resource) => resource.nativeID)).toEqual(all)
   })
 
-  it('an open one wins over whatever is ordered after it (leases R76)', async () => {
+  it('takes precedence over later orders while it is open', async () => {
     const one = await world()
     const { lease } = await groupOn(one)
     one.hooks.remove = async () => ({ kind: 'denied', permission: 'all' })
@@ -85,7 +85,7 @@ eachStore('a removal of a group', (open) => {
     expect((await removals(one)).map((row) => row.id)).toEqual([first.id])
   })
 
-  it('a nic that is deleted by hand after the machine stops it, with one finding that names it; the override finishes it (case leases 10, leases R80, R91)', async () => {
+  it('under stop, a NIC deleted manually after the machine raises one finding that names it, and an acknowledgement finishes the removal', async () => {
     const one = await world()
     const ids = await afterMachine(one, ({ nic }) => vanish(one, nic))
     const stopped = await removalWhen(one, 'it stops', isStopped)
@@ -126,7 +126,7 @@ eachStore('a removal of a group', (open) => {
     expect(JSON.stringify(proof?.body)).toContain(`acknowledged by pat: ${reason}`)
   })
 
-  it('an acknowledgement is of exactly what was shown: what goes missing afterwards stops it again (leases R91)', async () => {
+  it('an acknowledgement covers only what was shown: a member that goes missing later stops it again', async () => {
     const one = await world()
     const ids = await afterMachine(one, ({ nic }) => vanish(one, nic))
     await removalWhen(one, 'it stops', isStopped)
@@ -146,7 +146,7 @@ eachStore('a removal of a group', (open) => {
     await gone(one)
   })
 
-  it('labels that change on a later member stop it before the next call, and let it go on when they are back (leases R70, R78)', async () => {
+  it('changed labels on a later member stop it before the next call, and it resumes when they are restored', async () => {
     const one = await world()
     let tags: Record<string, string> = {}
     const ids = await afterMachine(one, ({ disk }) => {
@@ -163,14 +163,14 @@ eachStore('a removal of a group', (open) => {
     expect(await findings(one)).toEqual([])
   })
 
-  it('an attachment that comes or goes between its members stops it; a stale one to what is gone does not (leases R78, R84)', async () => {
+  it('an attachment added or removed between its members stops it, but a stale one to a deleted member does not', async () => {
     const one = await world()
     const theirs = one.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'theirs', tags: {} }]).resources[0]?.id ?? ''
     const ids = await afterMachine(one, ({ nic }) => one.cloud.attach({ member: nic, target: theirs, onEnd: 'keep' }))
     const failed = await removalWhen(one, 'it fails', (row) => row.failures === 1)
     expect(failed.error).toContain(`nic ${ids.nic} is now attached to ${theirs}`)
     expect(one.count('remove')).toBe(1)
-    // The twin: shown as attached to the machine that is in the progress, it goes.
+    // Control: an attachment to the already deleted machine does not stop it.
     one.cloud.database.run('delete from attachments where target = ?', Number.parseInt(theirs.slice(2), 16))
     one.hooks.read = async (resource, real) => {
       const read = await real()
@@ -181,7 +181,7 @@ eachStore('a removal of a group', (open) => {
     await gone(one)
   })
 
-  it('what is gone is explained by an answer that is on record, also one that only accepted it, and by no intent alone (leases R80, orphans R70)', async () => {
+  it('a missing member is explained by a recorded response, even an acceptance, but never by an intent alone', async () => {
     const one = await world({ deleteSeconds: 600 })
     const { lease, ids } = await groupOn(one)
     await release(one, lease)
@@ -194,7 +194,7 @@ eachStore('a removal of a group', (open) => {
     expect(await findings(one)).toEqual([])
   })
 
-  it('an answer that was lost explains nothing: the rest is not touched (leases R80, case leases 11)', async () => {
+  it('a lost response explains nothing, so the rest is not touched', async () => {
     const one = await world()
     const { lease, ids } = await groupOn(one)
     one.hooks.remove = async (_, real) => {
@@ -213,7 +213,7 @@ eachStore('a removal of a group', (open) => {
     await gone(one)
   })
 
-  it('an incomplete set is refused before anything is bound, until a person answers for what is missing (leases R77)', async () => {
+  it('an incomplete group is refused before binding, until an operator acknowledges the missing members', async () => {
     const one = await world()
     const { lease, ids } = await groupOn(one)
     vanish(one, ids.ip)
@@ -228,7 +228,7 @@ eachStore('a removal of a group', (open) => {
     expect(await findings(one)).toEqual([])
   })
 
-  it('just after its making companions may not be seen yet: it is tried again, and nobody is bothered', async () => {
+  it('companions that are not visible yet after creation cause a retry, not a review', async () => {
     const one = await world({ visibilitySeconds: 60 })
     const { lease, ids } = await groupOn(one)
     one.cloud.database.run('update resources set created_at = created_at + 30000 where seq = ?', Number.parseInt(ids.disk.slice(2), 16))
@@ -240,7 +240,7 @@ eachStore('a removal of a group', (open) => {
     await gone(one)
   })
 
-  it('just after its making not one of it may be seen yet: nothing is bound or gone by that, and nothing has failed (I5)', async () => {
+  it('a new group with no visible member yet is neither bound, gone nor failed (I5)', async () => {
     const one = await world({ visibilitySeconds: 60 })
     const { lease, ids } = await groupOn(one)
     one.hooks.read = async () => ({ kind: 'absent', proof: 'HTTP 404', contradictions: [] })
@@ -249,14 +249,14 @@ eachStore('a removal of a group', (open) => {
     expect(waits).toMatchObject({ state: 'preparing', identity: null, failures: 0, stopped: null })
     expect(waits.error).toMatch(/^not found, .* until /)
     expect(one.running()).toEqual(expect.arrayContaining(Object.values(ids)))
-    // The twin: what shows before is taken back.
+    // Control: if it appears in time, it is deleted.
     one.hooks.read = undefined
     await one.advance(15)
     await gone(one)
     expect(one.running()).toEqual([])
   })
 
-  it('a data disk on a released machine, or a cascade out of the group, is refused (leases R66, case L5)', async () => {
+  it('a data disk on a released machine, or a cascade out of the group, is refused', async () => {
     const one = await world()
     const { lease, ids } = await groupOn(one)
     const theirs = one.cloud.launch([{ kind: 'disk', location: 'sim-a', name: 'data', tags: { team: 'x' } }]).resources[0]?.id ?? ''
@@ -265,14 +265,14 @@ eachStore('a removal of a group', (open) => {
     await removalWhen(one, 'it is refused', (row) => row.due_at === null)
     expect((await removalOf(one)).error).toMatch(new RegExp(`${ids.machine} .* ${theirs}, .*cascade`))
     expect(one.count('remove')).toBe(0)
-    // The twin: kept at the machine's end, it is nobody's loss.
+    // Control: a disk that survives the machine's deletion is not at risk.
     one.cloud.attach({ member: theirs, target: ids.machine, onEnd: 'keep' })
     await release(one, lease)
     await gone(one)
     expect(one.running()).toEqual([theirs])
   })
 
-  it('a cascade inside a released group is what its provider said: what goes with the machine is explained by it', async () => {
+  it('a cascade that the provider reported inside a released group explains the members deleted with the machine', async () => {
     const one = await world({ cascade: 'delete' })
     const { lease, ids } = await groupOn(one)
     await release(one, lease)
@@ -282,7 +282,7 @@ eachStore('a removal of a group', (open) => {
     expect(await findings(one)).toEqual([])
   })
 
-  it('is cleared only when a fresh read of every member shows nothing left (leases R83)', async () => {
+  it('finishes only when a fresh read of every member shows nothing left', async () => {
     const one = await world()
     const { lease, ids } = await groupOn(one)
     let lies = true
@@ -306,7 +306,7 @@ eachStore('a removal of a group', (open) => {
     expect(one.count('remove')).toBe(4)
   })
 
-  it('a member that still looks in use by one that just went is asked for again every 15 s, 13 times, each after a fresh read (leases R87)', async () => {
+  it('a member that still seems in use by a deleted one is retried every 15 s, 13 times, each after a fresh read', async () => {
     const one = await world()
     const { lease, ids } = await groupOn(one)
     const blocked: RemoveOutcome = { kind: 'blocked', by: 'the machine that was deleted' }
@@ -328,7 +328,7 @@ eachStore('a removal of a group', (open) => {
     await gone(one)
   })
 
-  it('one of the first version goes with all of its members, is refused with three of four, and with none is cleared without a call (leases R90, case leases 13)', async () => {
+  it('a version 1 removal deletes a complete group, refuses three of four members, and finishes without a call if none exists', async () => {
     const first = { version: 1, identity: null, baseline: null, progress: '[]' } as const
     for (const left of ['all', 'three', 'none'] as const) {
       const one = await world()
@@ -343,7 +343,7 @@ eachStore('a removal of a group', (open) => {
           .set({ ...first, started_at: tx.now })
           .execute(),
       )
-      // Three members, for whatever reason, are not all four: also where it is the owner that is gone.
+      // Three of four members are refused for any reason, even if the missing one is the machine.
       if (left === 'three') vanish(one, ids.machine)
       if (left === 'none') for (const kind of order) vanish(one, ids[kind])
       await one.advance(300)

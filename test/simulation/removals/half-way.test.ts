@@ -1,4 +1,4 @@
-/** What a sweep began and something stops half way: the rest is told for as long as it stands, and a person may end its removal. */
+/** An orphan's removal that is blocked midway: the remaining members stay reported, and an operator may close the removal. */
 import { afterEach, expect, it } from 'vitest'
 import { addHold, closeRemoval, getRemoval } from '../../../src/engine/admin/index.ts'
 import { explainKey } from '../../../src/engine/explain/index.ts'
@@ -7,13 +7,13 @@ import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases, type Case } from '../cases/support.ts'
 import { approver, findings, groupOn, removalOf, removals, removalWhen, type Ids } from './support.ts'
 
-eachStore('a found removal that is stopped half way', (open) => {
+eachStore('an orphan removal that is blocked midway', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
   const explain = (one: Case, key: string) => explainKey(one.engine.context, root, key, new AbortController().signal)
   const key = (id: string): string => `simulated/sim-a/${id}`
 
-  /** Machine and nic are gone when the rest is protected by `stop`. */
+  /** Deletes the machine and the NIC, then protects the rest with `stop`. */
   const halfWay = async (stop: (one: Case, ids: Ids) => Promise<void> | void): Promise<{ one: Case; ids: Ids }> => {
     const one = await cases.open(await open(), { config: { group: 'full' } })
     const { lease, ids } = await groupOn(one)
@@ -43,11 +43,11 @@ eachStore('a found removal that is stopped half way', (open) => {
   }
 
   for (const [what, stop, left, by] of [
-    // What is held is not even read, so that the nic is gone and not proved so.
+    // A held group is not even read, so the NIC is deleted but not verified.
     ['hold', hold, ['nic', 'ip', 'disk'], /blocked by hold hd_.*; 1 of its 4 members/],
     ['keep label', keep, ['ip', 'disk'], /blocked by ip ip-[0-9a-f]+: label keep=yes; 2 of its 4 members/],
   ] as const)
-    it(`by a ${what} stays told of with who holds its rest, also after a new start, and each name of it says that it stands (orphans U6, R84)`, async () => {
+    it(`by a ${what} stays reported with its blocker, also after a restart, and under each member's name`, async () => {
       const { one, ids } = await halfWay(stop)
       expect(one.running().toSorted()).toEqual([ids.disk, ids.ip].toSorted())
       await one.restart()
@@ -66,13 +66,13 @@ eachStore('a found removal that is stopped half way', (open) => {
       }
     })
 
-  it('goes on once that is over, and nothing is told of it any more (the twin)', async () => {
+  it('resumes when the block ends, and is no longer reported', async () => {
     const { one, ids } = await halfWay(keep)
     await one.sweep()
     expect(await findings(one)).toEqual(['protected'])
     one.cloud.setTags(ids.ip, { ...one.cloud.get(ids.ip)?.tags, keep: 'no' })
     await one.advance(60)
-    // What changed is judged afresh, by a quarantine of its own (leases R59).
+    // A changed group is classified again, with a new quarantine.
     await removalWhen(one, 'it is dropped', (row) => row.state === 'gave-up')
     await sweepsUntilGone(one)
     expect(await findings(one)).toEqual([])
@@ -80,7 +80,7 @@ eachStore('a found removal that is stopped half way', (open) => {
     expect((await explain(one, key(ids.ip))).verdict).toBe('gone')
   })
 
-  it('is ended by a person, who is told what is left; the rest stays told of, and goes by a removal of its own where nothing protects it (orphans R91)', async () => {
+  it('can be closed by an operator, who sees what is left; the rest stays reported, and gets its own removal once unprotected', async () => {
     const { one, ids } = await halfWay(keep)
     const row = await removalOf(one)
     expect((await getRemoval(one.engine.context, root, row.id)).nextStep).toMatch(
@@ -99,7 +99,7 @@ eachStore('a found removal that is stopped half way', (open) => {
     expect(await findings(one)).toEqual([])
   })
 
-  it('of which no call was made yet is ended by a person, and its orphan is counted from the beginning (orphans R91, leases R59)', async () => {
+  it("can be closed before any call, which restarts the orphan's quarantine", async () => {
     const one = await cases.open(await open(), { config: { group: 'full' } })
     const { lease, ids } = await groupOn(one)
     one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
@@ -119,7 +119,7 @@ eachStore('a found removal that is stopped half way', (open) => {
     expect((await removals(one)).map((some) => some.state)).toEqual(['closed', 'gone'])
   })
 
-  it('is not ended by anybody while its calls are made (the twin)', async () => {
+  it('cannot be closed while its calls are being made', async () => {
     const one = await cases.open(await open(), { config: { group: 'full' } })
     const { lease } = await groupOn(one)
     one.cloud.rearm(lease.cloudID, 365 * 86_400_000)

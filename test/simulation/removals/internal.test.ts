@@ -1,4 +1,4 @@
-/** A machine's own disk that carries no tags: taken in by what was fixed at its creation and by its edge, and by nothing less (leases R85). */
+/** A machine's untagged disk joins its group only if both its immutable attribute and its attachment match. */
 import { afterEach, expect, it } from 'vitest'
 import type { Actor } from '../../../src/engine/actor.ts'
 import { addHold, closeRemoval, getRemoval } from '../../../src/engine/admin/index.ts'
@@ -20,7 +20,7 @@ eachStore('an untagged disk of a released machine', (open) => {
   }
   const refused = (one: Case) => removalWhen(one, 'it is refused', (row) => row.failures > 0 && row.lock_owner === null)
 
-  it('goes with its group, last and by a call of its own (leases R85)', async () => {
+  it('is deleted with its group, last and by its own call', async () => {
     const { one, ids, theirs, release: go } = await untagged()
     await go()
     const row = await removalWhen(one, 'it is gone', (now) => now.state === 'gone')
@@ -29,7 +29,7 @@ eachStore('an untagged disk of a released machine', (open) => {
     expect(await findings(one)).toEqual([])
   })
 
-  it('can be held by an operator of its own project, who is not told that nobody has seen it; one of another can not', async () => {
+  it('can be held by an operator of its project, without a never-seen warning, but not by one of another project', async () => {
     const { one, ids } = await untagged()
     const input = { targetType: 'resource', targetID: `simulated/sim-a/${ids.disk}`, reason: 'a look at it' } as const
     const operator = (project: string): Actor => ({ name: 'opal', role: 'operator', project, onlyLease: null })
@@ -39,7 +39,7 @@ eachStore('an untagged disk of a released machine', (open) => {
       expect(hold.project).toBe('default')
       expect(hold).not.toHaveProperty('warning')
     }
-    // The twin: a disk that was made by another request is nobody's here.
+    // Control: a disk created by another request belongs to no project.
     one.cloud.database.run("update resources set token = 'other' where kind = 'disk'")
     await expect(addHold(one.engine.context, operator('default'), input)).rejects.toMatchObject({ code: 'not_found' })
   })
@@ -58,7 +58,7 @@ eachStore('an untagged disk of a released machine', (open) => {
     ],
     ['has tags that nobody can read', ({ one, ids }) => one.cloud.setTags(ids.disk, null), /tag no longer matches/],
   ] as [string, (world: Awaited<ReturnType<typeof untagged>>) => unknown, RegExp][])(
-    'that %s is not taken in, and nothing of its group is called (leases R85)',
+    'that %s is not accepted as a member, and no member is deleted',
     async (_, change, error) => {
       const world = await untagged()
       change(world)
@@ -75,12 +75,12 @@ eachStore('an untagged disk of a released machine', (open) => {
     ['an edge', ({ one, ids, theirs }) => one.cloud.attach({ member: ids.disk, target: theirs, onEnd: 'keep' }), /now attached to/],
     ['a tag', ({ one, ids }) => one.cloud.setTags(ids.disk, { team: 'theirs' }), /had no tags .* has some now/],
   ] as [string, (world: Awaited<ReturnType<typeof untagged>>) => unknown, RegExp][])(
-    'that got %s between its binding and the fresh read before the first call stops all of it (leases R85)',
+    'that got %s between binding and the fresh read before the first call stops the whole removal',
     async (_, change, error) => {
       const world = await untagged()
       let changed = false
       world.one.hooks.read = async (resource, real) => {
-        // Before it is bound only the machine is read.
+        // Before binding only the machine is read.
         if (resource.kind === 'disk' && !changed) {
           changed = true
           change(world)
@@ -96,7 +96,7 @@ eachStore('an untagged disk of a released machine', (open) => {
   )
 
   it.each([true, false])(
-    'that gets tags while its group goes, and exactly those of its group: %s, goes with it, and with one more it stops until a person closes it (leases R85, orphans R91)',
+    "that is tagged during the removal is deleted only if the tags are exactly its group's (%s); otherwise the removal stops until closed",
     async (exactly) => {
       const { one, ids, release: go } = await untagged()
       const tags = one.cloud.get(ids.machine)?.tags ?? {}
@@ -125,40 +125,37 @@ eachStore('an untagged disk of a released machine', (open) => {
     },
   )
 
-  it.each([true, false])(
-    'that a given-up removal leaves, untagged: %s, is promised to no sweep, which can not see it: a person is needed (leases R85, orphans R96)',
-    async (bare) => {
-      const { one, ids, release: go } = await untagged()
-      if (!bare) one.cloud.setTags(ids.disk, one.cloud.get(ids.machine)?.tags ?? {})
-      one.hooks.remove = async (resource, real) => (resource.kind === 'disk' ? { kind: 'unknown', error: 'no answer' } : real())
-      await go()
-      await one.store.write((tx) => tx.db.updateTable('removals').set({ cause: 'create-interrupted' }).execute())
-      await one.advanceUntil(async () => (await removals(one))[0]?.state === 'gave-up', 'it is given up', 60)
-      const { id } = await removalOf(one)
-      const { nextStep } = await getRemoval(one.engine.context, root, id)
-      const manual = await one.events('terminate.gave-up.manual')
-      expect(manual.length).toBe(bare ? 1 : 0)
-      expect((await one.events('terminate.gave-up.cleanup-retries')).length).toBe(bare ? 0 : 1)
-      expect(await findings(one)).toEqual(bare ? ['removal-needs-person'] : [])
-      expect(nextStep.startsWith(bare ? 'delete it manually' : 'wait for a sweep')).toBe(true)
-      if (bare) expect(manual[0]?.event.message).toContain(ids.disk)
-      one.hooks.remove = undefined
-      await one.sweep()
-      await one.sweep(graceSeconds + 60)
-      if (!bare) {
-        await one.gone(ids.disk)
-        return
-      }
-      vanish(one, ids.disk)
-      await one.advanceUntil(async () => (await removalOf(one)).state === 'gone', 'a look finds it gone', 600)
-      expect(await findings(one)).toEqual([])
-    },
-  )
+  it.each([true, false])('left by an exhausted removal (untagged: %s) needs manual review if sweeps cannot see it', async (bare) => {
+    const { one, ids, release: go } = await untagged()
+    if (!bare) one.cloud.setTags(ids.disk, one.cloud.get(ids.machine)?.tags ?? {})
+    one.hooks.remove = async (resource, real) => (resource.kind === 'disk' ? { kind: 'unknown', error: 'no answer' } : real())
+    await go()
+    await one.store.write((tx) => tx.db.updateTable('removals').set({ cause: 'create-interrupted' }).execute())
+    await one.advanceUntil(async () => (await removals(one))[0]?.state === 'gave-up', 'it is given up', 60)
+    const { id } = await removalOf(one)
+    const { nextStep } = await getRemoval(one.engine.context, root, id)
+    const manual = await one.events('terminate.gave-up.manual')
+    expect(manual.length).toBe(bare ? 1 : 0)
+    expect((await one.events('terminate.gave-up.cleanup-retries')).length).toBe(bare ? 0 : 1)
+    expect(await findings(one)).toEqual(bare ? ['removal-needs-person'] : [])
+    expect(nextStep.startsWith(bare ? 'delete it manually' : 'wait for a sweep')).toBe(true)
+    if (bare) expect(manual[0]?.event.message).toContain(ids.disk)
+    one.hooks.remove = undefined
+    await one.sweep()
+    await one.sweep(graceSeconds + 60)
+    if (!bare) {
+      await one.gone(ids.disk)
+      return
+    }
+    vanish(one, ids.disk)
+    await one.advanceUntil(async () => (await removalOf(one)).state === 'gone', 'a look finds it gone', 600)
+    expect(await findings(one)).toEqual([])
+  })
 
   it.each([
     ['bears the token of the attempt', true],
     ['was made by another request', false],
-  ] as const)('whose machine went by itself and that %s is never said not to be there (leases R85, R80)', async (_, ours) => {
+  ] as const)('whose machine ended by itself and that %s is never reported absent', async (_, ours) => {
     const { one, ids, release: go } = await untagged()
     if (!ours) one.cloud.database.run("update resources set token = 'other' where kind = 'disk'")
     vanish(one, ids.machine)
@@ -172,7 +169,7 @@ eachStore('an untagged disk of a released machine', (open) => {
     expect(one.isRunning(ids.disk)).toBe(true)
   })
 
-  it('that a machine left which ended by itself is named where the machine is told missing, since nothing else ever shows it (leases R85)', async () => {
+  it('is named in the missing finding of a machine that ended by itself, since nothing else would show it', async () => {
     const { one, ids } = await untagged()
     vanish(one, ids.machine)
     await one.sweep(600)
@@ -183,7 +180,7 @@ eachStore('an untagged disk of a released machine', (open) => {
     expect(one.isRunning(ids.disk)).toBe(true)
   })
 
-  it('is told apart from what carries tags, which sweeps go on with, or report where they may not', async () => {
+  it('is distinguished from tagged members, which sweeps delete or report', async () => {
     const one = await cases.open(await open(), { mode: 'report', config: { group: 'full', onMissingMember: 'stop' } })
     const { ids } = await groupOn(one)
     vanish(one, ids.machine)

@@ -1,4 +1,4 @@
-/** What a removal leaves behind when nobody tries any more: every member by name, as its provider shows it, for as long as it is there. */
+/** A removal that is no longer retried lists every remaining member by name, as the provider reports it, for as long as it exists. */
 import { afterEach, expect, it } from 'vitest'
 import { auditLeases, closeRemoval, getRemoval, listRemovals } from '../../../src/engine/admin/index.ts'
 import { root } from '../../support/engine.ts'
@@ -7,14 +7,14 @@ import { eachStore } from '../../support/stores.ts'
 import { openCases, type Case } from '../cases/support.ts'
 import { approver, groupOn, isStopped, order, release, releaseAsInterrupted, removals, removalWhen, vanish, type Ids } from './support.ts'
 
-eachStore('what a removal leaves', (open) => {
+eachStore('the leftovers of a removal', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
   const world = async (): Promise<Case> => cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
   const audit = (one: Case) => auditLeases(one.engine.context, root, { limit: 100 })
   const named = (ids: Ids, kinds: readonly (typeof order)[number][]): string[] => kinds.map((kind) => `${kind} ${ids[kind]} in sim-a`)
 
-  /** Released after somebody took its machine and its disk: nothing is bound, and a person is asked. */
+  /** Releases a group whose machine and disk were deleted by someone else, so nothing is bound and the removal needs review. */
   const incomplete = async (one: Case): Promise<{ leaseId: string; ids: Ids; id: string }> => {
     const { lease, ids } = await groupOn(one)
     vanish(one, ids.disk)
@@ -24,7 +24,7 @@ eachStore('what a removal leaves', (open) => {
     return { leaseId: lease.id, ids, id }
   }
 
-  it('of an incomplete group that is closed before anything was bound is named member by member, and owed until none is there (orphans R91, leases R49, R50)', async () => {
+  it('of an incomplete group closed before binding are named, and count as pending cleanup until all are gone', async () => {
     const one = await world()
     const { context } = one.engine
     const { leaseId, ids, id } = await incomplete(one)
@@ -43,7 +43,7 @@ eachStore('what a removal leaves', (open) => {
     expect(await audit(one)).toEqual([])
   })
 
-  it('of which its provider shows nothing when it is closed is said to be nothing, and what can not be read is said to be unknown (I5)', async () => {
+  it('are reported as none if the provider shows none at closing, and as unknown if they cannot be read (I5)', async () => {
     for (const failing of [false, true]) {
       const one = await world()
       const { leaseId, ids, id } = await incomplete(one)
@@ -63,7 +63,7 @@ eachStore('what a removal leaves', (open) => {
     }
   })
 
-  it('when it is given up names all of it in the order in which it can go, each with its command, and says what is left once a person ended some (orphans R97, R91)', async () => {
+  it('with exhausted retries are listed in deletion order with their commands, and updated after manual deletions', async () => {
     const one = await world()
     const { context } = one.engine
     one.settings.mode = 'report'
@@ -89,7 +89,7 @@ eachStore('what a removal leaves', (open) => {
     )
   })
 
-  it('and of which a person ended what they were told to is recalled when the next try stops at that, and the earlier word names what is left (orphans R97, leases R80)', async () => {
+  it('that were deleted manually as advised are referred to when the next try stops, and the earlier finding names what is left', async () => {
     for (const wasTold of [true, false]) {
       const one = await world()
       one.settings.mode = 'report'
@@ -107,7 +107,7 @@ eachStore('what a removal leaves', (open) => {
       const recalled = `removals acknowledge ${row.id}`
       expect(findings.get('unexplained-absence')).toContain(`nic ${ids.nic} of the group is gone`)
       expect(findings.get('unexplained-absence')?.includes(recalled)).toBe(wasTold)
-      // The twin: nobody was told anything, and nothing is recalled.
+      // Control: without earlier advice there is nothing to refer to.
       expect(findings.has('removal-needs-person')).toBe(wasTold)
       if (!wasTold) continue
       const renewed = findings.get('removal-needs-person')

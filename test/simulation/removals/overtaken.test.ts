@@ -1,4 +1,4 @@
-/** A create's late answer names another machine than the one that is just being taken back. */
+/** A create's late response names a different machine than the one being deleted. */
 import { afterEach, expect, it } from 'vitest'
 import { applyCreated } from '../../../src/engine/provision/call.ts'
 import { loadProvision } from '../../../src/engine/provision/load.ts'
@@ -10,11 +10,11 @@ import { until } from '../../support/until.ts'
 import { graceSeconds, openCases } from '../cases/support.ts'
 import { release, removals } from './support.ts'
 
-eachStore('a removal that fresh identity overtakes', (open) => {
+eachStore('a removal whose attempt records a new machine meanwhile', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('is not the end of its attempt: what arrived is kept and taken back too, whoever wrote it; without it, it is (leases R44)', async () => {
+  it("does not finish the attempt's cleanup: the new machine is recorded and deleted too, whichever worker wrote it", async () => {
     for (const late of [true, false]) {
       const one = await cases.open(await open(), { live: true })
       const lease = await one.lease()
@@ -30,7 +30,7 @@ eachStore('a removal that fresh identity overtakes', (open) => {
       const other = late ? await one.launch(lease, 'machine', { token: null }) : undefined
       if (other) {
         const attempt = await one.attemptOf(lease)
-        // By a worker that lost its lock long ago.
+        // Written by a worker that lost its lock long ago.
         await one.store.write(async (tx) => {
           const work = await loadProvision(tx, lease.instanceID, tx.now)
           if (!work) throw new Error('no instance')
@@ -66,7 +66,7 @@ eachStore('a removal that fresh identity overtakes', (open) => {
     }
   })
 
-  it('is none where the removal is of what else an attempt made, and its machine was proved gone before (leases R44)', async () => {
+  it("is not assumed if the removal covers another resource of the attempt, and the machine's deletion was already verified", async () => {
     const one = await cases.open(await open())
     const lease = await one.lease()
     const disk = await one.launch(lease, 'disk')

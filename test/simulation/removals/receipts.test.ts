@@ -1,4 +1,4 @@
-/** Receipts of removals that did not go straight through: each call is told with what it stood on, and no record is called missing that never was. */
+/** Receipts of interrupted removals show each call with its evidence, and never report a record as missing that never existed. */
 import { afterEach, expect, it } from 'vitest'
 import { receiptText } from '../../../src/cli/output/receipt-text.ts'
 import { addFreeze, addHold, approvePlan, makePlans, removeHold } from '../../../src/engine/admin/index.ts'
@@ -21,7 +21,7 @@ eachStore('the receipt of a removal that was interrupted', (open) => {
     await one.sweep(600)
     return one.sweep(graceSeconds + 60)
   }
-  /** An orphan whose disk changes as its machine is asked for. */
+  /** An orphan whose disk changes during its machine's delete call. */
   const changing = async (one: Case): Promise<Ids> => {
     const { lease, ids } = await groupOn(one)
     one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
@@ -34,7 +34,7 @@ eachStore('the receipt of a removal that was interrupted', (open) => {
     return ids
   }
 
-  it('tells of each call the plan that it was made under, and who approved that (I7, I8)', async () => {
+  it("shows each call's plan and its approver (I7, I8)", async () => {
     const one = await world()
     await changing(one)
     await one.sweep()
@@ -56,7 +56,7 @@ eachStore('the receipt of a removal that was interrupted', (open) => {
     ])
   })
 
-  it('keeps the certificate of the sweep that went on with it, while those that began nothing go', async () => {
+  it('keeps the report of the sweep that resumed it, while reports of sweeps that started nothing expire', async () => {
     const one = await world()
     await changing(one)
     await quarantine(one)
@@ -73,7 +73,7 @@ eachStore('the receipt of a removal that was interrupted', (open) => {
     expect(kept).toHaveLength(2)
   })
 
-  it('proves the deletion of a machine that was still going when its removal was dropped (I7, leases R80)', async () => {
+  it('proves the deletion of a machine that was still terminating when its removal was dropped (I7)', async () => {
     const one = await world({ deleteSeconds: 20 })
     const ids = await changing(one)
     await quarantine(one)
@@ -88,7 +88,7 @@ eachStore('the receipt of a removal that was interrupted', (open) => {
     expect(one.count('remove', ids.machine)).toBe(1)
   })
 
-  it('misses nothing while what was called in vain waits to be bound anew', async () => {
+  it('reports no missing record while a member waits to be bound again after a failed call', async () => {
     const one = await world({ group: 'machine' })
     const { cloudID } = await one.orphan()
     one.hooks.remove = (_, real) => {
@@ -103,7 +103,7 @@ eachStore('the receipt of a removal that was interrupted', (open) => {
     expect(await receipt(one)).toMatchObject({ whole: true, removals: [{ verdict: 'called', missing: [] }] })
   })
 
-  it('misses no intent where others took all of a bound group away before any call (leases R91)', async () => {
+  it('reports no missing intent if someone else deleted the whole bound group before any call', async () => {
     const one = await world()
     const { lease, ids } = await groupOn(one)
     const hold = await addHold(one.engine.context, root, {

@@ -1,4 +1,7 @@
-/** What a removal left over, because a person closed it half way: it goes by a removal of its own, which misses nothing that went before. */
+/**
+ * Members left by a removal that an operator closed midway get their own removal, which does not treat the earlier deletions as missing
+ * members.
+ */
 import { afterEach, expect, it } from 'vitest'
 import { auditLeases, closeRemoval, getRemoval } from '../../../src/engine/admin/index.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
@@ -32,7 +35,7 @@ eachStore('a remainder', (open) => {
     await one.sweep(graceSeconds + 60)
   }
   const relabel = (one: Case, id: string): void => one.cloud.setTags(id, { ...one.cloud.get(id)?.tags, cost: 'unit-7' })
-  /** A group that a sweep found goes but for its disk; then the removal is dropped, and a person closes it. */
+  /** Deletes an orphan group except its disk. The removal is then dropped, and an operator closes it. */
   const leaveDisk = async (one: Case): Promise<{ ids: Ids; closed: string }> => {
     const { lease, ids } = await groupOn(one)
     one.cloud.rearm(lease.cloudID, 365 * 86_400_000)
@@ -52,7 +55,7 @@ eachStore('a remainder', (open) => {
   }
   const newest = async (one: Case) => (await removals(one)).at(-1)
 
-  it('is bound with what the earlier removal proved gone, goes, and nobody is asked (leases R79, R80)', async () => {
+  it('is bound together with the earlier verified deletions, and is deleted without review', async () => {
     const one = await cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
     const { ids, closed } = await leaveDisk(one)
     await quarantine(one)
@@ -61,20 +64,20 @@ eachStore('a remainder', (open) => {
       return last?.state === 'gone' && last.id !== closed ? last : undefined
     })
     expect(one.running()).toEqual([])
-    // The whole group, in order; of it only the disk was asked for.
+    // The progress has the whole group in order, but only the disk had a call.
     expect(progress(row)).toEqual(order.map((kind) => ids[kind]))
     expect(one.calls.filter((call) => call.op === 'remove').map((call) => call.id)).toEqual(order.map((kind) => ids[kind]))
     expect((await chain(one)).slice(-3)).toEqual([`intent ${ids.disk}`, 'outcome gone', `proof ${ids.disk}`])
     expect(await findings(one)).toEqual([])
     const view = await getRemoval(one.engine.context, root, row.id)
     expect(view.members.map((member) => `${member.kind} ${member.state}`)).toEqual(['machine gone', 'nic gone', 'ip gone', 'disk gone'])
-    // Its receipt tells of the disk alone, and misses no record: those of the others are of the closed one.
+    // Its receipt covers only the disk and misses no record: the others belong to the closed removal.
     const [receipt] = (await readReceipt(one.engine.context, root, row.id)).removals
     expect(receipt).toMatchObject({ verdict: 'deleted', missing: [] })
     expect(receipt?.resources.map((resource) => resource.nativeID)).toEqual([ids.disk])
   })
 
-  it('whose bound member vanished by other hands is asked about, whatever went before (leases R80)', async () => {
+  it('needs review if someone else deleted a bound member, regardless of earlier deletions', async () => {
     const one = await cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
     const { ids } = await leaveDisk(one)
     one.hooks.remove = async (_, real) => {
@@ -92,7 +95,7 @@ eachStore('a remainder', (open) => {
     expect(progress(row)).toEqual([ids.machine, ids.nic, ids.ip])
   })
 
-  it('is dropped as a group that is incomplete where the earlier removal proved nothing gone (leases R66)', async () => {
+  it('is dropped as an incomplete group if the earlier removal verified no deletion', async () => {
     const one = await cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
     const { closed } = await leaveDisk(one)
     await one.store.write((tx) => tx.db.updateTable('removals').set({ progress: '[]' }).execute())
@@ -102,7 +105,7 @@ eachStore('a remainder', (open) => {
     expect((await one.told()).map((told) => told.split(' ')[0])).toEqual(['left-behind'])
   })
 
-  it('that is no whole group needs a person, who is told who closed it and what to end by hand, until it is gone (orphans R91)', async () => {
+  it('that is not a valid group needs review until it is gone, and the finding says who closed it and what to delete manually', async () => {
     const one = await cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop' } })
     const ids = await afterMachine(one, ({ disk }) => void vanish(one, disk))
     const stopped = await removalWhen(one, 'it stops', isStopped)
@@ -117,12 +120,12 @@ eachStore('a remainder', (open) => {
     for (const said of [`removal ${stopped.id} was closed by pat: drop it`, `delete manually: `, `nic ${ids.nic} in `, `ip ${ids.ip} in `])
       expect(finding?.message).toContain(said)
     expect(JSON.parse(finding?.evidence ?? '{}')).toMatchObject({ verdict: { reason: 'protected.removal-closed' } })
-    // Looked at where it is, without a sweep: the machine that the lease was known by is gone, and the rest is not.
+    // A direct read, without a sweep: the lease's machine is gone, and the rest is not.
     const [row] = await audit()
     expect(row).toMatchObject({ debt: ['removal-closed'], cloudStatus: 'found' })
     expect(row?.message).toContain(`pat closed its removal: drop it; still exists, delete it manually: `)
     expect(row?.message).toContain(`nic ${ids.nic} in `)
-    // The twin: once a person ended it, nobody is needed, and nothing is owed.
+    // Control: after the manual deletion, no review or cleanup is pending.
     vanish(one, ids.nic)
     vanish(one, ids.ip)
     await one.sweep(graceSeconds)
@@ -130,12 +133,12 @@ eachStore('a remainder', (open) => {
     expect(await audit()).toEqual([])
   })
 
-  it('that is dropped as it was takes the place of no other of its kind and rule, and when it was first begun stays (leases R88, decisions)', async () => {
+  it('that is dropped unchanged does not displace other orphans of its kind and rule, and keeps its first start time', async () => {
     const one = await cases.open(await open())
-    // Enough of ours that two of it are within the limit on shares.
+    // Enough managed groups that two orphans are within the share limit.
     await groupsOn(one, 40)
     const first = (await one.orphan()).cloudID
-    // What is read right before its deletion never is what its listing shows.
+    // The fresh read always differs from the listing.
     one.hooks.read = async (resource, real) => {
       const read = await real()
       if (read.kind !== 'present' || resource.nativeId !== first) return read
@@ -151,7 +154,7 @@ eachStore('a remainder', (open) => {
     const plan = await one.sweep(graceSeconds + 60)
     expect(plan.plan?.removals).toEqual([`simulated/sim-a/${second}`])
     await one.gone(second)
-    // The twin: with nobody else in the line it is tried again, in the same removal.
+    // Control: with no other orphan waiting, the same removal is tried again.
     const again = await one.sweep()
     expect(again.plan?.removals).toEqual([`simulated/sim-a/${first}`])
     expect((await one.events('removal.dropped')).length, 'it is dropped once more').toBeGreaterThan(1)

@@ -1,11 +1,11 @@
-/** A provider may give things of two kinds one immutable id: a resource is itself by scope, location, kind and id together. */
+/** A provider may give resources of two kinds the same immutable id. A resource's identity is scope, location, kind and id together. */
 import { afterEach, expect, it } from 'vitest'
 import type { FoundResource, InspectOutcome, Provider, ReadOutcome, ResourceIdentity } from '../../../src/providers/contract.ts'
 import { eachStore } from '../../support/stores.ts'
 import { openCases, type Case } from '../cases/support.ts'
 import { findings, progress, release, removalOf, removalWhen } from './support.ts'
 
-/** Every disk has the immutable id of that machine, and is found by its own name. */
+/** Gives every disk the machine's immutable id. Disks are still found by their own names. */
 const sameIds = ({ provider }: Case, machine: string): void => {
   const out = (found: FoundResource): FoundResource =>
     found.resource.kind === 'disk' ? { ...found, resource: { ...found.resource, immutableId: machine } } : found
@@ -30,7 +30,7 @@ eachStore('two members with one immutable id', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('each has its turn, its intent and its place in the progress, and both are gone before anything is called gone (leases R77-R79, case B7)', async () => {
+  it('each get their own call, intent and progress entry, and both are deleted before the removal is gone', async () => {
     const one = await cases.open(await open(), { config: { onMissingMember: 'stop' } })
     const lease = await one.lease()
     const disk = await one.launch(lease, 'disk')
@@ -47,13 +47,13 @@ eachStore('two members with one immutable id', (open) => {
     expect(await findings(one)).toEqual([])
   })
 
-  it('one that is gone by other hands is asked about as itself, and the other is not touched (leases R80)', async () => {
+  it('the one deleted by someone else is named for review, and the other is not touched', async () => {
     const one = await cases.open(await open(), { config: { onMissingMember: 'stop' } })
     const lease = await one.lease()
     const disk = await one.launch(lease, 'disk')
     one.cloud.attach({ member: disk.id, target: lease.cloudID, onEnd: 'keep' })
     sameIds(one, lease.cloudID)
-    // It goes between its binding and the first deletion.
+    // It vanishes between binding and the first deletion.
     one.hooks.remove = async () => {
       one.hooks.remove = undefined
       one.cloud.database.run('delete from attachments')

@@ -1,4 +1,4 @@
-/** Which account a removal is of, and what an account that can't be read means for one that nobody may try. */
+/** Which account a removal belongs to, and how an unreadable account affects a blocked removal. */
 import { afterEach, expect, it } from 'vitest'
 import { addFreeze, addHold, removeFreeze, removeHold } from '../../../src/engine/admin/index.ts'
 import type { InspectOutcome } from '../../../src/providers/contract.ts'
@@ -13,7 +13,7 @@ eachStore('the account of a removal', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('must be that of its attempt and of all that it bound: else nothing is called, and a person is told (leases R75)', async () => {
+  it('must match its attempt and all bound members, or no call is made and it is reported', async () => {
     for (const what of ['attempt', 'member', 'nothing'] as const) {
       const one = await cases.open(await open(), { live: true })
       const lease = await one.lease()
@@ -55,7 +55,7 @@ eachStore('the account of a removal', (open) => {
     }
   })
 
-  it('must be that of everything that its group shows before anything is bound (leases R75, R77)', async () => {
+  it('must match every member of its group before binding', async () => {
     const one = await cases.open(await open(), { config: { group: 'full' } })
     const { lease, ids } = await groupOn(one)
     const inspect = one.provider.inspect?.bind(one.provider)
@@ -71,7 +71,7 @@ eachStore('the account of a removal', (open) => {
     expect(row).toMatchObject({ identity: null })
     expect(row.error).toContain(`disk ${ids.disk}: it is in account simulated:other`)
     expect(one.count('remove')).toBe(0)
-    // The twin: of this account it goes.
+    // Control: in the right account it is deleted.
     if (inspect) one.provider.inspect = inspect
     await one.advance(300)
     await removalWhen(one, 'it is gone', (now) => now.state === 'gone')
@@ -86,7 +86,7 @@ eachStore('the account of a removal', (open) => {
   }
 
   it.each(['a hold', 'a freeze'] as const)(
-    'that can not be read fails nothing that %s holds, however often it is looked at; without it, it has failed (leases R40)',
+    'being unreadable does not fail a removal blocked by %s, however often it is checked, but fails an unblocked one',
     async (by) => {
       const one = await cases.open(await open())
       const lease = await one.lease()
@@ -107,7 +107,7 @@ eachStore('the account of a removal', (open) => {
       expect(await removalOf(one)).toMatchObject({ failures: 0, failed_at: null, first_failed_at: null, retry_at: null })
       expect(await one.events('removal.failed')).toEqual([])
       expect((await one.leaseView(lease.id)).cleanup.state).not.toBe('failed')
-      // The twin: what nobody holds has failed, with its next try.
+      // Control: unblocked, the removal fails and gets a retry time.
       if (hold) await removeHold(one.engine.context, root, hold.id)
       else await removeFreeze(one.engine.context, root, '*')
       await one.advance(400)

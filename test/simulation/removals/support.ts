@@ -1,4 +1,4 @@
-/** Groups of four on the simulated cloud, and what their removals left on record. */
+/** Helpers for groups of four on the simulated cloud, and for the records of their removals. */
 import { acknowledgeAbsence, getRemoval } from '../../../src/engine/admin/index.ts'
 import type { Actor } from '../../../src/engine/actor.ts'
 import { releaseLease } from '../../../src/engine/leases/index.ts'
@@ -21,7 +21,7 @@ export const groupOn = async (one: Case): Promise<{ lease: LeaseView & { cloudID
   return { lease, ids: Object.fromEntries(made.map((resource) => [resource.kind, resource.id])) as Ids }
 }
 
-/** Many at once. */
+/** Creates many groups at once. */
 export const groupsOn = async (one: Case, count: number): Promise<{ lease: LeaseView; ids: Ids }[]> => {
   const leases = await Promise.all(Array.from({ length: count }, () => one.lease()))
   const attempts = await one.store.read(({ db }) => db.selectFrom('attempts').select(['ref', 'token']).execute())
@@ -36,7 +36,7 @@ export const groupsOn = async (one: Case, count: number): Promise<{ lease: Lease
 export const release = (one: Case, lease: LeaseView, remove = true): Promise<LeaseView> =>
   releaseLease(one.engine.context, ann, lease.id, { delete: remove })
 
-/** As what an interrupted create left, from its first try on: no coordinator runs before its removal says so. */
+/** Releases the lease as the leftover of an interrupted create. No coordinator runs until its removal has that cause. */
 export const releaseAsInterrupted = async (one: Case, lease: LeaseView): Promise<void> => {
   await one.stop()
   await release(one, lease)
@@ -65,7 +65,7 @@ export const removalWhen = (one: Case, what: string, holds: (row: RemovalRow) =>
 
 export const isStopped = (row: RemovalRow): boolean => row.stopped !== null && row.lock_owner === null
 
-/** `kind what`, of every audit record of removals, oldest first. */
+/** Every audit record of removals as `kind what`, oldest first. */
 export const chain = async (one: Pick<Case, 'store'>): Promise<string[]> => {
   const rows = await one.store.read(({ db }) =>
     db.selectFrom('audit').selectAll().where('kind', '<>', 'operator').orderBy('at').orderBy('id').execute(),
@@ -78,14 +78,14 @@ export const chain = async (one: Pick<Case, 'store'>): Promise<string[]> => {
 
 export const findings = async (one: Case): Promise<string[]> => (await one.open()).map((row) => row.code).toSorted()
 
-/** A person answers for what the removal misses. */
+/** Acknowledges the removal's missing members. */
 export const acknowledge = async (one: Case, reason: string): Promise<void> => {
   const { id } = await removalOf(one)
   const { fingerprint } = await getRemoval(one.engine.context, root, id)
   await acknowledgeAbsence(one.engine.context, approver, id, { fingerprint, reason })
 }
 
-/** A member is taken away by somebody else, past every rule of the cloud. @returns puts it back, without what it stood on */
+/** Deletes a member as a third party, bypassing the cloud's rules. @returns a function that restores it, without its attachments */
 export const vanish = (one: Case, id: string): (() => void) => {
   const seq = Number.parseInt(id.split('-')[1] ?? '', 16)
   const { database } = one.cloud

@@ -1,4 +1,4 @@
-/** A removal whose record can't be read here: refused untouched, told, and in nobody else's way (leases R89). */
+/** A removal whose record cannot be parsed is left untouched, is reported, and blocks no other. */
 import { sql } from 'kysely'
 import { afterEach, expect, it } from 'vitest'
 import { listRemovals } from '../../../src/engine/admin/index.ts'
@@ -12,7 +12,7 @@ eachStore('the record of a removal', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  /** A sweep's removal that has failed once and waits. */
+  /** Creates an orphan removal that has failed once and is waiting. */
   const tried = async (): Promise<{ one: Case; id: string }> => {
     const one = await cases.open(await open())
     const { cloudID } = await one.orphan()
@@ -36,7 +36,7 @@ eachStore('the record of a removal', (open) => {
     ['an identity that was cut off', sql`identity = '[{"na'`],
     ['a stop that was cut off', sql`stopped = '{"code":"une'`],
     ['members without an identity', sql`state = 'gave-up', due_at = null, identity = '[{"nativeId":"x"}]'`],
-  ])('with %s stops no other, and stays as it is', async (_, set) => {
+  ])('with %s blocks no other, and stays unchanged', async (_, set) => {
     const { one, id } = await tried()
     await spoil(one, set)
     const [before] = await removals(one)
@@ -49,14 +49,14 @@ eachStore('the record of a removal', (open) => {
     const kept = ['state', 'version', 'identity', 'planned', 'progress', 'baseline', 'stopped', 'evidence', 'cause'] as const
     for (const key of kept) expect(after?.[key], key).toEqual(before?.[key])
     expect([one.isRunning(id), one.count('remove', id)]).toEqual([true, calls])
-    // Open or given up, a person is told; a list shows it still.
+    // It is reported whether open or exhausted, and is still listed.
     const about = (await one.open()).filter((row) => ['removal-needs-person', 'protected'].includes(row.code))
     expect(about.length).toBeGreaterThan(0)
     expect(about.map((row) => row.message).join()).toMatch(/removal record/)
     expect((await listRemovals(one.engine.context, root, { limit: 50 })).map((row) => row.id)).toContain(before?.id)
   })
 
-  it('that can be read again is gone on with', async () => {
+  it('is resumed once it can be parsed again', async () => {
     const { one, id } = await tried()
     await spoil(one, sql`version = 3`)
     await one.advance(3_700)

@@ -1,4 +1,4 @@
-/** A person's word on what is gone, held to what is read afterwards; and what needs nobody's word. */
+/** An operator's acknowledgement of a missing member is checked against later reads. Some absences need none. */
 import { afterEach, expect, it } from 'vitest'
 import { getRemoval } from '../../../src/engine/admin/index.ts'
 import { root } from '../../support/engine.ts'
@@ -22,13 +22,13 @@ import {
 
 const reason = 'deleted by hand on Monday'
 
-eachStore('a word that something is gone', (open) => {
+eachStore('an acknowledgement of a missing member', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
   const world = async (config: Record<string, unknown> = {}, options = {}): Promise<Case> =>
     cases.open(await open(), { config: { group: 'full', onMissingMember: 'stop', ...config }, ...options })
   const gone = (one: Case) => removalWhen(one, 'the group is proved gone', (row) => row.state === 'gone')
-  /** A read lies that the nic is not there; then nobody lies any more. */
+  /** One read falsely reports the NIC as absent. Later reads are correct. */
   const stopByLie = async (one: Case): Promise<Ids> => {
     const ids = await afterMachine(one, ({ nic }) => {
       one.hooks.read = async (resource, real) =>
@@ -39,7 +39,7 @@ eachStore('a word that something is gone', (open) => {
     return ids
   }
 
-  it('lapses once it is read again: the removal says so and takes it back itself, with a call of its own (leases R91)', async () => {
+  it('lapses when the member is seen again: the removal reports that and deletes it with its own call', async () => {
     const one = await world({}, { live: true })
     const ids = await stopByLie(one)
     const stalled = gate()
@@ -60,7 +60,7 @@ eachStore('a word that something is gone', (open) => {
     expect(await findings(one)).toEqual([])
   })
 
-  it('that has lapsed explains nothing: when it vanishes afterwards, a person is asked again (leases R80, R91)', async () => {
+  it('explains nothing once lapsed: if the member vanishes later, it needs review again', async () => {
     const one = await world()
     const ids = await stopByLie(one)
     one.hooks.remove = async (_, real) => {
@@ -76,7 +76,7 @@ eachStore('a word that something is gone', (open) => {
     expect(one.running().toSorted()).toEqual([ids.disk, ids.ip].toSorted())
   })
 
-  it('of a kind that was missing before anything was bound lapses too, and what is back goes with the others (leases R77, R91)', async () => {
+  it('from before binding lapses too, and the returned member is deleted with the others', async () => {
     const one = await world()
     const { lease, ids } = await groupOn(one)
     const putBack = vanish(one, ids.ip)
@@ -91,7 +91,7 @@ eachStore('a word that something is gone', (open) => {
     expect((await one.events('removal.acknowledgement-lapsed')).map(({ event }) => JSON.parse(event.payload))).toEqual([
       { missing: 'a ip', by: 'pat' },
     ])
-    // The twin: while it is gone the word stands.
+    // Control: the acknowledgement stays valid while the member is absent.
     const other = await world()
     const second = await groupOn(other)
     vanish(other, second.ids.ip)
@@ -102,13 +102,13 @@ eachStore('a word that something is gone', (open) => {
     expect(await other.events('removal.acknowledgement-lapsed')).toEqual([])
   })
 
-  it('is not needed for what went with a member that our own recorded answer explains; where the answer was lost it is (leases R80)', async () => {
+  it('is not needed for a cascade from a member with a recorded response, but is if the response was lost', async () => {
     for (const recorded of [true, false]) {
       const one = await world({ cascade: 'delete', deleteSeconds: 600 })
       const { lease, ids } = await groupOn(one)
       one.hooks.remove = async (resource, real) => {
         const answer = await real()
-        // The cloud takes it along before the machine itself is gone.
+        // The cloud deletes it before the machine itself is gone.
         if (resource.kind === 'machine') vanish(one, ids.nic)
         return recorded ? answer : { kind: 'unknown', error: 'socket closed' }
       }

@@ -15,9 +15,9 @@ import { openCases, type Case } from '../cases/support.ts'
 import { runToEnd, startProcess, type Fate, type Process } from './dying.ts'
 import { groupsOn, order, progress, release, type Ids } from './support.ts'
 
-/** More than a removal has. */
+/** More steps than a removal has. */
 const mostSteps = 60
-/** Each step is a removal of its own, and the databases share the machine. */
+/** Long, because each step runs its own removal and the databases share the machine. */
 const patience = 240_000
 
 interface Group {
@@ -31,7 +31,7 @@ eachStore('a removal of four members', (open) => {
   afterEach(() => cases.close())
   const world = async (onMissingMember = 'stop'): Promise<Case> => cases.open(await open(), { config: { group: 'full', onMissingMember } })
 
-  /** Groups of released leases, one after the other; the engine that made them does not run any more. */
+  /** Yields the groups of released leases, with their engine stopped. */
   const groups = async function* (one: Case, count = mostSteps): AsyncGenerator<Group> {
     const many = await groupsOn(one, count)
     await one.engine.stop(0)
@@ -50,7 +50,7 @@ eachStore('a removal of four members', (open) => {
   const deletions = (group: Group, ...processes: Process[]): string[] =>
     processes
       .flatMap((process) => process.removes)
-      // What was absent already has no request of its own.
+      // A member that was already absent has no request id.
       .filter(({ answer }) => answer.kind === 'gone' && answer.requestId !== null)
       .map(({ id }) => id)
       .filter((id) => Object.values(group.ids).includes(id))
@@ -84,7 +84,7 @@ eachStore('a removal of four members', (open) => {
           row = await runToEnd(one, survivor, group.removalId)
         }
         await expectGone(one, group, row)
-        // Each was deleted by one call, whoever made it.
+        // Each member was deleted by exactly one call, from either worker.
         expect(deletions(group, dying, survivor).toSorted()).toEqual(Object.values(group.ids).toSorted())
         const receipt = await readReceipt(one.engine.context, root, group.removalId)
         expect(receipt.removals).toMatchObject([{ verdict: 'deleted', state: 'gone' }])
@@ -104,7 +104,7 @@ eachStore('a removal of four members', (open) => {
   )
 
   it.each(['stalled-before', 'stalled-after'] as const)(
-    'one worker %s every step while another takes over: the longer progress stays, nothing is deleted twice, and who lost its lock calls nothing (leases R47, R81, R82, I3)',
+    'one worker %s every step while another takes over: the longer progress stays, nothing is deleted twice, and no call starts without the lock (I3)',
     async (kind) => {
       const one = await world()
       const stoppedAt: string[] = []
@@ -115,7 +115,7 @@ eachStore('a removal of four members', (open) => {
         const name = stalled.steps[at]
         const what = `${kind} step ${at}, ${name}`
         const other = await startProcess(one, one.provider, lives)
-        // Its lock ends by the clock, and the other has it.
+        // Its lock expires, and the other worker takes over.
         const taken = await runToEnd(one, other, group.removalId)
         expect(progress(taken).length, what).toBeGreaterThanOrEqual(progress(before).length)
         stalled.resume()
@@ -123,13 +123,13 @@ eachStore('a removal of four members', (open) => {
         const after = await runToEnd(one, stalled, group.removalId)
         expect(progress(after).length, what).toBeGreaterThanOrEqual(progress(taken).length)
         if (taken.state === 'gone') expect(after, what).toEqual(taken)
-        // A request that was on its way already can't be called back; it names an immutable id, and finds nothing.
+        // A request already in flight cannot be recalled. It names an immutable id, and finds nothing.
         const onItsWay = kind === 'stalled-before' && name?.startsWith('remove ') === true
         const late = stalled.removes.filter((call) => call.afterResume)
         expect(late.length, what).toBe(onItsWay ? 1 : 0)
         let row = after
         if (row.state !== 'gone') {
-          // The answer was on its way to the record while the other looked: it stopped, and now that it is there nobody needs to say anything.
+          // The other worker stopped because the response was not recorded yet. Now that it is, no acknowledgement is needed.
           stoppedAt.push(stalled.steps[kind === 'stalled-after' ? at : at - 1] ?? '')
           expect(await unexplained(one, group)).toBe(1)
           await release(one, group.lease)
@@ -147,7 +147,7 @@ eachStore('a removal of four members', (open) => {
     patience,
   )
 
-  it('who lost the lock writes no progress; who has it never shortens it, and what diverges is an error (leases R81, R82)', async () => {
+  it('a worker without the lock writes no progress, one with it never shortens it, and diverging progress is an error', async () => {
     const one = await world()
     const { value: group } = (await groups(one, 1).next()) as { value: Group }
     const worker = await startProcess(one, one.provider, lives)
@@ -179,7 +179,7 @@ eachStore('a removal of four members', (open) => {
     expect(await write(fence - 1, early, 1)).toBeUndefined()
     await expect(write(fence, early, 3)).rejects.toThrow(/the stored progress has/)
     expect(progress(await stored())).toEqual(progress(late))
-    // The twin: with the lock, the same again is merged into the longer one.
+    // Control: with the lock, the same write is merged into the longer progress.
     expect(await write(fence, { ...early, progress: '[]' }, 0)).toEqual(progress(late))
   })
 })

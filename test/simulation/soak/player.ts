@@ -1,4 +1,4 @@
-/** One process of the soak: plays what it is told, message by message, and answers how it went. */
+/** One soak worker process: runs each task that it receives, and replies with the result. */
 import { openWorldDatabase } from '../engine/database.ts'
 import { failureOf, isSound } from '../engine/failure.ts'
 import { playWorld } from '../engine/world.ts'
@@ -7,7 +7,7 @@ import { properties } from '../pure/properties.ts'
 export type Task = { kind: 'engine'; from: number; count: number } | { kind: 'pure'; property: string; seed: number; count: number }
 export interface Played {
   count: number
-  /** Null: all held. */
+  /** Null: no violation. */
   failure: string | null
 }
 

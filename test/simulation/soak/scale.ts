@@ -1,11 +1,11 @@
-/** What must not grow out of hand with the size of an account: parts that a suite plays small and the soak large (cases M4, M6, M8). */
+/** Work that must scale with the size of an account. The tests run it small, the soak large. */
 import { holdAmong, type HoldTargets, type HoldFacts } from '../../../src/model/removal/holds-index.ts'
 import { judgeGroup, type BoundMember, type MemberRead } from '../../../src/model/removal/group.ts'
 import { mergeProgress } from '../../../src/model/removal/progress.ts'
 
 const heldEvery = 10
 
-/** @param looks how often any hold was looked at */
+/** @param looks counts the reads of any hold */
 export const countingHolds = (count: number): { holds: HoldFacts[]; looks: () => number } => {
   let looks = 0
   const holds = Array.from({ length: count }, (_, i): HoldFacts => {
@@ -28,7 +28,7 @@ export const targetOf = (n: number): HoldTargets => ({
   scope: 'scope:one',
 })
 
-/** @returns how many of so many resources are held */
+/** @returns how many of the resources are held */
 export const membership = (holds: readonly HoldFacts[], resources: number): number => {
   let held = 0
   for (let n = 0; n < resources; n++) if (holdAmong(holds, targetOf(n)) !== undefined) held++
@@ -47,15 +47,15 @@ const member = (n: number): BoundMember => ({
 })
 
 export interface LongRemoval {
-  /** The progress as it was stored after each step, by its length. */
+  /** The length of the stored progress after each step. */
   stored: number[]
   /** Calls that deleted each member. */
   calls: Map<string, number>
 }
 
 /**
- * A removal of many members, decided step by step as the engine does, by workers each of which dies after so many steps: what is stored is all that the next one
- * knows.
+ * Runs a large removal step by step, as the engine does. Each worker dies after `stepsEach` steps, and the next knows only the stored
+ * progress.
  */
 export const longRemoval = (size: number, stepsEach: number): LongRemoval => {
   const members = Array.from({ length: size }, (_, n) => member(n))

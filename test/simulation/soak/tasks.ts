@@ -1,17 +1,17 @@
-/** What a soak plays, cut into parts for processes that share it. */
+/** Splits a soak into tasks for its worker processes. */
 import type { Task } from './player.ts'
 
 export interface Amounts {
   engine: number
   pure: number
-  /** The first seed; each run has its own unless it is told. */
+  /** The first seed. Each run picks its own unless one is given. */
   seed: number
 }
 
 const engineAtOnce = 100
 const pureAtOnce = 50_000
 
-/** Engine worlds and pure ones by turns, so that a fault of either shows early. */
+/** Alternates engine and pure worlds, so a failure in either shows early. */
 export const tasksOf = ({ engine, pure, seed }: Amounts, properties: readonly string[]): Task[] => {
   const engines: Task[] = []
   for (let done = 0; done < engine; done += engineAtOnce)
