@@ -1,19 +1,16 @@
-/**
- * From when a not-found counts (decisions, Defaults: absence needs six times `visibilitySeconds`). A provider may not show what it has just made, so until
- * then nothing found is nothing known.
- */
+/** A provider may not show a new resource at once, so a not-found only counts after six times `visibilitySeconds`. */
 export const settleMs = (visibilitySeconds: number): number => visibilitySeconds * 6000
 
 export interface Made {
-  /** ms: by then its create had ended. */
+  /** When the create had ended at the latest, in ms. */
   deadlineAt: number
-  /** ms: a time at which its identity was on record already, so that it was made before; null: none is known. */
+  /** A time by which the resource's identity was recorded, so it already existed, in ms; null if unknown. */
   knownAt: number | null
 }
 
-/** ms: a not-found before that is unknown, but for what one of our own calls is on record to have ended. */
+/** In ms. An earlier not-found proves nothing, unless a recorded call of this installation deleted the resource. */
 export const absenceCountsFrom = ({ deadlineAt, knownAt }: Made, visibilitySeconds: number): number =>
-  // What shows everything at once shows it while it is being made.
+  // A provider without a consistency window shows a resource even while it is being created.
   visibilitySeconds === 0 ? 0 : Math.min(deadlineAt, knownAt ?? deadlineAt) + settleMs(visibilitySeconds)
 
 export const tooYoung = (countsFrom: number): string =>

@@ -1,4 +1,4 @@
-/** What is said of a resource of another account than the one that its backend reaches (orphans U16, R100). */
+/** The message for a resource that is in a different account than its backend's credentials. */
 export const otherAccount = (reached: string, scope: string): string =>
   `the backend's credentials are for account ${reached}, but the resource is in account ${scope}`
 

@@ -1,7 +1,7 @@
-/** Who may have one more lease: caps on live leases and on creates that are under way, for each project and for each owner in it. */
+/** Admission control: caps on live leases and on creates in progress, per project and per owner within a project. */
 import { LeaseholdError } from './errors.ts'
 
-/** null: as many as they like. */
+/** Null means unlimited. */
 export interface AdmissionCaps {
   leasesPerProject: number | null
   leasesPerOwner: number | null
@@ -14,9 +14,9 @@ export const anyCap = (caps: AdmissionCaps): boolean => Object.values(caps).some
 
 export interface LiveLease {
   owner: string
-  /** Its create is under way. */
+  /** Its create is in progress. */
   provisioning: boolean
-  /** ms: when it ends at the latest, unless its clock is moved. */
+  /** When the lease expires unless it is renewed, in ms. */
   endsAt: number
 }
 
@@ -27,12 +27,12 @@ const settings: Record<keyof AdmissionCaps, string> = {
   createsPerOwner: 'maxCreatesPerOwner',
 }
 
-/** How long a client waits before it asks again: a create ends soon, a lease when it ends; never under a second and never over a minute. */
+/** How long a client should wait before it retries: briefly for a create, otherwise until the next lease expires, within 1 to 60 s. */
 const retryAfterSeconds = (creates: boolean, earliestEnd: number, now: number): number =>
   creates ? 5 : Math.min(60, Math.max(1, Math.ceil((earliestEnd - now) / 1000)))
 
 /**
- * Null: one more fits. Else the refusal, which says which cap it is, how full, and what to wait for.
+ * Null if one more lease fits. Otherwise an error that names the cap, the current count and what to wait for.
  * @param live the project's live leases
  */
 export const admit = (

@@ -1,9 +1,9 @@
 /**
- * The chain over the audit records: each has a number without gaps, and a hash over the hash before it and its own text. Whoever knows the last number and
- * hash knows that nothing before it was changed, left out, added or moved. A record that is committed late gets the next number: the order is that of the
- * sealing, and what is chained is never chained again.
+ * The hash chain over the audit records. Each record has a gapless sequence number and a hash of the previous hash and its own text. The
+ * last number and hash therefore prove that no earlier record was changed, removed, added or moved. Records are numbered in the order of
+ * sealing, so one that commits late gets the next number, and none is sealed twice.
  *
- * Not proved: that a record was written at all. What is committed and not sealed yet (seconds) can still be taken away unseen.
+ * The chain does not prove that a record was written at all: for the seconds between commit and seal, it can be deleted undetected.
  */
 import type { AuditKind, AuditProblemView } from './wire/audit.ts'
 
@@ -14,7 +14,7 @@ export interface ChainPoint {
 /** Before the first record. */
 export const chainStart: ChainPoint = { seq: 0, hash: '0'.repeat(64) }
 
-/** What is hashed of a record. `body` is the stored text itself. */
+/** The hashed fields of a record. `body` is the exact stored text. */
 export interface ChainedText {
   id: string
   at: number
@@ -29,10 +29,10 @@ export interface ChainedText {
 }
 export interface SealedText extends ChainedText, ChainPoint {}
 
-/** SHA-256 of a text in UTF-8, as hex. */
+/** SHA-256 of a UTF-8 string, as hex. */
 export type Hash = (text: string) => string
 
-/** One JSON list in this order, whatever database holds it: part of the format, and never changed. */
+/** A JSON array in this order, on every database. It is part of the stored format and must never change. */
 export const canonicalText = (record: ChainedText): string =>
   JSON.stringify([
     record.id,
@@ -47,13 +47,13 @@ export const canonicalText = (record: ChainedText): string =>
     record.body,
   ])
 
-/** The hash before it, a line break, its own text. */
+/** Hashes the previous hash, a line break and the record's text. */
 export const chainHash = (before: string, record: ChainedText, hash: Hash): string => hash(`${before}\n${canonicalText(record)}`)
 
 export interface Seal extends ChainPoint {
   id: string
 }
-/** The numbers and hashes that these records get behind `head`, in the order given. */
+/** The sequence numbers and hashes that these records get after `head`, in the order given. */
 export const sealsFor = (head: ChainPoint, records: readonly ChainedText[], hash: Hash): Seal[] => {
   let last: ChainPoint = head
   return records.map((record) => {
@@ -64,7 +64,7 @@ export const sealsFor = (head: ChainPoint, records: readonly ChainedText[], hash
 
 const missing = (from: number, to: number): string => (from === to ? `record ${from} is missing` : `records ${from} to ${to} are missing`)
 
-/** Does this record follow the point before it? Null: it does. */
+/** Null if the record correctly follows the previous point. */
 export const linkProblem = (before: ChainPoint, record: SealedText, hash: Hash): AuditProblemView | null => {
   const next = before.seq + 1
   if (record.seq < next)
@@ -85,7 +85,7 @@ export const linkProblem = (before: ChainPoint, record: SealedText, hash: Hash):
   }
 }
 
-/** What the row that remembers the end says, compared with the last record. Null: they agree. */
+/** Compares the stored chain head with the last record. Null if they agree. */
 export const endProblem = (last: ChainPoint, head: ChainPoint, newest: number): AuditProblemView | null => {
   if (last.seq < head.seq)
     return {
@@ -111,7 +111,7 @@ export const endProblem = (last: ChainPoint, head: ChainPoint, newest: number): 
   return null
 }
 
-/** A point that a person kept elsewhere, as `SEQ:HASH`. Null: it is none. */
+/** Parses a checkpoint that was stored externally as `SEQ:HASH`. Null if it is malformed. */
 export const parsePoint = (text: string): ChainPoint | null => {
   const [, seq, hash] = /^(\d{1,15}):([0-9a-f]{64})$/i.exec(text.trim()) ?? []
   return seq === undefined || hash === undefined ? null : { seq: Number(seq), hash: hash.toLowerCase() }
@@ -119,8 +119,9 @@ export const parsePoint = (text: string): ChainPoint | null => {
 export const pointText = (point: ChainPoint): string => `${point.seq}:${point.hash}`
 
 /**
- * Where somebody goes on from a point: is it one of this chain? Asked before anything else, so that a mistyped hash is not told as a change of the record after it.
- * @param hash of the record at its number; undefined: there is none
+ * Checks that a starting checkpoint belongs to this chain. This comes first, so that a mistyped hash is not reported as a change to the
+ * next record.
+ * @param hash of the record with that number; undefined if there is none
  */
 export const startProblem = (from: ChainPoint, hash: string | undefined): AuditProblemView | null => {
   if (hash === from.hash) return null
@@ -135,7 +136,7 @@ export const startProblem = (from: ChainPoint, hash: string | undefined): AuditP
   }
 }
 
-/** @param reached what was verified at the expected number; null: the chain ends before it */
+/** @param reached the verified point at the expected number; null if the chain ends before it */
 export const expectationProblem = (expected: ChainPoint, reached: ChainPoint | null, end: number): AuditProblemView | null => {
   if (reached === null)
     return {

@@ -1,9 +1,10 @@
 /**
- * How many calls an account gets: a bucket for the whole of it, where a setting limits it, and one for each class of operations that its provider has
- * throttled. A throttled answer halves the class's rate, quiet gives it back bit by bit. Creates and removals each have a guaranteed share of the whole.
+ * Rate limits for an account's provider calls: one token bucket for the whole account, if a setting limits it, and one for each class of
+ * operations that the provider has throttled. A throttled response halves the class's rate, which then recovers gradually. Creates and
+ * removals each have a guaranteed share of the account's rate.
  */
 export const operationClasses = ['create', 'read', 'delete'] as const
-/** `read` is every call that neither makes nor removes anything. */
+/** `read` is every call that neither creates nor deletes. */
 export type OperationClass = (typeof operationClasses)[number]
 
 /** What a call is granted for. A removal's read counts as a `read`, but like a delete it may use the share of removals. */
@@ -11,59 +12,61 @@ export const demands = [...operationClasses, 'removalRead'] as const
 export type Demand = (typeof demands)[number]
 export const classOf = (demand: Demand): OperationClass => (demand === 'removalRead' ? 'read' : demand)
 
-/** What an answer says of the account's rate: a refusal, or what its headers tell. */
+/** Rate-limit information from a response: a throttling error or its headers. */
 export interface RateReport {
-  /** It was refused for its rate, and nothing was done. */
+  /** The call was throttled and had no effect. */
   throttled: boolean
-  /** When the provider says to come again, in ms; null: it does not say. */
+  /** The provider's retry delay in ms; null if it gave none. */
   retryAfterMs: number | null
-  /** Of the window that the call fell into: how many calls it has, how many are left, and how long it lasts from now on, in ms. */
+  /** The current rate-limit window: its total calls, its remaining calls, and the ms until it resets. */
   limit: number | null
   remaining: number | null
   resetMs: number | null
 }
 
 export interface Bucket {
-  /** Calls a second; null: as many as anybody wants. */
+  /** Calls per second; null means unlimited. */
   rate: number | null
-  /** Calls saved up; below 0: made on credit. */
+  /** Available calls; negative if calls were borrowed. */
   tokens: number
-  /** ms: up to when `tokens` is counted. */
+  /** When `tokens` was last updated, in ms. */
   at: number
-  /** ms: no call before. */
+  /** No call is allowed before this time, in ms. */
   blockedUntil: number | null
   /** ms */
   throttledAt: number | null
-  /** Since its rate was last free. */
+  /** How often it was throttled since its rate was last unlimited. */
   throttles: number
   /** The rate at which it was throttled. */
   peak: number | null
-  /** Of the account's bucket: the calls that removals may make even when `tokens` is used up. Default: as many as can be saved up. */
+  /** Only in the account's bucket: the calls that removals may make even when `tokens` is used up. Default: the maximum. */
   removalTokens?: number
 }
-/** `all` is that of the whole account. */
+/** `all` is the bucket of the whole account. */
 export type BucketName = OperationClass | 'all'
-/** A bucket that is missing limits nothing. */
+/** A missing bucket means no limit. */
 export type Budget = Readonly<Partial<Record<BucketName, Bucket>>>
 
-/** Of everything but creates, this share of the account's bucket is out of reach. */
+/** This share of the account's bucket is reserved for creates. */
 export const createShare = 0.25
 /** Removals get this share of the account's rate however many other calls wait. They borrow the calls, and the others repay them. */
 const removalShare = 1 - createShare
 /** Removals cannot borrow from a service whose own bucket is empty, so other calls leave this many requests in it. */
 const leftForRemovals = 10
-/** A bucket saves up what this time gives, and goes into debt no further. */
+/** A bucket stores, and can borrow, at most this many seconds of calls. */
 const burstSeconds = 2
 const smallestBurst = 2
 const slowest = 0.05
-/** Where fewer calls than that were made when it was throttled, others made them: it begins to slow down from here. */
+/** The lowest rate to back off from. Throttling below this rate was caused by other clients. */
 const leastPeak = 10
-/** Of the rate at which it was throttled, given back in each second without another throttled answer. */
+/** The share of the throttled rate that is restored for each second without throttling. */
 const regainedASecond = 0.005
-/** Answers to calls that were under way together count as one. */
+/** Throttled responses to concurrent calls count as one. */
 const sameMomentMs = 1_000
 const longestPauseMs = 60_000
-/** A provider that means longer says so again; one wrong header must not stop removals for a year. */
+/**
+ * Caps the provider's retry delay, so that one wrong header cannot stop removals for a year. A provider that needs longer throttles again.
+ */
 const longestToldMs = 3_600_000
 
 export const burstOf = (rate: number): number => Math.max(smallestBurst, rate * burstSeconds)
@@ -114,7 +117,10 @@ export const withRemaining = (budget: Budget, remaining: number, limit: number, 
   return { ...budget, all: { ...all, tokens: Math.min(all.tokens, remaining - left), removalTokens } }
 }
 
-/** Does anything stand between a call of this class and its provider? @param limit the setting: calls a second of the whole account */
+/**
+ * Whether any rate limit or pause applies to this class of calls.
+ * @param limit the configured calls per second for the whole account
+ */
 export const isLimited = (budget: Budget, operation: OperationClass, limit: number | null, now: number): boolean => {
   const own = budget[operation]
   if (limit !== null) return true
@@ -125,13 +131,13 @@ export interface Reserved {
   budget: Budget
   /** Calls that may be made. */
   granted: number
-  /** ms: when the next one can be granted; null: some were. */
+  /** When the next call can be granted, in ms; null if some were granted. */
   until: number | null
 }
 
 /**
  * Grants up to `most` calls at once.
- * @param returned calls that were granted before and not made; below 0: made without having been granted
+ * @param returned calls that were granted earlier but not made; negative for calls made without a grant
  */
 export const reserve = (
   budget: Budget,
@@ -169,7 +175,7 @@ export const reserve = (
   return { budget: buckets, granted: 0, until: now + Math.max(1, Math.ceil(Math.max(ownSeconds, accountSeconds) * 1000)) }
 }
 
-/** How long a throttled account is left alone, in ms. */
+/** How long calls pause after throttling, in ms. */
 const pauseMs = (report: RateReport, throttles: number): number => {
   const emptyFor = report.remaining !== null && report.remaining <= 0 ? report.resetMs : null
   if (report.retryAfterMs !== null || emptyFor !== null) return Math.min(longestToldMs, Math.max(report.retryAfterMs ?? 0, emptyFor ?? 0))
@@ -177,9 +183,10 @@ const pauseMs = (report: RateReport, throttles: number): number => {
 }
 
 /**
- * What an answer teaches: the rate is halved when it was throttled, and lowered to what lasts until the window's end when little of it is left.
- * @param observed calls of this class in the last second or so, a second
- * @returns the same object: it teaches nothing
+ * Adapts the rate to a response. Throttling halves it. When few calls remain in the window, it is lowered so that they last until the
+ * reset.
+ * @param observed the recent calls per second of this class
+ * @returns the same object if nothing changes
  */
 export const learn = (budget: Budget, operation: OperationClass, report: RateReport, observed: number, now: number): Budget => {
   const before = refilled(budget[operation] ?? free(now), now)
@@ -217,5 +224,5 @@ export const learn = (budget: Budget, operation: OperationClass, report: RateRep
   })
 }
 
-/** @param untilMs the database's time */
+/** @param untilMs by the database's clock */
 export const waitText = (untilMs: number): string => `waiting for the account's rate limit until ${new Date(untilMs).toISOString()}`

@@ -1,12 +1,12 @@
-/** The two clocks of a lease: the idle time since the last touch, and the lifetime since its creation. */
+/** The two time limits of a lease: the idle timeout since the last heartbeat, and the TTL since its creation. */
 
 export const defaultTtlSeconds = 5400
 export const defaultIdleSeconds = 1800
-/** For both clocks (leases R14, R15, D7). */
+/** The maximum for both the TTL and the idle timeout. */
 export const capSeconds = 86_400
-/** What a retained box gets before its reminder, and its dead-man clock after the coordinator's last word (leases R37). */
+/** How long a retained box is kept before a reminder, and how long its backstop runs after the coordinator last moved it. */
 export const retainSeconds = 86_400
-/** Where an idle deadline that fell into a downtime moves to (decisions 1). */
+/** An idle deadline that passed during downtime is moved to this long after the restart. */
 export const forgivenessSeconds = 120
 
 export interface NormalisedSeconds {
@@ -15,7 +15,8 @@ export interface NormalisedSeconds {
 }
 
 /**
- * leases R14, R15: missing, non-finite or ≤ 0 gives the default; fractions are cut; at least 1 s; above the cap is capped with a warning.
+ * A missing, non-finite or non-positive value gives the default. Fractions are truncated, to at least 1 s. A value above the cap is capped
+ * with a warning.
  * @param name of the field, for the warning
  */
 export const normaliseSeconds = (name: string, value: number | null | undefined, fallback: number): NormalisedSeconds => {
@@ -31,18 +32,18 @@ export interface Clocks {
   idleSeconds: number
 }
 
-/** When no activity moves the end any further, in ms (leases R16). */
+/** The end of the TTL, which no activity extends, in ms. */
 export const hardEnd = (clocks: Pick<Clocks, 'createdAt' | 'ttlSeconds'>): number => clocks.createdAt + clocks.ttlSeconds * 1000
 
-/** leases R13, in ms. */
+/** In ms. */
 export const expiresAt = (clocks: Clocks): number => Math.min(hardEnd(clocks), clocks.lastTouchedAt + clocks.idleSeconds * 1000)
 
-/** leases R20, case G13: at the end it is past. */
+/** A lease is already expired at exactly its expiry time. */
 export const isExpired = (expiresAtMs: number, now: number): boolean => expiresAtMs <= now
 
 /**
- * Downtime is not idleness (decisions 1): given the last alive mark before `now`, which idle deadlines are moved, and to when. A deadline that
- * comes so soon after the gap that a beat lost in it would have moved it is moved too. Null when there was no gap.
+ * Downtime does not count as idle time. Given the last liveness mark before `now`, returns which idle deadlines move, and to when. This
+ * includes deadlines so soon after the gap that a heartbeat lost in it would have moved them. Null if there was no gap.
  */
 export const forgiveness = (lastMark: number | null, now: number): { from: number; to: number; until: number } | null => {
   if (lastMark === null || now <= lastMark) return null

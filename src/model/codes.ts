@@ -1,6 +1,6 @@
 /**
- * Every event and finding that Leasehold writes: one registry of stable codes. Texts are one line, in the past tense, without the names of actor and
- * target, which stand in fields of their own (orphans R85).
+ * The registry of stable codes for all events and findings. An event's text is one line in the past tense. It omits the actor and the
+ * target, which have their own fields.
  */
 import { counted } from '../lib/counted.ts'
 
@@ -16,7 +16,7 @@ interface GaveUp {
   name: string
   id: string
   backend: string
-  /** How long it was tried; 0: there was nothing to try it with. */
+  /** How long the deletion was retried; 0 if it could not be attempted. */
   minutes: number
   error: string
 }
@@ -112,7 +112,7 @@ export const eventCodes = {
   ),
   'removal.dropped': entry<{ why: string }>('warning', (p) => `Removal cancelled, resource to be re-evaluated: ${p.why}`),
   'removal.needs-person': entry<{ error: string }>('error', (p) => `Removal stopped for manual review: ${p.error}`),
-  // orphans R96, R97: these two name what they are about, because they are read by themselves.
+  // These two name their instance, because they are read without context.
   'terminate.gave-up.cleanup-retries': entry<GaveUp>('warning', (p) => `${gaveUp(p)} Orphan cleanup will retry deleting it.`),
   'terminate.gave-up.manual': entry<GaveUp & { how: string }>('error', (p) => `${gaveUp(p)} Terminate it manually: ${sentence(p.how)}`),
   'finding.opened': entry<{ code: string; message: string }>('warning', (p) => `Finding ${p.code}: ${p.message}`),
@@ -273,17 +273,17 @@ export const eventCodes = {
 export type EventCode = keyof typeof eventCodes
 export type EventPayload<C extends EventCode> = Parameters<(typeof eventCodes)[C]['text']>[0]
 
-/** orphans R86: the events of a deletion are kept for ever, at any setting, as its audit records are. */
+/** Deletion events, like deletion audit records, are kept forever regardless of the retention settings. */
 export const isLasting = (code: string): boolean => code.startsWith('removal.') || code.startsWith('terminate.')
 
-/** One line, whatever a provider or a user put into the payload. */
+/** Always one line, whatever a provider or user put into the payload. */
 export const eventText = <C extends EventCode>(code: C, payload: EventPayload<C>): string =>
   (eventCodes[code] as Entry<EventPayload<C>>)
     .text(payload)
     .replace(/[\s\p{Cc}]+/gu, ' ')
     .trim()
 
-/** What a finding says stands; it resolves by itself when that ends. */
+/** A finding is open while its condition holds, and resolves automatically afterwards. */
 export const findingCodes = {
   contradiction: 'A resource has a ref of this installation, but the ownership evidence conflicts. The resource is not modified.',
   'retained-overdue': 'A box retained on release is past its reminder time.',
@@ -314,7 +314,7 @@ export const findingCodes = {
 } as const
 export type FindingCode = keyof typeof findingCodes
 
-/** Nothing but a person makes them better. The others resolve by themselves, or are dealt with in `delete` mode. */
+/** Findings that need manual review. The others resolve automatically or are handled in `delete` mode. */
 export const needsPerson: ReadonlySet<FindingCode> = new Set([
   'contradiction',
   'retained-overdue',

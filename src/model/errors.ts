@@ -1,4 +1,4 @@
-/** Every refusal that a user can meet: one registry of stable codes with their HTTP status; docs and OpenAPI are made from it. */
+/** The registry of stable error codes with their HTTP status. The docs and the OpenAPI schema are generated from it. */
 
 export const errorCodes = {
   bad_request: { status: 400, text: 'The request is malformed or a value is out of range.' },
@@ -38,7 +38,7 @@ export const errorCodes = {
 
 export type ErrorCode = keyof typeof errorCodes
 
-/** A refusal with a stable code. `message` says what happened, to what, and what to do next; never a secret. */
+/** An error with a stable code. `message` says what happened, to what, and what to do next, and never contains a secret. */
 export class LeaseholdError extends Error {
   readonly code: ErrorCode
   readonly details: Readonly<Record<string, unknown>>

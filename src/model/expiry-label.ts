@@ -1,6 +1,7 @@
 /**
- * Labels that say until when something is wanted: `expires_at`, `ttl`, `delete_after` and their like (case H6). They end nothing here (a tag only makes us look), but
- * what is wanted for longer is not taken back, and what nobody can read may say so: boskos read `7 days` as its own, shorter default.
+ * Labels that state an expiry time, such as `expires_at`, `ttl` and `delete_after`. They never cause a deletion, but they protect a
+ * resource until that time. An unreadable value protects it too, because it may mean a later time: Boskos once replaced `7 days` with its
+ * own, shorter default.
  */
 import { parseDuration } from '../lib/duration.ts'
 import { capSeconds } from './clocks.ts'
@@ -9,7 +10,7 @@ import { wordsOf } from './label-words.ts'
 const ends =
   '(auto|scheduled?)?(delet(e|ion)|remov(e|al)|terminat(e|ion)|destroy|destruction|kill|reap|clean(up)?|purge|prune|shutdown|decommission|teardown|stop)'
 const times = '(after|at|on|by|date|in|when)'
-/** Words that say it wherever they stand. */
+/** Words that mark an expiry key in any position. */
 const saysByItself = new RegExp(
   `^(expir(e|es|y|ation|ing)(${times}|time)?|ttl.*|until|valid(until|thru|through)|lifetime|lifespan|enddate|endtime|deadline|due(date|by)?|eol|sunset|notbefore|${ends}${times})$`,
 )
@@ -37,7 +38,7 @@ const sayTogether = [
   ['scheduled', 'deletion'],
   ['scheduled', 'termination'],
 ] as const
-/** The cheap look first: of a million resources few have such a key. */
+/** A cheap prefilter: in a large listing, few resources have such a key. */
 const worthALook =
   /expir|ttl|until|valid|life|live|age|date|after|at$|on$|by$|in$|when|sunset|before|time|dead|due|eol|lease|extend|retire|earliest|schedul/i
 
@@ -45,7 +46,7 @@ export const isExpiryKey = (key: string): boolean => {
   if (!worthALook.test(key)) return false
   const words = wordsOf(key)
   if (words.some((word) => saysByItself.test(word))) return true
-  // `delete-on-termination` says of what, not when.
+  // The time word must come last: `delete-on-termination` states a condition, not a time.
   const last = words.findLastIndex((word) => !isMeasure.test(word))
   if (last > 0 && isTime.test(words[last] as string) && words.slice(0, last).some((word) => isEnd.test(word))) return true
   if (words.some((word, at) => isEnd.test(word) && /^time(stamp)?$/.test(words[at + 1] ?? ''))) return true
@@ -53,18 +54,18 @@ export const isExpiryKey = (key: string): boolean => {
 }
 
 const unixSeconds = /^[1-9][0-9]{0,11}$/
-/** A smaller number is no time of anybody's, and as a duration it lacks its unit. */
+/** A smaller number is not a plausible timestamp, and as a duration it lacks a unit. */
 const leastUnixSeconds = 100_000_000
 const instant = /^\d{4}-\d{2}-\d{2}(?:([T ])\d{2}:\d{2}(?::\d{2}(?:\.\d{1,9})?)?(Z|[+-]\d{2}:?\d{2})?)?$/i
 const dayMs = 86_400_000
 
-/** Without a zone it is UTC, so that no verdict depends on the zone of the host (case H2); a day lasts to its end. */
+/** A time without a zone is UTC, so that no verdict depends on the host's zone. A date without a time means the end of that day. */
 const instantMs = (text: string): number | null => {
   const match = instant.exec(text)
   if (!match) return null
   const [, hasTime, zone] = match
   const day = Date.parse(`${text.slice(0, 10)}T00:00:00Z`)
-  // The 31st of February is no day, also where a parser would make another one of it.
+  // Reject dates such as 31 February, which the parser may roll over into the next month.
   if (Number.isNaN(day) || new Date(day).toISOString().slice(0, 10) !== text.slice(0, 10)) return null
   if (hasTime === undefined) return day + dayMs
   const time = Date.parse(`${text.toUpperCase().replace(' ', 'T')}${zone === undefined ? 'Z' : ''}`)
@@ -95,8 +96,8 @@ const endOf = (key: string, value: string, createdAt: number | null): number | n
 }
 
 /**
- * What we write ourselves says when the lease would end at the latest if nothing ended it before, and never moves (leases 2.3); it protects nothing. Only a later end,
- * or what is no number, was written by somebody else.
+ * Leasehold's own expiry labels state the latest possible end of the lease and are never updated, so they protect nothing. A later end or a
+ * non-numeric value was written by someone else.
  */
 const isOurs = (key: string, labels: Readonly<Record<string, string>>): boolean => {
   if (labels['leasehold'] !== 'true' || labels['created_by'] !== 'leasehold') return false
@@ -108,11 +109,11 @@ const isOurs = (key: string, labels: Readonly<Record<string, string>>): boolean 
 
 export interface ExpiryWord {
   label: string
-  /** ms: what is wanted until then; null: nobody can read until when. */
+  /** The expiry time in ms; null if it is unreadable. */
   until: number | null
 }
 
-/** The label by which it is still wanted, or may be; null: none says so. Equality is not past (leases R95). */
+/** The label that still protects the resource, or may; null if there is none. It still protects at exactly its expiry time. */
 export const expiryLabel = (labels: Readonly<Record<string, string>>, at: { createdAt: number | null; now: number }): ExpiryWord | null => {
   let latest: ExpiryWord | null = null
   for (const key in labels) {

@@ -8,7 +8,7 @@ import { reasonOf, type VerdictKind } from './sweep/verdict-reasons.ts'
 
 export interface HeldBack {
   what: string
-  /** ms; null: not by time alone. */
+  /** When the block ends, in ms; null if it does not expire. */
   until: number | null
   /** The command that lifts the block. */
   lift?: string
@@ -23,9 +23,9 @@ export interface ExplainInput {
   quarantine: Quarantine | null
   mode: SweepMode
   graceMs: number
-  /** The plan that it is, or would be, in; null: none was made. */
+  /** The plan that the resource is, or would be, in; null if there is none. */
   plan: PlanDecision | null
-  /** Who or what stops removals of it: a hold or a freeze (see `heldBy`). */
+  /** The hold or freeze that blocks its removal. */
   stoppedBy: string | null
   /** The same holds and freezes in detail, if known. */
   stops?: readonly HeldBack[]

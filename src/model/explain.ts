@@ -12,9 +12,9 @@ export type { ExplainInput, HeldBack }
 
 export interface ExplanationNode {
   fact: string
-  /** Who says so: a `FactSource`, or `verdict`, `quarantine`, `plan`, `mode`. */
+  /** A `FactSource`, or `verdict`, `quarantine`, `plan` or `mode`. */
   source: string
-  /** ms; null: it has no time of its own. */
+  /** In ms; null if the fact has no timestamp. */
   at: number | null
   children: readonly ExplanationNode[]
 }
@@ -45,7 +45,7 @@ const quarantineNode = (quarantine: Quarantine, input: ExplainInput): Explanatio
     node('quarantine', input.now, `Grace period is ${briefDuration(input.graceMs)}`),
   ])
 
-/** Why a verdict other than orphan takes nothing back: the rule, as the verdict's own text gives the case. */
+/** For each verdict other than orphan, the general rule that prevents deletion. The verdict's own text gives the specifics. */
 const rules: Record<Exclude<VerdictKind, 'orphan'>, string> = {
   tracked: 'use by an active instance',
   held: 'a lease or another project that owns the resource',

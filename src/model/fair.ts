@@ -1,10 +1,10 @@
-/** Who is served when more is due than fits: every project in its turn, so that the load of one starves no other. */
+/** Shares a pipeline's capacity between projects in turn, so that one project's load does not starve the others. */
 import { compare } from './sweep/group.ts'
 
-/** So many projects are served in one fetch: each costs the database a look. */
+/** The most projects served in one fetch, since each costs a database lookup. */
 export const projectsAFetch = 16
 
-/** How many places a project may have while nothing else is due: the rest is for what comes due meanwhile. */
+/** How many slots a project may use while no other has due work. The rest are kept for work that becomes due meanwhile. */
 export const shareAlone = (capacity: number): number => Math.max(1, Math.floor(capacity * 0.8))
 
 export interface Share {
@@ -14,10 +14,10 @@ export interface Share {
 }
 
 /**
- * @param due projects of which something is due
- * @param inWork rows of each project that are being worked on
- * @param free places that are left
- * @param capacity all places: a project that has its part of them waits while others have less
+ * @param due projects with due work
+ * @param inWork the rows in progress for each project
+ * @param free unused slots
+ * @param capacity all slots; a project that has used its share waits while others have less
  * @param after the last project that was served; '' at first
  */
 export const fairShares = (
@@ -27,7 +27,7 @@ export const fairShares = (
   capacity: number,
   after: string,
 ): Share[] => {
-  // Also one that is alone leaves places for whoever comes next.
+  // Even a single project leaves slots for the next one.
   const part = due.length === 1 ? shareAlone(capacity) : Math.max(1, Math.floor(capacity / Math.max(1, due.length)))
   const waiting = due.filter((project) => (inWork.get(project) ?? 0) < part).toSorted(compare)
   const turn = [...waiting.filter((project) => project > after), ...waiting.filter((project) => project <= after)]

@@ -1,35 +1,35 @@
 /**
- * Fleets: boxes that are kept ready for whoever asks next, as pure decisions. The fleet pipeline carries them out.
+ * Pure decisions for fleets (warm pools). The fleet pipeline carries them out.
  *
- * - **Ready** is what nobody has and what could be given out now; **coming** is what will be: under way, ready, or being wiped.
- * - A box is nobody's until a lease takes it, and goes back only when it is proved that nothing of its holder is left.
- * - Churn: boxes that ended young without ever having served. Three in half an hour, and no more are made until a person says so (case M2).
+ * - **Ready** boxes are unleased and can be leased now. **Coming** boxes are being created, ready, or being wiped.
+ * - A leased box returns to the pool only after its wipe is verified.
+ * - **Churn** means boxes that ended early without ever being leased. After three in half an hour, no more are created until the fleet is
+ * resumed or scaled.
  */
 import { capSeconds, retainSeconds } from './clocks.ts'
 import type { InstanceState } from './wire/index.ts'
 
-/** How often an idle box is looked at, and its dead-man clock moved; and how long such a look counts. */
+/** How often an idle box is checked and its backstop extended, and how long such a check stays valid. */
 export const upkeepMs = 300_000
 export const looksCountMs = 2 * upkeepMs
-/** What no lease holds may live so long after the coordinator's last word. */
+/** How long an unleased box may live after the coordinator last extended its backstop. */
 export const idleLifeMs = retainSeconds * 1000
-/** A box can promise less than it lives: some of it passes before anybody asks. */
+/** A fleet's TTL is shorter than a box's lifetime, because some of that passes before the box is leased. */
 export const longestFleetTtlSeconds = capSeconds - 7200
 export const largestFleet = 1000
-/** Of one pass, so that a large fleet is not made in one transaction. */
+/** Per reconciliation, so that a large fleet is not created in one transaction. */
 const mostAtOnce = 20
-/** More than wanted, because boxes came back: they may be asked for again in a moment. */
+/** How long a surplus of returned boxes is kept, since they may be leased again soon. */
 const surplusRestMs = 600_000
-/** case M2 */
 const churnLimit = 3
 const churnMs = 1_800_000
-/** After one that ended young, the next one waits: a provider that refuses now refuses in a second too. */
+/** The delay after a box ended early: a provider that just failed is likely to fail again at once. */
 const pauseAfterYoungMs = 60_000
 
 export interface FleetFacts {
   size: number
   ttlSeconds: number
-  /** ms, when a person last said something of it. */
+  /** When a user last changed the fleet, in ms. */
   changedAt: number
   paused: boolean
   held: boolean
@@ -39,7 +39,7 @@ export interface FleetFacts {
 export interface MemberFacts {
   id: string
   state: InstanceState
-  /** A lease has it. */
+  /** The box is leased. */
   taken: boolean
   wiping: boolean
   createdAt: number
@@ -48,7 +48,7 @@ export interface MemberFacts {
   /** When it was last seen alive. */
   checkedAt: number | null
   served: number
-  /** It waits or is being wiped, and is not to be given out (`set-aside.ts`). */
+  /** The box is idle or being wiped, and must not be leased (`set-aside.ts`). */
   aside: boolean
 }
 
@@ -57,19 +57,19 @@ export type FleetRemovalCause = 'fleet-surplus' | 'fleet-deleted' | 'fleet-old'
 export interface FleetDecision {
   create: number
   remove: { id: string; cause: FleetRemovalCause }[]
-  /** Under way and no longer wanted: whoever makes them is told. */
+  /** Boxes that are being created and no longer needed. The provision pipeline is notified. */
   settle: string[]
-  /** Why nothing more is made until a person says so; null: no reason. */
+  /** Why creation stops until the fleet is resumed or scaled; null if it does not. */
   hold: string | null
-  /** When to look again at the latest, in ms from now; null: nothing of it is left. */
+  /** The longest delay until the next check, in ms; null once a deleted fleet has no boxes left. */
   lookMs: number | null
 }
 
-/** Can it still give that much? `deadAt` null is not known, and so no. */
+/** Whether the box's backstop leaves a full TTL. An unknown `deadAt` counts as no. */
 export const livesLongEnough = (deadAt: number | null, ttlSeconds: number, now: number): boolean =>
   deadAt !== null && deadAt - now >= ttlSeconds * 1000
 
-/** Given out only if it lives long enough for its lease, and was seen alive lately. */
+/** A box is leased only if it will outlive the lease and was recently seen alive. */
 export const isReady = (
   member: { state: InstanceState; deadAt: number | null; checkedAt: number | null },
   ttlSeconds: number,
@@ -78,7 +78,7 @@ export const isReady = (
 
 const isEnded = (member: MemberFacts): boolean => member.state === 'terminating' || member.state === 'terminated'
 
-/** Ended young, never served, and made since a person last had a word: nobody but the fleet itself made and lost them. */
+/** Boxes that were created after the fleet's last change and ended early without being leased, so no user action explains their end. */
 export const youngEnds = (fleet: FleetFacts, members: readonly MemberFacts[], now: number): MemberFacts[] =>
   members.filter(
     (one) =>
@@ -91,7 +91,7 @@ export const youngEnds = (fleet: FleetFacts, members: readonly MemberFacts[], no
 
 const lookMs = 15_000
 
-/** @param members what is not terminated, and what ended within the last half hour */
+/** @param members the boxes that are not terminated, and those that ended within the last half hour */
 export const decideFleet = (fleet: FleetFacts, members: readonly MemberFacts[], now: number): FleetDecision => {
   const living = members.filter((one) => !isEnded(one))
   const idle = living.filter((one) => one.state === 'idle' && !one.taken).toSorted((a, b) => a.createdAt - b.createdAt)
@@ -105,19 +105,19 @@ export const decideFleet = (fleet: FleetFacts, members: readonly MemberFacts[], 
       lookMs: living.length === 0 ? null : lookMs,
     }
   const quiet = fleet.paused || fleet.held
-  // What is set aside is nobody's matter here until that ends: it fills no place, and is taken for neither surplus nor old.
+  // A box that is set aside does not count towards the size, and is not deleted as surplus or old.
   const usable = idle.filter((one) => !one.aside)
-  // The clock of one that was just given back may not be moved yet: that is tried again with the first look at it, and only then it may prove too old.
+  // The backstop of a just-returned box may not be extended yet. Its first check retries that, and only then can it count as too old.
   const looked = (one: MemberFacts): boolean => one.served === 0 || (one.checkedAt ?? 0) > one.changedAt
   const old = quiet ? [] : usable.filter((one) => one.deadAt !== null && looked(one) && !livesLongEnough(one.deadAt, fleet.ttlSeconds, now))
   const fresh = usable.filter((one) => !old.includes(one))
-  // Each fills no place only once: whatever sets boxes aside may set aside what is made in their stead too, and that is not made without end.
+  // At most `size` set-aside boxes are replaced. Replacements may be set aside too, which must not cause endless creates.
   const excess = Math.max(0, living.filter((one) => one.aside).length - fleet.size)
   const coming = excess + fresh.length + underWay.length + living.filter((one) => one.wiping && !one.aside).length
-  // What a person asked for is done now; what is too many by itself rests first.
+  // A scale-down by a user takes effect at once. Any other surplus is kept for a while first.
   const askedAway = (one: MemberFacts): boolean => one.changedAt < fleet.changedAt || (one.served === 0 && one.createdAt < fleet.changedAt)
   const rested = fresh.filter((one) => askedAway(one) || now - one.changedAt >= surplusRestMs)
-  // What is being wiped may fail of it, and takes nobody's place before it is ready.
+  // A wipe may fail, so a box being wiped does not make another one surplus.
   const surplus = rested.slice(0, Math.max(0, fresh.length + underWay.length - fleet.size))
   const remove: FleetDecision['remove'] = [
     ...surplus.map(({ id }) => ({ id, cause: 'fleet-surplus' as const })),
@@ -136,8 +136,8 @@ export const decideFleet = (fleet: FleetFacts, members: readonly MemberFacts[], 
 export type AfterRelease = 'wipe' | 'remove'
 
 /**
- * What a fleet does with a box that a release says nothing of: back to ready by way of a wipe, where its provider can, and where it would then live long
- * enough to be given out; else it goes, and another one is made.
+ * Decides what a fleet does with a box whose release does not say whether to delete it. The box is wiped and reused if its provider can
+ * wipe and it would live long enough for another lease. Otherwise it is deleted and replaced.
  */
 export const decideReturned = (
   fleet: Pick<FleetFacts, 'deleted' | 'ttlSeconds'> | null,

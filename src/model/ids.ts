@@ -1,14 +1,14 @@
 /**
- * Identifiers. Branded so that one kind can't be passed for another; the makers live in `lib/ids.ts`, because the model
- * knows no randomness.
+ * Identifiers, branded so that one kind cannot be passed as another. They are generated in `lib/ids.ts`, because the model uses no
+ * randomness.
  */
 
 declare const brand: unique symbol
 type Branded<Name extends string> = string & { readonly [brand]: Name }
 
-/** 12 characters, `[a-z]` first, then `[a-z0-9]`; owned by one instance for ever (orphans R1, U2). */
+/** 12 characters, `[a-z]` first, then `[a-z0-9]`. A ref belongs to one instance forever. */
 export type Ref = Branded<'Ref'>
-/** `lh_` and 12 lower-case hex digits (leases R1). */
+/** `lh_` and 12 lower-case hex digits. */
 export type LeaseId = Branded<'LeaseId'>
 export type InstanceId = Branded<'InstanceId'>
 export type AttemptId = Branded<'AttemptId'>
@@ -28,5 +28,5 @@ const patterns = {
 export const isRef = (text: string): text is Ref => patterns.ref.test(text)
 export const isLeaseId = (text: string): text is LeaseId => patterns.lease.test(text)
 export const isInstallationId = (text: string): text is InstallationId => patterns.installation.test(text)
-/** A client's `createAttemptID`: `cat_` and 32 hex digits (leases R10). */
+/** An idempotency key (`createAttemptID`): `cat_` and 32 hex digits. */
 export const isRequestKey = (text: string): boolean => patterns.requestKey.test(text)

@@ -1,28 +1,28 @@
 /**
- * Labels by which people say "not this" (leases R56, R68, R95; cases H6, K7). Whoever writes one knows no list of ours, so any plausible spelling protects: what
- * is protected by mistake is told, and what is deleted by mistake is not there any more.
+ * Recognizes labels that protect a resource from deletion. Their authors do not know Leasehold's conventions, so any plausible spelling
+ * counts: a resource protected by mistake is reported, while one deleted by mistake is lost.
  */
 import { isAscii, wordsOf } from './label-words.ts'
 import { isWrittenByUs } from './labels.ts'
 
-/** As keys are compared: without case, blanks, separators and our prefix. */
+/** Normalizes a key for comparison: lower case, without spaces, separators and the Leasehold prefix. */
 const plain = (key: string): string =>
   key
     .toLowerCase()
     .replace(/^\s*leasehold(\.dev)?\s*[./:_-]\s*/, '')
     .replace(/[^a-z0-9]/g, '')
 
-/** leases R95: everything else protects, also what nobody can read as a yes. */
+/** Any other value protects, even one that is not a recognizable yes. */
 export const denyingWords: ReadonlySet<string> = new Set(['false', '0', 'no', 'n', 'off'])
 
-/** A key in a namespace of its own (`team/keep`, `x.keep`) says the same. */
+/** A namespaced key (`team/keep`, `x.keep`) means the same as its last part. */
 const lastPart = (key: string): string => plain(key.split(/[./:]/).at(-1) ?? key)
 
 const ends = 'delet[eai]|remov|terminat|destroy|destruct|stop|kill|reap|clean|prun|purg|shutdown|nuke|evict|wipe|expir|touch$'
 const negations =
   'donot|dont|doesnot|not|no|non|never|cannot|cant|without|prevent|disabled?|block|deny|forbid|skip|exempt|exclude|ignore|avoid'
 
-/** A word that protects wherever it stands. Who keeps house, books or a gate keeps nothing here, nor does who holds something. */
+/** Words that protect in any position. Compounds such as "housekeeping", "gatekeeper" and "holder" do not. */
 const says = [
   /^keep(?!er|ing|sake|alived$)/,
   /keep(me|it|this|forever|alive|until)?$/,
@@ -37,7 +37,7 @@ const keepsNothing = /^(up|house|book|gate|time|zoo|inn|bee|goal|door)keep/
 const runTogether = new RegExp(`(^|do)(${negations})(to|be|from|auto)?(${ends})`)
 const isEnd = new RegExp(`^(auto)?(${ends}|shut$|teardown$|gc$)`)
 const isNegation = new RegExp(`^(${negations}|lock(ed)?|exempted|excluded|ignored|blocked|prevented|skipped)$`)
-/** The cheap look first: of a million resources few have such a key. */
+/** A cheap prefilter: in a large listing, few resources have such a key. */
 const worthALook =
   /keep|kept|hold|protect|preserv|retain|retention|persist|permanent|forever|immortal|shut|teardown|gc|locked|pinned|immutable|hands|alone|safe/i
 const endsSomething = new RegExp(ends.replace('$', ''), 'i')
@@ -53,7 +53,7 @@ const protects = (key: string): boolean => {
   )
 }
 
-/** A bare `keep` says nothing (leases R95); that there is a `do-not-delete` at all says it. */
+/** An empty `keep` does not protect. Other keys, such as `do-not-delete`, protect even without a value. */
 const denies = (key: string, value: string): boolean => {
   const said = value.trim().toLowerCase()
   return denyingWords.has(said) || (said === '' && lastPart(key) === 'keep')
@@ -63,14 +63,20 @@ const isKeeper = /^(janitor|sweeper|cleaner|reaper|nuke|gc)$/
 const neverSaid = /^(never|none|exempt(ed)?|ignored?|skip(ped)?|excluded?|disabled?|manual(ly)?)$/
 const keptSaid = /^(keep|kept|retain(ed)?|preserved?|protect(ed)?|permanent|forever|persist(ent)?|pinned|locked|immutable)$/
 
-/** A word of ending, and that it is not to be: `allow_delete=false`, `cleanup=never`, `aws-nuke=exempt`. What was `deleted` is none. */
+/**
+ * A deletion word with a negative value: `allow_delete=false`, `cleanup=never`, `aws-nuke=exempt`. A past tense such as `deleted` does not
+ * count.
+ */
 const deniesEnd = (key: string, value: string): boolean => {
   const said = value.trim().toLowerCase()
   if (isWrittenByUs(key) || (!denyingWords.has(said) && !neverSaid.test(said))) return false
   return wordsOf(key).some((word) => isKeeper.test(word) || (isEnd.test(word) && !word.endsWith('ed')))
 }
 
-/** What a key of anybody's says of it: `deletionPolicy=Retain`, `Name=DO NOT DELETE`. Names hold many words, so one alone must be all of it. */
+/**
+ * A protective value under any key: `deletionPolicy=Retain`, `Name=DO NOT DELETE`. Names contain many words, so a single keep word must be
+ * the whole value.
+ */
 const valueProtects = (key: string, value: string): boolean => {
   if (value.length > 64 || isWrittenByUs(key) || /^leasehold/i.test(key) || !(worthALook.test(value) || endsSomething.test(value)))
     return false
@@ -83,7 +89,7 @@ const valueProtects = (key: string, value: string): boolean => {
   )
 }
 
-/** The label that protects, as it is written; null: none does. */
+/** The key of the protecting label, as written; null if there is none. */
 export const keepLabel = (labels: Readonly<Record<string, string>>): string | null => {
   for (const key in labels) {
     const value = labels[key]
@@ -100,6 +106,9 @@ export const keepTagWarnings = (tags: Readonly<Record<string, string>> = {}): st
     .filter(([key, value]) => keepLabel({ [key]: value }) !== null)
     .map(([key]) => `the tag "${key}" acts as a keep label, so sweeps will not delete this backend's orphans`)
 
-/** What a lease says of its box in the way of such a label, whatever is written on the box (decisions 4); null: nothing. @param lease `labels` as JSON */
+/**
+ * The keep label that the lease itself specifies, regardless of the box's actual labels; null if there is none.
+ * @param lease `labels` as JSON
+ */
 export const keepOfLease = (lease: { keep: number; labels: string }): string | null =>
   lease.keep === 1 ? 'keep' : keepLabel(JSON.parse(lease.labels) as Record<string, string>)

@@ -1,8 +1,10 @@
-/** The words of a label's key, however it is spelled: `doNotDelete`, `do-not-delete`, `DO_NOT_DELETE` and `team/do.not.delete` are one. */
+/**
+ * Splits a label key into words in any spelling: `doNotDelete`, `do-not-delete`, `DO_NOT_DELETE` and `team/do.not.delete` are equivalent.
+ */
 
 export const isAscii = (text: string): boolean => /^\p{ASCII}*$/u.test(text)
 
-/** Letters of other alphabets that look like ours. */
+/** Letters of other alphabets that look like Latin ones. */
 const alike: Readonly<Record<string, string>> = {
   а: 'a',
   е: 'e',
@@ -25,9 +27,9 @@ const alike: Readonly<Record<string, string>> = {
 }
 const latin = (text: string): string => text.normalize('NFKC').replace(/\P{ASCII}/gu, (letter) => alike[letter.toLowerCase()] ?? letter)
 
-/** Lower case. Where capitals mark words too, the parts are given beside what they are parts of: `KEEPforever` is no less than `keepForever`. */
+/** In lower case. A camel-case word is returned both split and whole, so that `KEEPforever` matches as well as `keepForever`. */
 export const wordsOf = (key: string): string[] => {
-  // Full-width letters and other forms of the same letter are the same letter.
+  // Normalize full-width letters and other variants.
   const plain = isAscii(key) ? key : latin(key)
   const words: string[] = []
   for (const part of plain.split(/[^A-Za-z0-9]+/)) {

@@ -1,10 +1,13 @@
-/** Labels and tags on what we create (leases 2.3). They are for people and for checks; they never authorise by themselves. */
+/** The labels and tags on created resources. They inform users and support checks, but never authorize a deletion alone. */
 import { LeaseholdError } from './errors.ts'
 
-/** Our own tags, on every kind of resource (decisions, Names). */
+/** Leasehold's own tags, on every kind of resource. */
 export const reservedKeys = ['leasehold', 'leasehold_ref', 'leasehold_installation', 'leasehold_attempt', 'leasehold_mac'] as const
 
-/** leases 2.3: trimmed, foreign characters become `_`, cut at 63, ends cleaned; lossy, so a check and never a key. */
+/**
+ * Trims, replaces invalid characters with `_`, truncates to 63 characters and cleans the ends. This is lossy, so the result is never used
+ * as a key.
+ */
 export const labelValue = (text: string): string => {
   const value = text
     .trim()
@@ -14,7 +17,7 @@ export const labelValue = (text: string): string => {
   return value === '' ? 'unknown' : value
 }
 
-/** A time as labels hold it: unix seconds. */
+/** Labels store times as Unix seconds. */
 export const labelTime = (ms: number): string => String(Math.floor(ms / 1000))
 
 export const isReserved = (key: string): boolean => {
@@ -26,7 +29,7 @@ export const isReserved = (key: string): boolean => {
 }
 
 /**
- * A user's labels, checked: a reserved key is refused, not overwritten, so that nobody plants a ref (orphans U19).
+ * Validates a user's labels. A reserved key is rejected, not overwritten, so that a user cannot forge a ref.
  * @throws LeaseholdError bad_request
  */
 export const checkUserLabels = (labels: Record<string, string>): Record<string, string> => {
@@ -34,7 +37,7 @@ export const checkUserLabels = (labels: Record<string, string>): Record<string, 
   if (entries.length > 32) throw new LeaseholdError('bad_request', `labels: at most 32 are allowed, got ${entries.length}`)
   for (const [key, value] of entries) {
     if (isReserved(key)) throw new LeaseholdError('bad_request', `labels: "${key}" is reserved for Leasehold; use another key`)
-    // Overwritten silently it would say something else than its holder meant: "keep" would protect nothing.
+    // Silently overwriting the label would change its meaning: "keep" would protect nothing.
     if (writtenByUs.has(key.trim().toLowerCase()))
       throw new LeaseholdError(
         'bad_request',
@@ -64,7 +67,7 @@ export interface LabelFacts {
   idleSeconds: number
 }
 
-/** The labels of a brokered resource: written once, never moved (leases 2.3). Times are unix seconds. */
+/** The labels of a brokered resource, written once and never updated. Times are Unix seconds. */
 export const brokeredLabels = (facts: LabelFacts, user: Record<string, string>): Record<string, string> => {
   return {
     ...user,
@@ -84,7 +87,7 @@ export const brokeredLabels = (facts: LabelFacts, user: Record<string, string>):
   }
 }
 
-/** Of a box that is made to be ready: of its fleet, and of none of those that will have it. */
+/** The labels of a warm-pool box. They name its fleet, never a lease. */
 export const fleetLabels = (
   facts: { fleet: string; provider: string; createdAtMs: number },
   user: Record<string, string>,
@@ -98,14 +101,12 @@ export const fleetLabels = (
   created_at: labelTime(facts.createdAtMs),
 })
 
-/** On all that we make, whoever holds it. */
+/** Every resource that Leasehold creates has this label. */
 const always = 'created_by'
-/**
- * Whoever reads this much and not what we wrote reads labels that somebody took away, or that it may not see: among them may be one that protects (case I2).
- */
+/** If that label is missing, labels were removed or are hidden from these credentials, and a keep label may be among them. */
 export const lostOurLabels = (labels: Readonly<Record<string, string>>): boolean => !Object.hasOwn(labels, always)
 
-/** A key whose value we wrote. */
+/** Whether Leasehold writes the value of this key. */
 export const isWrittenByUs = (key: string): boolean => writtenByUs.has(key.toLowerCase())
 
 const writtenByUs: ReadonlySet<string> = new Set([

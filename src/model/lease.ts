@@ -1,9 +1,9 @@
-/** What may happen to a lease, as pure decisions (leases R3, R19-R36). Hosts and pipelines only carry them out. */
+/** Pure decisions on a lease's state changes. Request handlers and pipelines carry them out. */
 import { capSeconds, expiresAt, hardEnd, isExpired } from './clocks.ts'
 import type { ErrorCode } from './errors.ts'
 import type { LeaseState } from './wire/index.ts'
 
-/** What a decision needs to know of a lease. Times in ms. */
+/** Times are in ms. */
 export interface LeaseFacts {
   state: LeaseState
   createdAt: number
@@ -14,7 +14,7 @@ export interface LeaseFacts {
   keep: boolean
   releaseDeletes: boolean | null
   retainUntil: number | null
-  /** The end of which its holder was warned; null: of none. */
+  /** The expiry time that the owner was last warned about; null if never. */
   idleWarnedFor: number | null
 }
 
@@ -30,8 +30,8 @@ const refused = (code: ErrorCode, message: string): Refused => ({ kind: 'refused
 export type HeartbeatDecision = Refused | { kind: 'accepted'; expiresAt: number; idleSeconds: number }
 
 /**
- * leases R19-R23. At `expiresAt` it is too late (case G13); a removal that a worker holds comes before state and expiry (R21).
- * @param idleTimeoutSeconds replaces the stored idle time when finite and > 0; anything else is ignored (R23)
+ * A heartbeat at exactly `expiresAt` is too late. An open removal is reported before the state and the expiry.
+ * @param idleTimeoutSeconds replaces the stored idle timeout if finite and positive; otherwise it is ignored
  */
 export const decideHeartbeat = (
   lease: LeaseFacts,
@@ -46,26 +46,25 @@ export const decideHeartbeat = (
   const override = typeof idleTimeoutSeconds === 'number' && Number.isFinite(idleTimeoutSeconds) && idleTimeoutSeconds > 0
   const idleSeconds = override ? Math.min(capSeconds, Math.max(1, Math.trunc(idleTimeoutSeconds))) : lease.idleSeconds
   const next = expiresAt({ ...lease, idleSeconds, lastTouchedAt: now })
-  // An end that a downtime moved (decisions 1) is never taken back by a beat, unless the beat asks for a shorter idle time.
+  // A heartbeat never shortens a deadline that was extended after downtime, unless it sets a new idle timeout.
   return { kind: 'accepted', idleSeconds, expiresAt: override ? next : Math.max(next, lease.expiresAt) }
 }
 
 export type ReleaseDecision =
   | Refused
-  /** Nothing changes: the answer is the lease as it is. */
+  /** The response is the unchanged lease. */
   | { kind: 'unchanged' }
-  /** active or provisioning → released, and the box goes. */
+  /** active or provisioning → released, and the box is deleted. */
   | { kind: 'remove'; endsNow: boolean }
-  /** active or provisioning → released, and the box stays. */
+  /** active or provisioning → released, and the box is retained. */
   | { kind: 'retain' }
-  /** active → released, and the box goes back to its fleet once nothing of its holder is left in it. */
+  /** active → released, and the box returns to its fleet after a wipe. */
   | { kind: 'return' }
 
 /**
- * leases R30-R33.
- * @param removal is there an open one, or has one been finished (the box is gone)
- * @param remove the body's `delete`; absent means !keep, and of a fleet's box what the fleet decides
- * @param fleetTakes its fleet would have it back
+ * @param removal whether one is open or has finished (`gone`)
+ * @param remove the request's `delete`; the default is `!keep`, or the fleet's decision for a fleet's box
+ * @param fleetTakes its fleet would reuse the box
  */
 export const decideRelease = (
   lease: LeaseFacts,
@@ -80,16 +79,16 @@ export const decideRelease = (
   }
   if (lease.state === 'active' && remove === undefined && wanted && fleetTakes) return { kind: 'return' }
   if (isLive(lease.state)) return wanted ? { kind: 'remove', endsNow: true } : { kind: 'retain' }
-  // R32: a retained box still goes when a later release says so in as many words.
+  // A later release with an explicit `delete` still deletes a retained box.
   if (lease.state === 'released' && lease.releaseDeletes === false && remove === true && removal === 'none')
     return { kind: 'remove', endsNow: false }
   return { kind: 'unchanged' }
 }
 
-/** case G9: the holder is warned when so much of the idle time is over. */
+/** The owner is warned after this share of the idle timeout. */
 const warnedAfter = 0.8
 
-/** ms: when the holder is to be warned of this end; null: it was, or no beat moves it. */
+/** When to warn the owner about this expiry, in ms. Null if the warning was already given or a heartbeat cannot extend the lease. */
 export const idleWarningAt = (
   lease: Pick<LeaseFacts, 'expiresAt' | 'idleSeconds' | 'idleWarnedFor' | 'createdAt' | 'ttlSeconds'>,
 ): number | null =>
@@ -101,17 +100,17 @@ export type DueDecision =
   /** Still provisioning at its idle deadline, which moves to `at`. */
   | { kind: 'extend'; at: number }
   | { kind: 'nothing' }
-  /** The end was moved later meanwhile: look again then. */
+  /** The expiry has moved since: check again at `at`. */
   | { kind: 'later'; at: number }
-  /** Most of its idle time is over, and its holder has not been told (case G9): look again at `at`. */
+  /** Most of the idle timeout has passed, and the owner has not been warned. Check again at `at`. */
   | { kind: 'warn-idle'; at: number; leftSeconds: number }
   | { kind: 'expire' }
   /** Expired before it had a box: the provision pipeline settles it. */
   | { kind: 'expire-provisioning' }
-  /** A box kept by a release: its dead-man clock is moved, and past `retainUntil` a reminder opens (leases R37). */
+  /** A retained box: its backstop is extended, and after `retainUntil` a reminder finding opens. */
   | { kind: 'retained'; overdue: boolean }
 
-/** What the due time of a lease means when it has come. keep exempts from neither clock (leases R36). */
+/** Decides what to do with a lease that is due. `keep` exempts it from neither the TTL nor the idle timeout. */
 export const decideDue = (lease: LeaseFacts, now: number): DueDecision => {
   if (isLive(lease.state)) {
     if (!isExpired(lease.expiresAt, now)) {

@@ -1,6 +1,6 @@
 /**
- * Where a database lives, as far as it can be told from inside, and whether two looks saw the same place (decisions 6). What a place does not say proves
- * nothing either way; what it says and differs is another place, because a removal by the wrong copy can't be taken back.
+ * Identifies where a database is stored, and compares two observations of that. A missing field proves nothing. Any differing field means a
+ * different location, because a deletion by the wrong copy cannot be undone.
  */
 export interface FilePlace {
   kind: 'file'
@@ -9,14 +9,14 @@ export interface FilePlace {
   bootId: string | null
   device: string
   inode: string
-  /** When the file was made, in ns; null where the file system does not say. */
+  /** The file's creation time in ns; null if the file system does not report it. */
   bornAt: string | null
 }
 export interface ServerPlace {
   kind: 'server'
-  /** Of the cluster, fixed when it was made; null where it may not be read. */
+  /** The cluster's immutable system identifier; null if this user may not read it. */
   systemId: string | null
-  /** Grows when a standby takes over, and when a cluster is restored to an earlier time. */
+  /** Increases with a failover or a point-in-time restore. */
   timeline: number | null
   /** oid of the database in the cluster. */
   databaseOid: string
@@ -28,7 +28,7 @@ export type Place = FilePlace | ServerPlace
 export type PlaceVerdict =
   | { kind: 'same' }
   | { kind: 'elsewhere'; why: string }
-  /** Nothing differs, and what would tell could not be read. */
+  /** Nothing differs, but the identifying fields could not be read. */
   | { kind: 'unknown'; why: string }
 
 const elsewhere = (why: string): PlaceVerdict => ({ kind: 'elsewhere', why })
@@ -36,12 +36,12 @@ const differ = <T>(a: T | null, b: T | null): boolean => a !== null && b !== nul
 
 const compareFiles = (then: FilePlace, now: FilePlace): PlaceVerdict => {
   if (differ(then.machineId, now.machineId)) return elsewhere('the database was last used on another machine')
-  // A copy is another file; a rename, a VACUUM and a moved folder keep it.
+  // A copy has a new inode. A rename, a VACUUM and a moved folder keep it.
   if (then.inode !== now.inode || differ(then.bornAt, now.bornAt))
     return elsewhere('the database file is not the one that was last used, so it was copied or restored')
-  // The same file by number and birth: a mount may be made anew, and its device then has another number.
+  // The same inode and creation time identify the file, even if a remount changed the device number.
   if (then.bornAt !== null && then.bornAt === now.bornAt) return { kind: 'same' }
-  // Numbers of devices are given anew at each boot; within one they say which file system it is.
+  // Device numbers are reassigned at boot, so they identify a file system only within one boot.
   if (then.device !== now.device && then.bootId !== null && then.bootId === now.bootId)
     return elsewhere('the database file is on a different file system than when it was last used')
   return { kind: 'same' }
@@ -87,14 +87,14 @@ export const survivedFailover = (then: Place, now: Place, last: LastCommit | nul
 export const lostInFailover = (then: Place, last: LastCommit | null): boolean =>
   then.kind === 'server' && last !== null && last.timeline !== then.timeline && (then.failoverMark ?? last.mark) < last.mark
 
-/** What is known of a place after one more look at it: what can't be read just now is not forgotten. The two are the same place, as far as it can be told. */
+/** Merges a new observation of the same location into the known one, keeping the fields that cannot be read right now. */
 export const remember = (then: Place | null, now: Place): Place => {
   if (then === null || then.kind !== now.kind) return now
   const said = Object.fromEntries(Object.entries(now).filter(([, value]) => value !== null))
   return { ...then, ...said } as Place
 }
 
-/** One line for people; nothing secret is in it. */
+/** One readable line, without secrets. */
 export const describePlace = (place: Place): string =>
   place.kind === 'file'
     ? `file inode ${place.inode} on device ${place.device} of machine ${place.machineId ?? '(no machine id)'}`

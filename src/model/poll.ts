@@ -1,13 +1,12 @@
-/** When a pipeline that took nothing looks again, unless it is woken before. */
+/** When a pipeline that fetched nothing polls again, unless it is woken earlier. */
 
-/** decisions, Defaults: a tick is a second at most. */
 export const longestTickMs = 1_000
 const mostJitter = 0.2
 
 /**
- * Jitter only shortens, so that a tick stays a promise, and keeps replicas that started together from asking in step.
- * @param dueInMs until the next row is due; null: none will be
- * @param emptyFetches how often in a row something was due and not to be had, because another transaction has it
+ * Jitter keeps replicas that started together from polling in step. It only shortens the delay, so `longestTickMs` is never exceeded.
+ * @param dueInMs until the next row is due; null if none is scheduled
+ * @param emptyFetches consecutive fetches in which the due rows were locked by another transaction
  * @param jitter from 0 to 1
  */
 export const pollInMs = (dueInMs: number | null, emptyFetches: number, jitter: number): number => {

@@ -1,6 +1,6 @@
 /**
- * What comes next for an instance that is being made, and what becomes of an attempt that is found after a crash (orphans R1-R13, leases R5-R12,
- * decisions 3). Everything here is a value: the provision pipeline carries it out.
+ * Decides the next step for an instance that is being created, including an attempt found after a crash. The provision pipeline carries it
+ * out.
  */
 import { settleMs } from './absence.ts'
 
@@ -17,22 +17,22 @@ export interface AttemptFacts {
   absentCount: number
 }
 
-/** Who the box is for. `ended` tells why it is no longer wanted. */
+/** Whether the box is still needed, and if not, why. */
 export type Wanted =
   | { kind: 'wanted'; replayable: boolean }
   | { kind: 'ended'; cause: 'cancelled' | 'released' | 'expired' | 'failed'; keepsBox: boolean }
 
 export type NextStep =
-  /** Nothing was ever asked of the provider: close without a call. */
+  /** Close the instance without a provider call, because no resource exists. */
   | { kind: 'close-unmade' }
   | { kind: 'call' }
-  /** A call may have been made by somebody who is gone: look before doing anything else, never create again. */
+  /** A worker that has since died may have called create. Look the attempt up first, and never create blindly. */
   | { kind: 'look-up' }
   /** It exists and is not ready yet. */
   | { kind: 'poll' }
-  /** Its identity is known and nobody wants it. */
+  /** Delete the resource: its identity is known and it is no longer needed. */
   | { kind: 'take-back' }
-  /** Every attempt is proved absent. */
+  /** Every earlier attempt is verified absent. */
   | { kind: 'next-attempt' }
   | { kind: 'give-up' }
 
@@ -80,12 +80,12 @@ export interface Candidate {
 export type LookUp<C extends Candidate> =
   | { kind: 'none' }
   | { kind: 'one'; candidate: C; adoptable: boolean }
-  /** leases R9: fail closed, never a guess. */
+  /** Conflicting evidence: stop, and never guess. */
   | { kind: 'contradiction'; why: string }
 
 /**
- * Which of the resources with our ref is this attempt's: the tags and a fact fixed at creation must name it, both (I6).
- * A box whose tags are gone because it is going is still ours by the fixed fact; it can't be adopted.
+ * Finds this attempt's resource among those with the ref. Both the tags and an immutable attribute must match (I6). A box that lost its
+ * tags while being deleted is still identified by the immutable attribute, but cannot be adopted.
  */
 export const judgeLookUp = <C extends Candidate>(
   found: readonly C[],
@@ -121,6 +121,6 @@ export const provedAbsent = (
   now - attempt.absentSince >= settleMs(visibilitySeconds) &&
   (callEnded || now >= attempt.deadlineAt + visibilitySeconds * 1000)
 
-/** When to look again for an attempt that was not found. */
+/** The delay before the next look-up of an attempt that was not found. */
 export const nextLookMs = (visibilitySeconds: number): number =>
   visibilitySeconds === 0 ? 500 : Math.min(300_000, visibilitySeconds * 1000)

@@ -1,9 +1,9 @@
 /**
- * Filters for reports: which findings, leases and instances are shown, never what is deleted. Each asks one thing; there is no language (decisions 11). What a
- * filter asks and nobody can answer is shown and marked, never dropped: unknown is not no.
+ * Filters for the findings, leases and instances that reports show. They never affect deletion. Each tests one field; there is no query
+ * language. A row for which a filter cannot be evaluated is shown and marked, never dropped.
  */
 
-/** As they are asked for; a missing one asks nothing. */
+/** A missing field does not filter. */
 export interface ReportFilter {
   owner?: string | undefined
   kind?: string | undefined
@@ -12,32 +12,32 @@ export interface ReportFilter {
   olderThanSeconds?: number | undefined
 }
 
-/** What is known of one row; null: nobody knows. */
+/** What is known about one row. Null means unknown. */
 export interface ReportFacts {
   owner: string | null
-  /** Of each of its resources. */
+  /** The kind of each of its resources. */
   kinds: readonly string[] | null
-  /** It may have one of these as well: they come along with what it is bound to, and are counted nowhere. */
+  /** Kinds that it may also have: companions of its resource that are not recorded. */
   perhapsKinds?: readonly string[]
-  /** Of each of its resources; null in the list: that one's can not be read. */
+  /** The labels of each of its resources; a null entry is unreadable. */
   labels: readonly (Readonly<Record<string, string>> | null)[] | null
 }
 
 export type Unknown = 'owner' | 'kind' | 'label'
-/** Which filters can not be answered for it; null: one of them is answered no. */
+/** The filters that cannot be evaluated for the row; null if a filter excludes it. */
 export type Shown = readonly Unknown[] | null
 
 export interface Label {
   key: string
   value: string
 }
-/** Null: it is no `key=value`. */
+/** Null unless the text is `key=value`. */
 export const parseLabel = (text: string): Label | null => {
   const at = text.indexOf('=')
   return at < 1 ? null : { key: text.slice(0, at), value: text.slice(at + 1) }
 }
 
-/** What a finding keeps in the place of a value that looks like a secret. */
+/** Findings store this in place of a value that looks like a secret. */
 export const maskedValue = '***'
 
 type Answer = 'yes' | 'no' | 'unknown'

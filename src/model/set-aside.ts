@@ -1,24 +1,24 @@
-/** A fleet's box that is neither given out nor counted, nor taken back by its fleet, until somebody or something says otherwise. */
+/** A fleet's box is set aside while something blocks its use: its fleet does not lease, count or delete it. */
 import type { HoldFacts } from './removal/holds-index.ts'
 import { anotherMayHave, type Stop } from './stop.ts'
 
 export interface WaitingBox {
   instanceId: string
-  /** As holds name it; null: it is not known yet. */
+  /** Its key in holds; null if it is not known yet. */
   resourceKey: string | null
   /** Null: not known yet. */
   scope: string | null
-  /** ms, when its record was made. */
+  /** When its record was created, in ms. */
   madeAt: number
-  /** ms, when a look last showed it as what was made; null: the last one contradicted that. */
+  /** When a check last verified its identity, in ms; null if the last check contradicted it. */
   checkedAt: number | null
 }
 
 export const contradictedText = 'the resource with its name cannot be verified as the one that was created (see its finding)'
 
 /**
- * Why, or null: nothing stands against giving it out. A contradiction, a stop because another database may have given it to somebody (decisions 6), or a person's
- * hold on it: whoever says "not this" does not want it in other hands either.
+ * Why the box must not be leased; null if it may be. The causes are a contradiction, a stop because another database may have leased it, or
+ * a hold, since a protected box should not be handed to a new user.
  */
 export const setAsideBy = (box: WaitingBox, stops: readonly Stop[], holds: readonly HoldFacts[]): string | null => {
   if (box.checkedAt === null) return contradictedText

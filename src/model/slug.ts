@@ -1,4 +1,4 @@
-/** Names for people. They identify a live lease within a project, and nothing else ever (leases R1). */
+/** Readable lease names. A slug identifies only a live lease within a project. */
 
 const adjectives = [
   'amber',
@@ -49,7 +49,10 @@ export const slugify = (text: string): string | null => {
   return slug === '' ? null : slug
 }
 
-/** A slug for a lease whose holder asked for none. @param random two numbers in [0, 1) */
+/**
+ * A slug for a lease that was requested without one.
+ * @param random two numbers in [0, 1)
+ */
 export const inventSlug = (random: readonly [number, number]): string =>
   `${adjectives[Math.floor(random[0] * adjectives.length)] as string}-${nouns[Math.floor(random[1] * nouns.length)] as string}`
 

@@ -1,16 +1,18 @@
-/** What stops removals because this database may not be the one that decides: nobody asked for it, and only a person ends it (decisions 6). */
+/**
+ * Stops block removals because this database may not be the authoritative one. They are set automatically, and only an admin lifts them.
+ */
 
-/** `elsewhere`: it was started where it did not live. `rewound`: a listing shows what its ledger has forgotten. */
+/** `elsewhere`: the database was started in a different location. `rewound`: a listing shows managed resources that its ledger lacks. */
 export type StopCode = 'elsewhere' | 'rewound'
 
 export interface Stop {
   /** `*`: all. */
   scope: string
-  /** As `heldBy` says it. */
+  /** The text that reports the block. */
   by: string
-  /** ms: only what was made before it; missing: everything. */
+  /** Applies only to resources created before this time, in ms; to all if it is missing. */
   madeBefore?: number
-  /** ms: since when this database may be a copy; missing: a fork left it, which is no doubt. */
+  /** Since when this database may be a copy, in ms. Missing for a fork's stop, where ownership is certain. */
   since?: number
 }
 
@@ -27,13 +29,16 @@ export const stopText = (code: StopCode, scope: string): string =>
 
 const leftTo = 'the fork of this database: it belongs to installation'
 
-/** As `heldBy` said it: is it somebody else's for ever? Then not even its clock is moved. */
+/**
+ * Whether a block's text is that of a fork. The resource then belongs to the other installation permanently, and not even its backstop is
+ * extended.
+ */
 export const isLeftByFork = (by: string): boolean => by.startsWith(leftTo)
 
 /**
- * Who says that another database may have given this box to somebody since, or ended it: it is nobody's to give out here, and its clock is left alone. What was
- * made in the very millisecond of the stop counts as before it. Null: nobody; what this database made since is its own.
- * @param made `at` in ms; where its account is not known, any may be meant
+ * The stop under which another database may have leased or deleted this box, so that it must not be leased or have its backstop extended
+ * here. Null if there is none, or the box was created after it. The stop's own millisecond counts as before it.
+ * @param made `at` is in ms; an unknown `scope` matches any stop
  */
 export const anotherMayHave = (made: { scope: string | null; at: number }, stops: readonly Stop[]): string | null =>
   stops.find(
@@ -42,6 +47,6 @@ export const anotherMayHave = (made: { scope: string | null; at: number }, stops
       (madeBefore === undefined ? since === undefined || made.at <= since : made.at < madeBefore),
   )?.by ?? null
 
-/** After a fork: whatever was made before belongs to the other one, for ever. */
+/** After a fork, everything created earlier belongs permanently to the original installation. */
 export const forkStop = (former: readonly string[], heldSince: number): Stop[] =>
   heldSince === 0 ? [] : [{ scope: '*', by: `${leftTo} ${former.at(-1) ?? '?'}`, madeBefore: heldSince }]

@@ -4,7 +4,7 @@ import { join, sep } from 'node:path'
 import { joinPath } from '../model/prune/repository-path.ts'
 import { mostFileBytes, type FileResult, type FileTree } from './file-tree.ts'
 
-/** The files of a folder. A link is followed within it, and refused where it leads out. */
+/** The files of a folder. Symlinks are followed within it, and rejected if they lead outside. */
 export const folderTree = (folder: string, name: string = folder): FileTree => ({ name, read: (path) => readWithin(folder, path) })
 
 const refuse = (message: string): FileResult => ({ ok: false, message })
@@ -16,7 +16,7 @@ const readWithin = async (folder: string, path: string): Promise<FileResult> => 
     const root = await realpath(folder)
     const real = await realpath(join(root, inside))
     if (!real.startsWith(root === sep ? sep : root + sep)) return refuse('a symlink points outside the directory')
-    // Not followed again, and never waited for: what is there now may be another thing than what was looked at.
+    // Do not follow symlinks or block here: the path may have been replaced since it was checked.
     const file = await open(real, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
     try {
       const found = await file.stat()

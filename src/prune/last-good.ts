@@ -2,21 +2,21 @@ import type { Fault } from '../model/prune/fault.ts'
 
 export type Loaded<T> = { ok: true; value: T; digest: string } | { ok: false; faults: readonly Fault[] }
 
-/** What stands, and what the newest try said. */
+/** The last good value, and the result of the latest load. */
 export interface Standing<T> {
-  /** Null: nothing has ever loaded. */
+  /** Null if no load has succeeded yet. */
   good: { value: T; digest: string; loadedAtMs: number } | null
-  /** Of the newest try; empty: it loaded. */
+  /** The errors of the latest load; empty if it succeeded. */
   faults: readonly Fault[]
-  /** Something stands, and what is in its file now does not load. */
+  /** An older value is in use, because the latest load failed. */
   stale: boolean
-  /** Whether the newest try changed what stands. */
+  /** Whether the latest load changed the value. */
   changed: boolean
 }
 
 /**
- * Keeps the last that loaded when a newer one does not (prune 2.1): a broken file, or a repository that does not answer, changes nothing that
- * runs, and is never read as "there is nothing". Whether the newest try loaded, which a sweep needs (prune R20), is in `faults`.
+ * Keeps the last good value when a load fails, so that a broken file or an unreachable repository changes nothing and is never read as
+ * empty. A sweep must also check `faults`, which shows whether the latest load succeeded.
  */
 export const keepLastGood = <T>(
   load: () => Promise<Loaded<T>>,

@@ -1,4 +1,4 @@
-/** The app set from where it lives: a file, a folder that another process publishes to, or a repository (prune 2.1). */
+/** Loads the app set from a file, a folder that another process publishes to, or a repository. */
 import { createHash } from 'node:crypto'
 import { basename, dirname } from 'node:path'
 import { readAppSet, type AppSet } from '../model/prune/app-set.ts'
@@ -11,7 +11,7 @@ import type { Repository } from './git/repository.ts'
 import type { Loaded } from './last-good.ts'
 import { parseYaml } from './yaml.ts'
 
-/** Nothing in a repository can change it: it comes from the installation's own settings. */
+/** This comes from the installation's settings, so no repository can change it. */
 export type AppSetPlace =
   | { mode: 'file'; path: string }
   | { mode: 'folder'; folder: string; path: string }
@@ -19,11 +19,11 @@ export type AppSetPlace =
 
 export interface LoadedAppSet {
   appSet: AppSet
-  /** The commit that it was read from; null: it was read from a folder. */
+  /** The commit that it was read from; null for a file or folder. */
   commit: string | null
 }
 
-/** `path` is absolute in mode `file`, and inside the folder or repository else. */
+/** `path` is absolute in mode `file`, and otherwise relative to the folder or repository. */
 export const loadAppSet = async (place: AppSetPlace): Promise<Loaded<LoadedAppSet>> => {
   if (place.mode === 'file') return await loadFrom(folderTree(dirname(place.path)), basename(place.path), place.path, null)
   if (place.mode === 'folder') return await loadFrom(folderTree(place.folder), place.path, place.path, null)
@@ -54,7 +54,7 @@ const readDocument = async (tree: FileTree, path: string, called: string): Promi
 
 export type LoadedReleases = { ok: true; document: Document; releases: ReleaseEntry[] } | { ok: false; faults: Fault[] }
 
-/** The release file of an application, in the tree of its repository. */
+/** Loads an application's release file from its repository's tree. */
 export const loadReleases = async (tree: FileTree, path: string): Promise<LoadedReleases> => {
   const read = await readDocument(tree, path, path)
   if (!read.ok) return read

@@ -1,4 +1,7 @@
-/** A release of a tree of files as the objects of a Swarm: values, Compose files, schema, merge, conversion. All that is wrong is found at once. */
+/**
+ * Renders one release from a file tree to Swarm objects: values, Compose files, schema, merge and conversion. Each step reports all its
+ * errors at once.
+ */
 import type { Allow } from '../model/prune/app-set.ts'
 import { checkShape } from '../model/prune/compose/check.ts'
 import type { EnvLine } from '../model/prune/compose/env-file.ts'
@@ -21,7 +24,7 @@ import { readDocuments, readEnvFile, readReferenced, type Reading } from './rele
 export interface RenderInput extends Pick<Reading, 'tree' | 'release' | 'releaseFile' | 'decrypt'> {
   /** Null: objects carry the release's name only. */
   stamp: Stamp | null
-  /** Null: what the application may reach is not known here, and not checked. */
+  /** Null if the application's `allow` lists are unknown here, in which case they are not checked. */
   allow: Allow | null
 }
 

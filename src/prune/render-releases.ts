@@ -1,4 +1,4 @@
-/** All releases of one release file as objects of a Swarm: none of them is good while another is not. */
+/** Renders all releases of one release file. An error in any of them makes the whole file unusable. */
 import type { Allow } from '../model/prune/app-set.ts'
 import type { Document } from '../model/prune/document.ts'
 import { faultAt, inOrder, type Fault } from '../model/prune/fault.ts'
@@ -11,7 +11,7 @@ import type { Decrypt } from './sops.ts'
 
 export interface RenderedRelease {
   entry: ReleaseEntry
-  /** Without a stamp. */
+  /** Without ownership labels. */
   objects: ReleaseObjects
   warnings: readonly Fault[]
 }
@@ -19,7 +19,7 @@ export interface RenderedRelease {
 export interface RenderReleasesInput {
   tree: FileTree
   releases: readonly ReleaseEntry[]
-  /** Null: what the application may reach is not known here, and not checked. */
+  /** Null if the application's `allow` lists are unknown here, in which case they are not checked. */
   allow: Allow | null
   releaseFile: Document
   decrypt?: Decrypt | undefined

@@ -1,4 +1,4 @@
-/** Checks files of applications without a Swarm, a network or a coordinator: for CI, before anything is merged. */
+/** Validates application files without a Swarm, a network or a coordinator, for CI before a merge. */
 import { basename, dirname, join, relative } from 'node:path'
 import { repositoryRoot } from '../lib/git-root.ts'
 import { readAppSet } from '../model/prune/app-set.ts'
@@ -24,7 +24,7 @@ export interface ReleaseSummary {
 
 export interface FileReport {
   file: string
-  /** Null: it could not be told. */
+  /** Null if it could not be determined. */
   kind: 'app-set' | 'releases' | null
   ok: boolean
   faults: Fault[]

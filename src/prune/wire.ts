@@ -1,4 +1,4 @@
-/** What the doors answer: the service's views with times as ISO 8601 UTC and lengths in seconds, as everywhere in the API. */
+/** The API form of the service's views: times as ISO 8601 UTC and durations in seconds, as everywhere in the API. */
 import type * as service from './loop/service.ts'
 import type * as sweep from './sweep/view-types.ts'
 import type * as volumes from './volumes/service.ts'
@@ -7,7 +7,7 @@ type IsTime<K> = K extends 'at' | 'holderUntil' | `${string}At` ? true : false
 type Time<V> = V extends number ? string : V
 type WireName<K> = K extends `${infer Name}Ms` ? `${Name}Seconds` : K
 
-/** The same, as JSON has it. */
+/** A view's JSON type. */
 export type Wire<T> = T extends readonly (infer One)[]
   ? Wire<One>[]
   : T extends object

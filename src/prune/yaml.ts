@@ -63,7 +63,7 @@ export const findMapping = (source: string, key: string): { value: JsonMap; star
   }
 }
 
-/** Brackets and "- - -" that no person writes: the parser's time would grow with their square. */
+/** Rejects extreme nesting of brackets or "- - -", for which the parser takes quadratic time. */
 const opensTooMuch = (source: string): boolean => {
   let depth = 0
   for (const char of source) {
@@ -74,7 +74,7 @@ const opensTooMuch = (source: string): boolean => {
   return /(?:[-?] ){200}/.test(source)
 }
 
-/** Without what Compose never means: base-60 numbers (`22:30`), dates, binary data, sets. */
+/** Drops the tags that Compose does not use: base-60 numbers (`22:30`), dates, binary data and sets. */
 const plainTags = (tags: Tags): Tags =>
   tags.filter(
     (one) =>
@@ -101,7 +101,7 @@ const parse = (file: string, source: string, scalars: Scalars): ParseResult => {
     customTags: plainTags,
     lineCounter: lines,
     prettyErrors: false,
-    // Found in the walk: the parser compares each key with each.
+    // Duplicate keys are found in the walk, because the parser's check is quadratic.
     uniqueKeys: false,
     strict: true,
   })
@@ -141,7 +141,7 @@ const parse = (file: string, source: string, scalars: Scalars): ParseResult => {
   const spotOf: Document['spotOf'] = (path, of = 'value') => {
     for (let length = path.length; length >= 0; length -= 1) {
       const found = spots.get(JSON.stringify(path.slice(0, length)))
-      // Around what is merged in, its key tells more than its first value.
+      // For a merged value, the enclosing key is a better position than its first value.
       if (found) return spot(length === path.length && of === 'value' ? found.value : found.key)
     }
     return { file, line: 1, column: 1 }

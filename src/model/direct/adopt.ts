@@ -1,4 +1,4 @@
-/** Whether a box that this database has never heard of may be offered for adoption, and what its labels say of its lease. */
+/** Decides whether a box that this database does not know can be adopted, and reads its lease from its labels. */
 import { capSeconds, type Clocks } from '../clocks.ts'
 import { whyNotLabelled } from './claim.ts'
 import { isInstallationId, isRef, type Ref } from '../ids.ts'
@@ -16,7 +16,7 @@ export interface Adoptable {
 
 const whole = (text: string | undefined): number => (/^[1-9]\d{0,11}$/.test(text ?? '') ? Number(text) : Number.NaN)
 
-/** Tags can be copied, so a fact fixed at creation must name the same attempt (I6). A coordinator's box is never adopted. */
+/** Tags can be copied, so an immutable attribute must name the same attempt (I6). A coordinator's box is never adopted. */
 export const judgeAdoption = (
   { tags, fixedAttemptToken }: Candidate,
   labels: Readonly<Record<string, string>>,
@@ -40,7 +40,7 @@ export const judgeAdoption = (
   return { kind: 'adoptable', ref, installation, attemptToken: attempt, slug, clocks }
 }
 
-/** What a person is shown before being asked. */
+/** What the user is shown before confirming. */
 export interface AdoptionEvidence {
   leaseID: string
   slug: string
@@ -50,7 +50,7 @@ export interface AdoptionEvidence {
   location: string
   cloudID: string | null
   cloudImmutableID: string | null
-  /** The installation that made it, if this database has no record of it. */
+  /** The installation that created the box, if this database has no record of it. */
   madeBy: string | null
   /** Null: no box was found, or its labels can't be read. */
   labels: Record<string, string> | null

@@ -1,12 +1,12 @@
 /**
- * A claim: the local file by which this machine's user holds a lease (leases R107-R116). Pure: its shape, its check and the
- * decision whether it may be used from here; files and locks are in `store/claims.ts`.
+ * A claim is the local file that records that this machine's user owns a lease. This module has its format, its validation and the check
+ * whether it may be used from a repository. File access and locks are in `store/claims.ts`.
  */
 import { isLeaseId } from '../ids.ts'
 
 export interface Claim {
   leaseID: string
-  /** 32 hex digits, new on every write: what compare-and-set compares first. */
+  /** 32 hex digits, new on every write. Compare-and-set compares this first. */
   revision: string
   slug: string
   provider: string
@@ -15,17 +15,17 @@ export interface Claim {
   cloudImmutableID: string | null
   /** The account behind the backend, as the provider names it. */
   providerScope: string | null
-  /** The repository that the lease is used from, or the folder outside of one. */
+  /** The repository that the lease is used from, or the working folder outside a repository. */
   repoRoot: string
   /** RFC 3339, whole seconds, UTC. */
   claimedAt: string
   lastUsedAt: string
   idleTimeoutSeconds: number
-  /** `state` is `provisioning` (recovery authority only, leases R112) or `ready`. */
+  /** `state` is `ready`, or `provisioning`, which only authorizes recovery. */
   labels: Record<string, string>
-  /** Address of the coordinator that holds the lease, or `direct`. */
+  /** The address of the lease's coordinator, or `direct`. */
   coordinator: string
-  /** Request key of the create, so that one whose answer was lost can be cancelled; null for a lease of other making. */
+  /** The create's idempotency key, so that it can be cancelled if its response was lost. Null for a lease that was created elsewhere. */
   createAttemptID: string | null
 }
 
@@ -33,7 +33,7 @@ export type ClaimCheck = { ok: true; claim: Claim } | { ok: false; problem: stri
 
 export type ClaimRead = { kind: 'claim'; claim: Claim } | { kind: 'none' } | { kind: 'bad'; problem: string }
 
-/** Stands in place of a coordinator's address for a lease that has none. */
+/** Replaces the coordinator's address for a direct lease. */
 export const directAddress = 'direct'
 export const isDirectClaim = (claim: Claim): boolean => claim.coordinator === directAddress
 
@@ -64,7 +64,7 @@ const fields: Record<keyof Claim, (value: unknown) => boolean> = {
   createAttemptID: isTextOrNull,
 }
 
-/** Checks what a file holds. An unknown field is a problem too: a newer program may mean something by it (leases R115). */
+/** Validates a claim file's content. An unknown field is rejected too, because it may matter to a newer version. */
 export const checkClaim = (value: unknown, leaseID: string): ClaimCheck => {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return { ok: false, problem: 'is not a JSON object' }
   const record = value as Record<string, unknown>
@@ -78,7 +78,7 @@ export const checkClaim = (value: unknown, leaseID: string): ClaimCheck => {
   return { ok: true, claim: record as unknown as Claim }
 }
 
-/** Equal in every field: what a removal compares (leases R111). */
+/** Compares every field. A claim is only removed if it is unchanged by this comparison. */
 export const sameClaim = (a: Claim, b: Claim): boolean => canonical(a) === canonical(b)
 
 const canonical = (claim: Claim): string =>
@@ -90,16 +90,16 @@ const canonical = (claim: Claim): string =>
 
 export type ClaimUse = { kind: 'ours' } | { kind: 'move'; from: string } | { kind: 'refused'; owner: string }
 
-/** May the lease be used from this repository? Another one's claim is refused unless it is to be moved (leases R110). */
+/** Whether the lease may be used from this repository. Another repository's claim is refused unless it is being reclaimed. */
 export const claimUse = (claim: Claim, repoRoot: string, intent: 'use' | 'reclaim'): ClaimUse => {
   if (claim.repoRoot === repoRoot) return { kind: 'ours' }
   return intent === 'reclaim' ? { kind: 'move', from: claim.repoRoot } : { kind: 'refused', owner: claim.repoRoot }
 }
 
-/** What to tell somebody whose use of another repository's lease is refused. */
+/** The error for using a lease that another repository has claimed. */
 export const claimRefusal = (leaseID: string, owner: string): string =>
   `lease ${leaseID} is claimed from ${owner}. Use it from there, or move the claim here with "leasehold run --id ${leaseID} --reclaim -- COMMAND"`
 
-/** leases R116: a slug that several claims have names none of them. */
+/** The error for an ambiguous slug, which selects none of its claims. */
 export const sharedSlug = (slug: string, claims: readonly Claim[]): string =>
   `the slug "${slug}" is claimed by ${claims.map((claim) => `${claim.leaseID} on ${claim.provider}`).join(' and ')}: specify the lease by id`

@@ -1,11 +1,11 @@
-/** When a claim gives authority over a direct box: the file, the database and the box itself must all name the same thing (leases R96, R112-R114). */
+/** A claim authorizes changes to a direct box only if the claim file, the database and the box all identify the same resource. */
 import { isDirectClaim, isReady, type Claim, type ClaimRead } from './claim-file.ts'
 import { isDirect } from './labels.ts'
 
 const identityFields = ['cloudID', 'cloudImmutableID'] as const
 const leaseFields = ['leaseID', 'slug', 'provider', 'providerScope', 'createAttemptID'] as const
 
-/** What the database says, under the names that a claim uses. */
+/** The database's values, under a claim's field names. */
 export type Recorded = Pick<Claim, (typeof leaseFields | typeof identityFields)[number]>
 
 export type Authority =
@@ -18,7 +18,7 @@ const disagreement = (claim: Claim, recorded: Recorded | null): string | null =>
   if (!isDirectClaim(claim)) return `its claim belongs to the coordinator at ${claim.coordinator}`
   if (recorded === null) return 'it has a claim but is not in the local database'
   if (!isReady(claim) && claim.labels['state'] !== 'provisioning') return 'its claim is neither ready nor provisioning'
-  // A create may have died after the database learned the identity and before the claim did.
+  // A create may have crashed after it recorded the identity in the database and before it updated the claim.
   const known = identityFields.filter((field) => isReady(claim) || claim[field] !== null)
   const wrong = [...leaseFields, ...known].filter((field) => claim[field] !== recorded[field])
   return wrong.length === 0 ? null : `its claim and the local database differ in ${wrong.join(', ')}`
@@ -34,7 +34,7 @@ export const authorityOf = (leaseID: string, read: ClaimRead, recorded: Recorded
   return why === null ? { kind: 'claimed', claim: read.claim } : { kind: 'refused', reason: 'claim_disagrees', why: `${why}; ${advice}` }
 }
 
-/** leases R96: the labels that say whose a box is. Null: they name this lease. */
+/** Checks the box's ownership labels. Null if they name this lease. */
 export const whyNotLabelled = (
   labels: Readonly<Record<string, string>>,
   lease: Pick<Claim, 'leaseID' | 'slug' | 'provider'>,

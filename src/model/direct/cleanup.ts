@@ -1,10 +1,13 @@
-/** What `cleanup` does with a lease whose claim is in order (leases R94-R100). A dry run and a real one ask this same function. */
+/** Decides what `cleanup` does with a lease that has a valid claim. Dry runs and real runs use the same function. */
 import { isReady, type Claim } from './claim-file.ts'
 import { whyNotLabelled } from './claim.ts'
 import { decideDirect, directReasons } from './table.ts'
 import type { GuardState } from './guard-files.ts'
 
-/** `forget`: the box is gone, so the claim goes, with anything else that was made for it. `report`: nothing is done, and a person should look. */
+/**
+ * `forget`: the box is gone, so its claim and anything else created for it are deleted. `report`: nothing is done, and it needs manual
+ * review.
+ */
 export type CleanupAction = 'delete' | 'forget' | 'skip' | 'report'
 
 export const cleanupReasons = {
@@ -53,23 +56,23 @@ export type Sight =
 export interface CleanupFacts {
   claim: Claim
   /**
-   * `ordered`: its holder gave it up, or its create failed. `expiring`: an earlier cleanup ordered the removal. `begun`: the provider has accepted a part of
-   * that removal. `closed`: it ended without proof.
+   * `ordered`: the lease was released, or its create failed. `expiring`: an earlier cleanup ordered the removal. `begun`: the provider has
+   * accepted part of that removal. `closed`: it ended without verification.
    */
   removal: 'none' | 'ordered' | 'expiring' | 'begun' | 'closed'
   sight: Sight
-  /** Why the listing of its account was not complete; null: it was. */
+  /** Why the listing of its account was incomplete; null if it was complete. */
   listingGap: string | null
   heldBy: string | null
-  /** A `run` on this machine has a command in it. */
+  /** A `run` on this machine is executing a command in the box. */
   liveRun: boolean
   nowMs: number
 }
 
 const byLabels = (labels: Record<string, string> | null, { claim, liveRun, nowMs }: CleanupFacts): CleanupVerdict => {
   const decision = decideDirect(labels, nowMs)
-  // The creating command holds the lock until the claim is ready. We have the lock, so that command is gone and nobody was given the box.
-  // But no create writes `running`: then the claim is out of date, or the box was adopted elsewhere.
+  // The creating command keeps the lock until the claim is ready. This process has the lock, so that command has exited without handing out
+  // the box. The exception is `running`, which no create writes: then the claim is outdated, or the box was adopted elsewhere.
   if (!isReady(claim) && labels?.['state'] !== 'running')
     return verdictOf(decision.reason === 'keep' ? 'kept_unready' : 'create_interrupted')
   if (labels === null || decision.action === 'skip') return decision
@@ -87,13 +90,13 @@ const unlessHeld = (facts: CleanupFacts): CleanupVerdict => {
   if (sight.kind === 'present') return byLabels(sight.labels, facts)
   if (!isReady(claim)) return verdictOf('create_interrupted')
   if (sight.kind !== 'absent') return verdictOf('absence_unproved', 'why' in sight ? sight.why : undefined)
-  // leases R100: an exact not-found and a complete listing, both.
+  // A box counts as gone only with both a not-found by id and a complete listing.
   return listingGap === null ? verdictOf('gone', sight.proof) : verdictOf('absence_unproved', listingGap)
 }
 
 export const changesSomething = ({ action }: CleanupVerdict): boolean => action === 'delete' || action === 'forget'
 
-/** To be asked under the claim's lock. */
+/** Call this while the claim is locked. */
 export const decideCleanup = (facts: CleanupFacts): CleanupVerdict => {
   const verdict = unlessHeld(facts)
   return changesSomething(verdict) && facts.heldBy !== null ? verdictOf('held', facts.heldBy) : verdict
@@ -105,7 +108,7 @@ export interface CleanupRow extends CleanupVerdict {
   provider: string | null
   cloudID: string | null
   guard: GuardState | null
-  /** Null: nothing was tried. `pending`: not proved gone in time. */
+  /** Null: nothing was tried. `pending`: the deletion was not verified in time. */
   outcome: 'gone' | 'pending' | 'failed' | null
   error: string | null
 }
@@ -114,6 +117,6 @@ export interface CleanupReport {
   version: 1
   dryRun: boolean
   decisions: CleanupRow[]
-  /** What could not be listed or read: something may be missing from the decisions. */
+  /** Failed listings and reads, because of which the decisions may be incomplete. */
   problems: string[]
 }

@@ -1,11 +1,11 @@
-/** What `doctor` makes of a dry run of `cleanup`: the same facts, grouped by what a person should do about them. */
+/** Turns a dry run of `cleanup` into `doctor` checks, grouped by remedy. */
 import type { CleanupReason, CleanupReport, CleanupRow } from './cleanup.ts'
 import type { DoctorCheck } from '../wire/index.ts'
 
 interface Topic {
   name: string
   level: 'warning' | 'error'
-  /** What is wrong with this box or claim; null: nothing that belongs here. */
+  /** The problem with this box or claim; null if it has none under this topic. */
   trouble: (row: CleanupRow) => string | null
   fine: string
   remedy: string
@@ -55,7 +55,7 @@ const topics: readonly Topic[] = [
   },
 ]
 
-/** One check for each trouble of each box, so that none hides behind another. Finding nothing is only ok where everything was seen (I5). */
+/** One check for each problem of each box, so that none hides another. An empty result is only ok if everything could be read (I5). */
 export const directChecks = ({ decisions, problems }: CleanupReport): DoctorCheck[] => {
   const gaps = problems.map((message): DoctorCheck => ({
     name: 'inventory',

@@ -1,20 +1,21 @@
 /**
- * The files through which a provider and the guard of a direct box talk, all in one folder. `guard/script.ts` is the other reader and writer of them.
+ * The files, all in one folder, through which a provider and the guard of a direct box communicate. `guard/script.ts` is the guard's side.
  *
- * - `labels`: a first line `clock BOOT OFFSET`, one `key=value` per line, and a last line `end`, so that half a file is never obeyed. OFFSET plus the seconds
- *   since that boot is the time by the clock of whoever wrote the labels.
+ * - `labels`: a first line `clock BOOT OFFSET`, one `key=value` per line, and a last line `end`, so that a partial file is ignored. OFFSET
+ * plus the seconds since that boot gives the time by the writer's clock.
  * - `status`: one line from the guard: `armed`, `unarmed WHY` or `ended WHY`.
- * - `ending`: there from just before the guard's last look at the labels. Whoever writes labels and then doesn't find it knows that the guard will obey them.
+ * - `ending`: created just before the guard reads the labels for the last time. If it is absent after a write of the labels, the guard will
+ * see that write.
  */
 import { movingKeys } from './labels.ts'
 
 export const guardFiles = { labels: 'labels', status: 'status', ending: 'ending' } as const
-/** In bytes. A larger file is none of ours. */
+/** In bytes. Leasehold never writes a larger file. */
 export const largestGuardFile = 16_384
 
 export type GuardState =
   | { kind: 'armed' }
-  /** The box is there, and nothing will end it by itself. */
+  /** The box exists and will not stop automatically. */
   | { kind: 'unarmed'; why: string }
   /** The box has stopped, by its guard or otherwise. */
   | { kind: 'ended'; why: string }
@@ -23,7 +24,7 @@ export type GuardState =
 
 type Labels = Readonly<Record<string, string>>
 
-/** What moves, and what the guard checks before it obeys (leases R103). */
+/** The labels that can change, and those that the guard checks before it trusts the file. */
 const filedKeys: readonly string[] = ['leasehold', 'provider', ...movingKeys]
 
 /** The `labels` file without its first line. @throws for a value that would not stay on its line */
@@ -39,7 +40,7 @@ export const clockLine = (boot: string, nowMs: number, uptimeSeconds: number): s
   `clock ${boot} ${Math.floor(nowMs / 1000) - Math.floor(uptimeSeconds) - 1}\n`
 
 /**
- * A box's labels as they are now. Null where the file is missing or not whole: those of its creation are out of date, and never stand in for it (case I2).
+ * A box's current labels. Null if the file is missing or incomplete: the labels from creation are outdated, so they are never a fallback.
  * @param created the labels that the box was created with
  */
 export const currentLabels = (created: Labels, file: string | null): Record<string, string> | null => {
@@ -53,16 +54,16 @@ export const currentLabels = (created: Labels, file: string | null): Record<stri
 }
 
 export interface GuardSight {
-  /** The process that the guard runs in. `lost`: it is gone, and something of the box still runs. */
+  /** The guard's process. `lost`: it has exited, but other processes of the box still run. */
   process: 'running' | 'paused' | 'lost' | 'stopped'
   /** The `status` file; null: it can't be read. */
   status: string | null
   labels: Labels | null
 }
 
-/** A guard is armed only if it runs, says so itself, and has labels to read (leases D6). */
+/** A guard is armed only if it is running, reports `armed`, and has readable labels. */
 export const guardState = ({ process, status, labels }: GuardSight): GuardState => {
-  // Printable ASCII only: what runs in the box may have written it, and it reaches a terminal.
+  // Printable ASCII only: code in the box may have written this, and it is printed to a terminal.
   const [, word, why = ''] = /^(armed|unarmed|ended)(?: ([ -~]{1,200}))?\n$/.exec(status ?? '') ?? []
   if (process === 'paused') return { kind: 'unarmed', why: 'the box and its guard are paused' }
   if (process === 'lost') return { kind: 'unarmed', why: 'its guard has exited, but commands are still running in the box' }

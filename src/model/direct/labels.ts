@@ -1,10 +1,10 @@
-/** The labels of a direct box (leases 2.3). Unlike a brokered box's, some of them move with the lease, and the decision table reads those. */
+/** The labels of a direct box. Unlike a brokered box's, some of them change with the lease, and the decision table reads those. */
 import { type Clocks, expiresAt } from '../clocks.ts'
 import { brokeredLabels, labelTime } from '../labels.ts'
 
 export type DirectState = 'provisioning' | 'leased' | 'ready' | 'running' | 'failed' | 'released' | 'expired'
 
-/** The labels that can change after creation. Those that say whose a box is never do. */
+/** The labels that can change after creation. Ownership labels never do. */
 export const movingKeys = ['state', 'keep', 'last_touched_at', 'idle_timeout', 'idle_timeout_secs', 'ttl_secs', 'expires_at'] as const
 export type MovingLabels = Record<(typeof movingKeys)[number], string>
 
@@ -20,7 +20,7 @@ export interface DirectFacts extends MovingFacts {
   provider: string
 }
 
-/** What a touch writes (leases R98). */
+/** The labels that a heartbeat writes. */
 export const movingLabels = (facts: MovingFacts): MovingLabels => ({
   state: facts.state,
   keep: String(facts.keep),
@@ -34,7 +34,7 @@ export const movingLabels = (facts: MovingFacts): MovingLabels => ({
 /** Under the reserved prefix, so that no user can make a brokered box look like a direct one. */
 const doorKey = 'leasehold_door'
 
-/** What a direct box is created with (leases R97). */
+/** The labels that a direct box is created with. */
 export const directLabels = (facts: DirectFacts, user: Record<string, string>): Record<string, string> => {
   const { owner: _owner, ...common } = brokeredLabels(
     { ...facts, owner: '', createdAtMs: facts.createdAt, expiresAtMs: expiresAt(facts) },
@@ -43,5 +43,5 @@ export const directLabels = (facts: DirectFacts, user: Record<string, string>): 
   return { ...common, ...movingLabels(facts), [doorKey]: 'direct' }
 }
 
-/** Only such a box may be judged by the decision table (leases R95). */
+/** The decision table applies only to direct boxes. */
 export const isDirect = (labels: Readonly<Record<string, string>>): boolean => labels[doorKey] === 'direct'

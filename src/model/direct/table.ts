@@ -1,11 +1,11 @@
 /**
- * The decision table of direct boxes (leases R95, R104): whether a box's labels say that its time is up. The table is data, so that `decideDirect` and the shell
- * rendering in `guard/table.ts` are made from one source. It only nominates: `cleanup` also needs the claim and a fresh read (leases R96). It never judges a
- * brokered box, whose labels don't move.
+ * The decision table for direct boxes: whether a box's labels show that it has expired. The table is data, so that `decideDirect` and the
+ * shell version in `guard/table.ts` share one source. It only selects candidates: `cleanup` also needs the claim and a fresh read. It never
+ * applies to a brokered box, whose labels are not updated.
  */
 import { denyingWords } from '../keep.ts'
 
-/** Every answer of the table, with what it means. */
+/** Every result of the table, with its meaning. */
 export const directReasons = {
   labels_unreadable: { action: 'skip', text: 'its labels cannot be read' },
   labels_missing: { action: 'skip', text: 'missing labels' },
@@ -27,11 +27,11 @@ export type DirectRule =
 export interface DirectTable {
   /** Values of `keep` that don't protect, once trimmed and in lower case. Every other value does. */
   notKept: readonly string[]
-  /** `expires_at` is a decimal number of at most so many digits, without a leading zero. */
+  /** `expires_at` is a decimal number of at most this many digits, without a leading zero. */
   expiryDigits: number
   /** States are in lower case. */
   rows: readonly { states: readonly string[]; rule: DirectRule }[]
-  /** For any other state, and for none. */
+  /** For any other state, or a missing one. */
   otherwise: DirectRule
 }
 
@@ -51,11 +51,11 @@ export const directTable: DirectTable = {
 export interface DirectDecision {
   action: 'skip' | 'delete'
   reason: DirectReason
-  /** The reason, for people. */
+  /** The reason as readable text. */
   why: string
 }
 
-// ASCII only, as in a shell with the C locale: both renderings must read a value alike.
+// ASCII only, as in a shell with the C locale: this code and the shell version must read a value the same way.
 const lower = (text: string): string => text.replace(/[A-Z]/g, (letter) => letter.toLowerCase())
 const trimmed = (text: string): string => text.replace(/^[ \t-\r]+|[ \t-\r]+$/g, '')
 const expiryPattern = new RegExp(`^[1-9][0-9]{0,${directTable.expiryDigits - 1}}$`)
@@ -74,7 +74,7 @@ const reasonOf = (labels: Readonly<Record<string, string>> | null, nowSeconds: n
   return nowSeconds > Number(expiry) + rule.graceSeconds ? rule.past : rule.before
 }
 
-/** leases R95. @param labels null: they could not be read, which is not the same as none (case I2) */
+/** @param labels null if they could not be read, which is different from having none */
 export const decideDirect = (labels: Readonly<Record<string, string>> | null, nowMs: number): DirectDecision => {
   const reason = reasonOf(labels, Math.floor(nowMs / 1000))
   const { action, text } = directReasons[reason]

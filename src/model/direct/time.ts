@@ -1,6 +1,6 @@
 /**
- * The database's clock never goes back (I4), so one command under a clock that was ahead leaves it ahead. Nobody can tell afterwards which of the two is right,
- * so a direct box has expired only when both say so.
+ * The database's clock never goes back (I4), so one command that ran while the wall clock was ahead leaves it ahead. It is impossible to
+ * tell later which clock is right, so a direct box has expired only when both agree.
  */
 
 /** In ms. */
@@ -14,7 +14,7 @@ const toleranceMs = 60_000
 
 const disagree = ({ recorded, wall }: DirectTime): boolean => recorded - wall > toleranceMs
 
-/** The time that has surely been reached, in ms. */
+/** The latest time that has certainly been reached, in ms. */
 export const surelyReached = (time: DirectTime): number => (disagree(time) ? time.wall : time.recorded)
 
 export const clockProblems = (time: DirectTime): string[] =>

@@ -1,4 +1,4 @@
-/** Whether a direct lease may be touched, and what its labels become (leases R98). */
+/** Decides whether a direct lease can be renewed, and what its labels become. */
 import { hardEnd, isExpired, normaliseSeconds, type Clocks } from '../clocks.ts'
 import type { MovingFacts } from './labels.ts'
 import { decideDirect } from './table.ts'
@@ -12,12 +12,12 @@ export interface Touch {
 
 export type TouchDecision =
   | { kind: 'move'; to: MovingFacts }
-  /** Its labels have given it up, and nothing revives it (I9). */
+  /** Its labels already allow deletion, and an ended lease is never revived (I9). */
   | { kind: 'too-late'; why: string }
-  /** Its maximum lifetime is over. The table's 12 hours are for a holder that can't be heard; this one is here. */
+  /** Its TTL is over. The table's 12-hour grace period is for an unreachable owner, so it does not apply to one who is renewing. */
   | { kind: 'expire' }
 
-/** @param labels as just read from the box, so that a `keep` which somebody set there is not written over */
+/** @param labels as just read from the box, so that a `keep` label that was set there is not overwritten */
 export const decideTouch = (clocks: Clocks, labels: Readonly<Record<string, string>>, touch: Touch, time: DirectTime): TouchDecision => {
   const nowMs = surelyReached(time)
   const { action, reason, why } = decideDirect(labels, nowMs)
@@ -26,7 +26,7 @@ export const decideTouch = (clocks: Clocks, labels: Readonly<Record<string, stri
   if (!keep && isExpired(hardEnd(clocks), nowMs)) return { kind: 'expire' }
   const state = touch.state ?? (labels['state'] === 'running' ? 'running' : 'ready')
   const idleSeconds = normaliseSeconds('idleTimeoutSeconds', touch.idleTimeoutSeconds, clocks.idleSeconds).seconds
-  // The later time is the safer one to write, unless the guard would take it for the end of the box's lifetime.
+  // The later time is safer to write, unless it is past the TTL, which would make the guard stop the box.
   const lastTouchedAt = isExpired(hardEnd(clocks), time.recorded) ? nowMs : time.recorded
   return { kind: 'move', to: { ...clocks, state, keep, idleSeconds, lastTouchedAt } }
 }

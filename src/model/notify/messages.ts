@@ -1,7 +1,7 @@
-/** What each kind of receiver is sent. */
+/** The message format for each kind of receiver. */
 import type { EventView } from '../wire/index.ts'
 
-/** What a person needs in order to decide about an orphan. */
+/** What an operator needs in order to decide about an orphan. */
 export interface OrphanNews {
   resource: string
   name: string

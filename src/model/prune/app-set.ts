@@ -1,6 +1,6 @@
 /**
- * The app set file: which applications an installation runs, and where each is declared (prune 2.2). Strict: an unknown key, a duplicate, a wrong
- * type refuses the whole file, so that a misspelt `applications` never reads as "there are none".
+ * The app set file: which applications an installation runs, and where each is declared. Parsing is strict. An unknown key, a duplicate or
+ * a wrong type rejects the whole file, so that a misspelt `applications` is never read as an empty set.
  */
 import { valueAt, type Document, type Path } from './document.ts'
 import type { Fault } from './fault.ts'
@@ -9,7 +9,7 @@ import { blame, duration, flag, listAt, mapping, oneOf, readerOf, text, texts, w
 import { joinPath } from './repository-path.ts'
 import { readSource, type Source } from './source.ts'
 
-/** What an application may reach outside of its own releases; nothing unless named. */
+/** What an application may use outside its own releases. By default, nothing. */
 export interface Allow {
   hostPaths: readonly string[]
   secrets: readonly string[]
@@ -19,13 +19,13 @@ export interface Allow {
 }
 
 export interface SyncPolicy {
-  /** False: changes are planned and shown, and wait for a person. */
+  /** If false, changes are planned and shown, and wait for a manual sync. */
   automated: boolean
   intervalMs: number
   /** Whether an apply waits until what it wrote is healthy. */
   wait: boolean
   timeoutMs: number
-  /** Revisions kept of a release; 0: all. */
+  /** How many revisions of a release are kept; 0 keeps all. */
   historyMax: number
   prune: boolean
   pruneVolumes: boolean
@@ -36,7 +36,7 @@ export interface SyncPolicy {
 export interface Application {
   name: string
   source: Source
-  /** Where it goes, as the settings call that Swarm; `''`: the one that is meant where none is named. Keys are never made of it (prune R76). */
+  /** The configured name of the destination Swarm; `''` for the default Swarm. Never used in keys, because the name can be repointed. */
   swarm: string
   /** A secret in the format of Docker's config file. Absent when unset, so that existing applications keep their spec hash. */
   registryAuth?: string
@@ -56,7 +56,7 @@ const longestName = 63
 const day = 86_400_000
 const allowed = ['hostPaths', 'secrets', 'configs', 'volumes', 'networks'] as const
 
-/** Every fault is found, not only the first. `applications: []` is a set (prune R18); a missing or null list is none. */
+/** Reports every error, not only the first. `applications: []` is a valid empty set; a missing or null list is an error. */
 export const readAppSet = (document: Document): AppSetResult => {
   const reader = readerOf(document)
   const applications: Application[] = []
@@ -98,13 +98,13 @@ const readApplication = (reader: Reader, index: number): Application | null => {
   return name === undefined || source === null ? null : { name, source, swarm, ...registryAuth, allow, syncPolicy, driftDetection }
 }
 
-/** Whether there is a mapping; missing and null are none, and no fault. */
+/** Whether a mapping is present. A missing or null value is not an error. */
 const optional = (reader: Reader, path: Path, keys: readonly string[]): boolean => {
   const value = valueAt(reader.document.value, path)
   return value !== undefined && value !== null && mapping(reader, path, keys) !== null
 }
 
-/** Whether the settings know that name is not said here: a file is checked without them too. */
+/** Does not check that the Swarm is configured, because a file can be validated without the settings. */
 const readDestination = (reader: Reader, index: number): string => {
   const path = ['applications', index, 'destination']
   const swarm = (optional(reader, path, ['swarm']) ? text(reader, [...path, 'swarm']) : undefined) ?? ''

@@ -1,4 +1,4 @@
-/** The words for where an application stands: three axes that say nothing of one another, and "unknown" on each, which never leads to a write (prune 2.4). */
+/** An application's status has three independent axes: sync, drift and health. Each can be "unknown", which never causes a write. */
 
 import { sha256 } from '../../lib/sha256.ts'
 import { needsApproval } from './adoption.ts'
@@ -7,26 +7,26 @@ import { canonical, type Json } from './canonical.ts'
 import type { Drift as ReleaseDrift } from './drift.ts'
 
 export type { Health } from './health.ts'
-/** What git says beside what is on record on the Swarm. */
+/** Compares git with the records on the Swarm. */
 export type Sync = 'synced' | 'out-of-sync' | 'unknown'
-/** What is on the Swarm beside what was deployed there last. */
+/** Compares the live objects with what was last deployed. */
 export type Drift = ReleaseDrift['state']
 
-/** What a person should know of a release, beside the three axes. */
+/** Notes on a release, in addition to the three axes. */
 export type NoteCode =
-  /** The Swarm took an update back: it is not pushed again (prune 2.4). */
+  /** The Swarm rolled an update back, and it is not applied again. */
   | 'rolled-back'
-  /** Its current revision carries no stamp, and its content is equal (prune R11). */
+  /** Its current revision has no ownership labels, but its content matches. */
   | 'declared-but-unclaimed'
-  /** Another application declares it too: neither touches it (prune R69). */
+  /** Another application also declares it, so neither changes it. */
   | 'claimed-twice'
-  /** Nothing of it is written until what stands in its way is settled. */
+  /** Nothing is written until the reason for the refusal is resolved. */
   | 'refused'
-  /** Its deploy did not come to its end; the next pass goes on. */
+  /** Its deploy did not finish; the next reconciliation resumes it. */
   | 'failed'
-  /** It is deployed, and something of it could not be done: history not trimmed. */
+  /** It is deployed, but a secondary step failed, such as trimming the history. */
   | 'warning'
-  /** A record of it can't be read, or its records disagree. */
+  /** One of its records is unreadable, or its records disagree. */
   | 'doubt'
 
 export interface Note {
@@ -34,63 +34,63 @@ export interface Note {
   text: string
 }
 
-/** What became of a sync that somebody asked for. */
+/** The result of a requested sync. */
 export type RequestOutcome =
-  /** Written, and what is there is what is declared. */
+  /** The changes were written, and the live state matches the declaration. */
   | 'applied'
   /** There was nothing to write. */
   | 'unchanged'
-  /** Another plan was approved than the one that would be carried out now: nothing was written. */
+  /** The current plan differs from the approved one, so nothing was written. */
   | 'changed'
-  /** Something stands in the way: nothing was written. */
+  /** The sync was refused, so nothing was written. */
   | 'refused'
-  /** It was begun and not finished, or nothing could be found out. */
+  /** The sync started but did not finish, or the state could not be determined. */
   | 'failed'
 
-/** Why a release of ours on a Swarm is declared by nobody there. */
+/** Why a managed release is no longer declared for its Swarm. */
 export type LeftReason =
-  /** Its application is not in the app set any more (prune R15). */
+  /** Its application was removed from the app set. */
   | 'departed'
-  /** Its application is in the app set, with another Swarm as its destination (prune R77). */
+  /** Its application now has another Swarm as its destination. */
   | 'moved'
-  /** Its application is there and declares it no more (prune R72). */
+  /** Its application no longer declares it. */
   | 'orphaned'
 
-/** Of all that the app set says of an application: another one begins anew, with no failures behind it. */
+/** Hashes an application's whole entry in the app set. A changed hash resets its failure count. */
 export const specHash = (application: Application): string => sha256(canonical(application as unknown as Json))
 
-/** Of an application, by its releases: what is not known of one is not known of it. Of no release nothing is wrong. */
+/** An application's status is unknown if that of any release is. Without releases, it is synced. */
 export const syncOf = (releases: readonly Sync[]): Sync =>
   (['unknown', 'out-of-sync'] as const).find((one) => releases.includes(one)) ?? 'synced'
 export const driftOfAll = (releases: readonly Drift[]): Drift =>
   (['unknown', 'detected'] as const).find((one) => releases.includes(one)) ?? 'none'
 const longestBackoffMs = 1_800_000
 
-/** ms until the next pass: the interval, doubled with every failure after the first, up to half an hour (prune 2.4). */
+/** The ms until the next reconciliation: the interval, doubled for every failure after the first, up to half an hour. */
 export const nextPassMs = (intervalMs: number, failures: number): number =>
   failures < 2 ? intervalMs : Math.max(intervalMs, Math.min(intervalMs * 2 ** Math.min(failures - 1, 30), longestBackoffMs))
 
 export interface SyncQuestion {
   automated: boolean
-  /** Somebody asked for it; `approve`: exactly the plan of that hash. */
+  /** A sync was requested. `approve` restricts it to the plan with that hash. */
   requested: { approve: string | null } | null
-  /** Of the plan as it is now. */
+  /** The hash of the current plan. */
   hash: string
   sync: Sync
   drift: Drift
-  /** Something that an apply would stand on could not be listed. */
+  /** A listing that an apply depends on failed. */
   unread: boolean
-  /** Something that was deployed is gone or changed, and could be put right: not what the Swarm rolled back, nor what is only too much. */
+  /** A deployed object is missing or changed, and an apply could repair it. Rollbacks and extra objects do not count. */
   repairable: boolean
   /** A service is broken in a way that a manual apply may repair. */
   broken: boolean
   /** The plan takes over existing objects, which needs an approval by hash. */
   adopts?: boolean
-  /** Drift is put right without being asked (`driftDetection: live`). */
+  /** Drift is corrected automatically (`driftDetection: live`). */
   converges: boolean
-  /** Why nothing of it may be written. */
+  /** Reasons why the application must not be applied. */
   refusals: readonly string[]
-  /** Why this process may write nothing on the Swarm; null: it may. */
+  /** Why this process must not write to the Swarm; null if it may. */
   barred: string | null
 }
 

@@ -1,9 +1,9 @@
-/** One text for one value: what is signed, so that neither the order of keys nor white space makes two of it. */
+/** Canonical JSON for signing, so that key order and white space do not change a signature. */
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json }
 
 /**
- * Keys in the order of their UTF-16 units, no white space, whole numbers only: what RFC 8785 writes, for what we sign.
- * @throws for what has no such text: a fraction, an endless number, a lone half of a character, undefined
+ * Keys sorted by UTF-16 code unit, no white space, integers only: a subset of RFC 8785.
+ * @throws for a fraction, an infinite number, an unpaired surrogate or undefined
  */
 export const canonical = (value: Json): string => {
   if (value === null || typeof value === 'boolean') return String(value)

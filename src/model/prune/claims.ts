@@ -1,26 +1,26 @@
 /**
- * What a release claims: which objects are its own by the word of its revisions. A claim is made before the object and ends only when the object is
- * verified gone, so at no moment is there an object of a release that nothing claims (prune R71, R79; 7.1).
+ * A release's claims: the objects that its revisions record as its own. A claim is written before the object is created and ends only when
+ * its deletion is verified, so a release never has an unclaimed object.
  */
 import { type SwarmKind, swarmKinds } from './names.ts'
 
 export interface Claim {
-  /** Of one object of one release, the same in every revision; on the object as the label `leasehold.claim`. */
+  /** Identifies one object of one release across revisions. It is also the object's label `leasehold.claim`. */
   id: string
   kind: SwarmKind
-  /** As it is called on the Swarm. */
+  /** The object's name on the Swarm. */
   name: string
 }
 
-/** A claim with the Swarm's own id of the object; null: not made yet, or not known. A volume has none, or `adoptedVolume`. */
+/** A claim with the Swarm's id of the object; null if it is not created yet or unknown. A volume has none, or `adoptedVolume`. */
 export interface HeldClaim extends Claim {
   object: string | null
 }
 
-/** Claim ids to object ids, `''` where none is known. A claim that is not in it has ended. */
+/** Maps claim ids to object ids, or to `''` if the id is unknown. A claim that is missing from the map has ended. */
 export type ClaimObjects = Readonly<Record<string, string>>
 
-/** What one revision says of claims: what it declares, what it carries on for earlier ones, and which of both still stand. */
+/** One revision's claims: those it declares, those it carries over from earlier revisions, and which of them are still active. */
 export interface ClaimSource {
   number: number
   claims: readonly Claim[]
@@ -44,7 +44,7 @@ export const standing = (source: ClaimSource): HeldClaim[] =>
     .map((claim) => held(claim, source.objects))
 
 /**
- * All that a release still claims. The newest revision that speaks of a claim decides; what none speaks of stands in what was folded.
+ * All active claims of a release. The newest revision that mentions a claim decides; the folded claims decide the rest.
  * @param sources in any order
  */
 export const liveClaims = (sources: readonly ClaimSource[], folded: readonly HeldClaim[]): HeldClaim[] => {
@@ -59,34 +59,34 @@ export const liveClaims = (sources: readonly ClaimSource[], folded: readonly Hel
   return [...decided.values()].filter((claim) => claim !== null)
 }
 
-/** What a new revision carries: all that lives and that it does not declare itself (prune 7.1, the superset). */
+/** The claims that a new revision carries over: all active ones that it does not declare itself. */
 export const carriedBy = (declared: readonly Claim[], live: readonly HeldClaim[]): HeldClaim[] => {
   const own = new Set(declared.map((claim) => claim.id))
   return live.filter((claim) => !own.has(claim.id))
 }
 
-/** The objects of a revision at its beginning: everything stands, with the ids that are known already. */
+/** A new revision's object map: every claim is active, with the ids that are already known. */
 export const objectsAtStart = (declared: readonly Claim[], live: readonly HeldClaim[]): ClaimObjects => {
   const known = new Map(live.map((claim) => [claim.id, claim.object ?? '']))
   const own = declared.map((claim): [string, string] => [claim.id, known.get(claim.id) ?? ''])
   return Object.fromEntries<string>([...own, ...known])
 }
 
-/** With the ids of what was made. What it never claimed is not taken in. */
+/** Adds the ids of created objects. Ids without a claim are ignored. */
 export const withObjects = (objects: ClaimObjects, made: ReadonlyMap<string, string>): ClaimObjects =>
   Object.fromEntries(Object.entries(objects).map(([id, object]) => [id, made.get(id) ?? object]))
 
-/** The claims stand, without the objects that they were of. */
+/** Clears the object ids of these claims, and keeps the claims. */
 export const forgetting = (objects: ClaimObjects, gone: ReadonlySet<string> = new Set()): ClaimObjects =>
   Object.fromEntries(Object.entries(objects).map(([id, object]) => [id, gone.has(id) ? '' : object]))
 
-/** Without the claims whose objects are verified gone (prune 7.1: shrink last). */
+/** Drops the claims whose objects are verified deleted. This must come after the deletion, never before. */
 export const withoutClaims = (objects: ClaimObjects, gone: ReadonlySet<string>): ClaimObjects =>
   Object.fromEntries(Object.entries(objects).filter(([id]) => !gone.has(id)))
 
 /**
- * The compact claims after the oldest revision is folded into them (prune R71): what it says to stand is kept, what it says to have ended goes.
- * Revisions are folded oldest first, each before it is deleted.
+ * Folds the oldest revision into the compacted claims: its active claims are kept and its ended ones dropped. Revisions are folded oldest
+ * first, each before it is deleted.
  */
 export const foldInto = (folded: readonly HeldClaim[], oldest: ClaimSource): HeldClaim[] => {
   const spoken = new Set(everyClaim(oldest).map((claim) => claim.id))

@@ -1,43 +1,43 @@
 /**
- * The lease of a controller id on a Swarm. No wall clock is in it: a rival looks whether the registration was written at all, and takes over only after
- * it has seen the very same version for three times the lease's life, by its own monotonic clock (prune 7.3).
+ * The lease on a controller id on a Swarm. It uses no wall clock: a rival takes over only after it has seen the same version of the
+ * registration for three lease TTLs, by its own monotonic clock.
  */
 import type { Registration } from './controller.ts'
 
-/** How often it is renewed, while a sweep is under way and while nothing is. */
+/** The renewal interval during a sweep and while idle. */
 export const renewEveryMs = { sweeping: 15_000, idle: 60_000 } as const
 export const leaseTtlMs = 180_000
-/** A rival's patience, in lives of the lease. */
+/** How many lease TTLs a rival waits before it takes over. */
 export const patience = 3
 
-/** What one process saw of the lease with its own eyes. */
+/** What this process has observed of the lease. */
 export interface Observation {
   id: string
   version: number
-  /** ms of its monotonic clock: when it saw this version first. */
+  /** When it first saw this version, in ms of its monotonic clock. */
   sinceMs: number
 }
 
-/** Begins anew with every other version, and with every other config: a deleted and recreated one has another id. */
+/** Restarts the observation when the version or the id changes. A deleted and recreated config has a new id. */
 export const observe = (before: Observation | null, seen: Pick<Registration, 'id' | 'version'>, monotonicMs: number): Observation =>
   before !== null && before.id === seen.id && before.version === seen.version
     ? before
     : { id: seen.id, version: seen.version, sinceMs: monotonicMs }
 
-/** Who asks: this process, and what its database knows of the process before it. */
+/** This process, and what its database records about the previous one. */
 export interface Asking {
   nonce: string
-  /** Written down, under the database's lock, before the Swarm was asked for it; null: nothing was ever. */
+  /** Recorded under the database's lock before each write to the Swarm; null if there was none. */
   recorded: { nonce: string; beat: number } | null
 }
 
 export type LeaseStep =
-  /** Nobody's, or ours already, or that of a process of this same database which the database's lock says has gone. */
+  /** `take`: the lease is free or expired, or its owner used this database and has exited, as the database's lock proves. */
   { kind: 'take'; epoch: number } | { kind: 'renew'; epoch: number } | { kind: 'stand-by'; holder: string; leftMs: number }
 
 /**
- * A clone of the database has the key and what was recorded up to the copy. It stands by as soon as the original has written once since: the beat on the
- * Swarm is then beyond what it knows of (prune 7.3).
+ * A clone of the database has the key and the records up to the copy. It stands by once the original has written again, because the
+ * heartbeat counter on the Swarm is then ahead of its own.
  */
 export const leaseStep = (
   registration: Registration,
@@ -56,8 +56,8 @@ export const leaseStep = (
 }
 
 /**
- * Whether what can't be undone may be begun: half of the life of the lease is left, counted from before the renewal was sent (prune 7.3).
- * @param renewedMs of one's own monotonic clock; null: it never was
+ * An irreversible step may start only while half of the lease's TTL remains, counted from before the renewal was sent.
+ * @param renewedMs by this process's monotonic clock; null if it was never renewed
  */
 export const mayDelete = (renewedMs: number | null, monotonicMs: number, ttlMs: number): boolean =>
   renewedMs !== null && monotonicMs - renewedMs < ttlMs / 2

@@ -5,14 +5,14 @@ export interface JsonMap {
   [key: string]: Json
 }
 
-/** From the top of a document to one of its values: keys of mappings, indexes of lists. */
+/** The mapping keys and list indexes from the root of a document to a value. */
 export type Path = readonly (string | number)[]
 
-/** A parsed file whose values still know where they stand. */
+/** A parsed file with the source positions of its values. */
 export interface Document {
   readonly file: string
   readonly value: Json
-  /** Of the value at the path, or of its key; where the path is not written down itself (merged in, made up), of the nearest thing around it. */
+  /** The position of the value at the path, or of its key. A merged or generated value gets that of its nearest ancestor. */
   spotOf(path: Path, of?: 'key' | 'value'): Spot
 }
 
@@ -29,11 +29,11 @@ export const valueAt = (value: Json, path: Path): Json | undefined => {
   return at
 }
 
-/** `services.web.ports[0]`, for people. */
+/** Formats a path as `services.web.ports[0]`. */
 export const pathText = (path: Path): string =>
   path.map((step, at) => (typeof step === 'number' ? `[${step}]` : at === 0 ? step : `.${step}`)).join('')
 
-/** What a value is, for people. */
+/** The value's type, for error messages. */
 export const kindOf = (value: Json | undefined): string => {
   if (value === null || value === undefined) return 'null'
   if (Array.isArray(value)) return 'a list'

@@ -1,4 +1,4 @@
-/** Whether what is on the Swarm is still what the current revision made (prune 2.4): its own axis, beside sync and health. */
+/** Drift: whether the live objects still match what the current revision deployed. It is independent of sync and health. */
 import type { HeldClaim } from './claims.ts'
 import type { Change } from './diff/changes.ts'
 import { rolledBackText, serviceChanges, wasRolledBack } from './diff/compare.ts'
@@ -17,27 +17,27 @@ export interface DriftEntry {
   name: string
   drift: DriftKind
   changes: Change[]
-  /** One sentence, for people. */
+  /** One readable sentence. */
   why: string
 }
 
-/** `none` of a release without a revision too: nothing was made that could have drifted. */
+/** A release without a revision has deployed nothing, so its drift is `none`. */
 export interface Drift {
   state: 'none' | 'detected' | 'unknown'
   entries: DriftEntry[]
-  /** What is not known, and why; empty unless the state is `unknown`. */
+  /** What could not be determined, and why; empty unless the state is `unknown`. */
   unknown: string[]
 }
 
 export interface DriftInput {
   release: string
   uid: string
-  /** What the current revision declares, each with the Swarm's id of what was made; null: not known. */
+  /** The objects that the current revision declares, each with its Swarm id if known. */
   claims: readonly HeldClaim[]
-  /** What it says of its services; null: it was written in another form. */
+  /** The current revision's manifest; null if it has another format. */
   manifest: Manifest | null
   observed: Observed
-  /** A service as the Engine shows it, its secrets hushed as in the manifest, and the manifest's beside it so that both can be compared. */
+  /** Makes a live service and its recorded spec comparable, by masking the live secrets as the manifest does. */
   comparable: (service: string, seen: JsonMap, recorded: JsonMap) => { seen: JsonMap; recorded: JsonMap }
   networkName: (id: string) => string
 }
@@ -65,8 +65,8 @@ const thereOf = (observed: Observed, kind: ListedKind): There[] | null => {
 }
 
 /**
- * A kind that could not be listed makes the whole unknown: unknown is not none. Contents can't drift, because a Swarm changes none: another content is another
- * object, with another id.
+ * If any kind could not be listed, the drift is unknown. The content of a config or secret cannot drift: it is immutable, so different
+ * content means an object with a different id.
  */
 export const driftOf = (input: DriftInput): Drift => {
   const unknown: string[] = []
@@ -123,7 +123,7 @@ const driftOfService = (
   const { seen, recorded } = comparable(name, one.Spec, declared)
   const changes = serviceChanges(seen, recorded, networkName)
   if (changes.length === 0) return []
-  // From what was made to what is there: the other way round than a plan.
+  // Drift reads from deployed to live, the reverse of a plan.
   const turned = changes.map(({ field, from, to }) => ({ field, from: to, to: from }))
   return wasRolledBack(one)
     ? [entry(name, 'rolled-back', rolledBackText(one), turned)]

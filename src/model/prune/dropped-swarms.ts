@@ -1,18 +1,18 @@
-/** A Swarm on which we have releases may leave the settings only if a person abandons it (prune 7.2). */
+/** A Swarm that still has managed releases can be removed from the settings only with `--abandon`. */
 
-/** As it was seen last. */
+/** The Swarm as it was last seen. */
 export interface OwnedSwarm {
   clusterId: string
-  /** What the settings called it. */
+  /** Its name in the settings. */
   name: string
   releases: readonly string[]
 }
 
 /**
- * - `kept`: the settings still lead to it, or may.
- * - `replaced`: its name leads to another Swarm now. That can happen without anybody changing a setting, so it is reported and not refused.
- * - `dropped`: its name is gone, and no other is known to lead to it.
- * @param configured cluster ids by name; null: not known
+ * - `kept`: the settings still point to it, or may.
+ * - `replaced`: its name now points to another Swarm. That can happen without a settings change, so it is reported, not refused.
+ * - `dropped`: its name was removed, and no other name is known to point to it.
+ * @param configured cluster ids by name; null if unknown
  */
 export const standingOfSwarm = (one: OwnedSwarm, configured: ReadonlyMap<string, string | null>): 'kept' | 'replaced' | 'dropped' => {
   if (configured.get(one.name) === null || [...configured.values()].includes(one.clusterId)) return 'kept'

@@ -1,23 +1,23 @@
-/** Where something stands in a file. Lines and columns begin at 1. */
+/** A position in a file. Lines and columns start at 1. */
 export interface Spot {
   file: string
   line: number
   column: number
 }
 
-/** Something wrong in a file: what, where, and what to do about it. Never holds a secret's value. */
+/** An error in a file, with its position and fix. It never contains a secret's value. */
 export interface Fault extends Spot {
   message: string
-  /** What to do; null: the message says it. */
+  /** Null if the message already says what to do. */
   fix: string | null
 }
 
 export const faultAt = (spot: Spot, message: string, fix: string | null = null): Fault => ({ ...spot, message, fix })
 
-/** A fault of a whole file: one that is missing, or too large. */
+/** An error about a whole file, such as a missing or oversized one. */
 export const faultOf = (file: string, message: string, fix: string | null = null): Fault => ({ file, line: 1, column: 1, message, fix })
 
-/** By file in order of first mention, then by place; what is said twice of one place is said once. */
+/** Sorts by file in order of first mention, then by position, and drops duplicates. */
 export const inOrder = (faults: readonly Fault[]): Fault[] => {
   const files = new Map<string, number>()
   for (const one of faults) if (!files.has(one.file)) files.set(one.file, files.size)

@@ -1,15 +1,15 @@
-/** How the services of a release are: by what runs, and by nothing else. Whether that is what is declared is another question (prune 2.4). */
+/** The health of a release's services, based only on their tasks. It is independent of whether they match the declaration. */
 import { nameIn, type Seen, type SeenObject, type SeenTask } from './diff/observed.ts'
 import { isMap, type Json, type JsonMap } from './document.ts'
 
-/** From the worst: what is not known is said to be not known. */
+/** Ordered from worst to best. */
 export type Health = 'unknown' | 'missing' | 'degraded' | 'progressing' | 'healthy'
 const order: readonly Health[] = ['unknown', 'missing', 'degraded', 'progressing', 'healthy']
 
 export interface ServiceHealth {
   service: string
   health: Health
-  /** One sentence, for people; null: it is healthy. */
+  /** One readable sentence; null if it is healthy. */
   why: string | null
 }
 
@@ -18,7 +18,7 @@ export interface ReleaseHealth {
   services: ServiceHealth[]
 }
 
-/** @param names the services that the release declares, as they are called on the Swarm */
+/** @param names the Swarm names of the services that the release declares */
 export const healthOf = (names: readonly string[], services: Seen<SeenObject>, tasks: Seen<SeenTask>): ReleaseHealth => {
   const of = names.map((service): ServiceHealth => {
     if (!services.ok) return { service, health: 'unknown', why: `the services could not be listed: ${services.why}` }
@@ -31,7 +31,7 @@ export const healthOf = (names: readonly string[], services: Seen<SeenObject>, t
   return { health: worst(of.map((one) => one.health)), services: of }
 }
 
-/** Why each service that is not healthy is so; null if all are healthy. */
+/** The reason for each unhealthy service; null if all are healthy. */
 export const healthReason = ({ services }: ReleaseHealth): string | null =>
   services.flatMap(({ service, why }) => (why === null ? [] : [`service ${service}: ${why}`])).join('; ') || null
 
@@ -76,7 +76,7 @@ const healthOfService = (service: SeenObject, tasks: readonly SeenTask[]): Judge
   return { health: 'progressing', why: waiting ? `${missing}; one is waiting: ${waiting.message}` : missing }
 }
 
-/** A replica, or for a service that has none of them a node. */
+/** Identifies a replica by its slot, or by its node if the service has no slots. */
 const placeOf = (one: SeenTask): string => (one.slot > 0 ? `slot ${one.slot}` : `node ${one.nodeId}`)
 
 /**
@@ -106,7 +106,9 @@ const healthOfJob = (mode: JsonMap, tasks: readonly SeenTask[]): Judged => {
   return last ? { health: 'degraded', why: `${said}; last failure: ${last.message}` } : { health: 'progressing', why: said }
 }
 
-/** Whether a task was made of this template. An Engine shows both in the same form, but for a `Runtime` that it writes into a service's alone. */
+/**
+ * Whether a task was created from this template. The Engine reports both in the same form, except that only the service's has `Runtime`.
+ */
 const sameTask = ({ Runtime: _, ...task }: JsonMap, { Runtime: __, ...template }: JsonMap): boolean => textOf(task) === textOf(template)
 
 const textOf = (value: Json): string => {

@@ -1,11 +1,11 @@
-/** Which revisions of a release are too many (prune R39, R71): never the current one, and never what may still be under way. */
+/** Selects the revisions to trim from a release's history: never the current one, and never one that may be in progress. */
 
 export interface Numbered {
   number: number
   state: 'intent' | 'committed'
 }
 
-/** The newest that was committed; null: none was. */
+/** The newest committed revision; null if there is none. */
 export const currentOf = <R extends Numbered>(revisions: readonly R[]): R | null =>
   revisions.reduce<R | null>((best, one) => (one.state === 'committed' && one.number > (best?.number ?? 0) ? one : best), null)
 
@@ -13,8 +13,8 @@ export const newestOf = <R extends Numbered>(revisions: readonly R[]): R | null 
   revisions.reduce<R | null>((best, one) => (one.number > (best?.number ?? 0) ? one : best), null)
 
 /**
- * Oldest first: the order in which they are folded and deleted.
- * @param historyMax how many stay; 0: all
+ * Oldest first, the order in which they are folded and deleted.
+ * @param historyMax how many to keep; 0 keeps all
  */
 export const tooMany = <R extends Numbered>(revisions: readonly R[], historyMax: number): R[] => {
   const current = currentOf(revisions)

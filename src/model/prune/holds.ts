@@ -1,10 +1,10 @@
 /**
- * What bars a judgement of what is left over: an application that may be about to declare the very release that nobody declares now (prune R20, R21, R30).
- * Nothing is kept of it: whoever asks again gets what stands then.
+ * Finds the applications that block pruning, because they may be about to declare a release that is currently undeclared. Nothing is
+ * stored: every call evaluates the current state.
  */
 import type { Desired } from './places.ts'
 
-/** What a list of declared releases is of: it counts as a plan only while all three are the same (prune R30). */
+/** The inputs of a plan. Its list of declared releases is valid only while all three are unchanged. */
 export interface DeclaredFrom {
   clusterId: string
   specHash: string
@@ -12,12 +12,12 @@ export interface DeclaredFrom {
 }
 
 /**
- * - `leaving`: it left the app set, and its work has not ended yet (prune R20 d).
- * - `never-planned`: no plan of it was ever made whole; a failed attempt is none (prune R20 c).
- * - `changed`: the app set says something else of it than when it was planned.
- * - `moved`: its Swarm is another one than when it was planned.
- * - `unresolved`: the newest pass, or this process as yet, does not know which commit its revision is now.
- * - `new-commit`: its revision is another commit now than when it was planned.
+ * - `leaving`: it left the app set and still has operations in progress.
+ * - `never-planned`: it has no successful plan; a failed attempt does not count.
+ * - `changed`: its app set entry changed since its last plan.
+ * - `moved`: its destination Swarm changed since its last plan.
+ * - `unresolved`: its revision was not resolved to a commit by the latest reconciliation, or by this process yet.
+ * - `new-commit`: its revision points to a different commit than at its last plan.
  */
 export const holdReasons = ['leaving', 'never-planned', 'changed', 'moved', 'unresolved', 'new-commit'] as const
 export type HoldReason = (typeof holdReasons)[number]
@@ -25,21 +25,21 @@ export type HoldReason = (typeof holdReasons)[number]
 export interface PruneHold {
   application: string
   reason: HoldReason
-  /** Where nothing is judged meanwhile; null: on none at all, because which one it means is not known. */
+  /** The Swarm on which pruning is blocked. Null blocks all of them, because the destination is unknown. */
   clusterId: string | null
-  /** One line for people. */
+  /** One readable line. */
   why: string
 }
 
 export interface Judged {
   application: string
   state: 'waiting' | 'active' | 'draining'
-  /** Of the Swarm that it goes to now, or went to when it was last known; null: that never said who it is. */
+  /** Its current or last known destination; null if that Swarm never reported its id. */
   clusterId: string | null
   specHash: string
-  /** The commit that its revision was in its newest pass; null: that did not find out. */
+  /** The commit that the latest reconciliation resolved its revision to; null if that failed. */
   resolved: string | null
-  /** Of the last plan that was made whole. */
+  /** The releases in its last successful plan. */
   declared: readonly string[] | null
   declaredFrom: DeclaredFrom | null
 }
@@ -53,7 +53,10 @@ const whys: Readonly<Record<HoldReason, string>> = {
   'new-commit': 'its revision points to a different commit than at its last plan',
 }
 
-/** What is not as it was when a list was planned; null: it counts as a plan still (prune R30). @param now `commit` null: not found out */
+/**
+ * What changed since the plan was made; null if the plan is still valid.
+ * @param now `commit` is null if it could not be resolved
+ */
 export const planChange = (
   from: DeclaredFrom,
   now: { clusterId: string | null; specHash: string; commit: string | null },
@@ -70,11 +73,11 @@ const reasonOf = ({ state, clusterId, specHash, resolved, declared, declaredFrom
   return planChange(declaredFrom, { clusterId, specHash, commit: resolved })
 }
 
-/** The gate of a sweep and what it spares, from one look at all applications (prune R22). */
+/** What blocks a sweep and what it must spare, from one snapshot of all applications. */
 export interface Judgement {
-  /** By name; empty: what is left over may be judged. */
+  /** Sorted by name. If it is empty, undeclared releases may be classified. */
   heldBy: PruneHold[]
-  /** `releases` is null of whoever holds. */
+  /** `releases` is null for an application that blocks pruning. */
   desired: Desired[]
 }
 

@@ -1,6 +1,6 @@
 /**
- * Compose's `${VAR}` (decisions: values and nothing else; no environment): `$V`, `${V}`, `${V:-d}`, `${V-d}`, `${V:?e}`, `${V?e}`, `$$`. Where
- * Compose guesses, this refuses: a variable that nobody set is no empty text, and `$V-x` is no default.
+ * Compose interpolation from values files, never from the environment: `$V`, `${V}`, `${V:-d}`, `${V-d}`, `${V:?e}`, `${V?e}`, `$$`. It is
+ * stricter than Compose: an unset variable and the ambiguous `$V-x` are errors.
  */
 import { isMap, pathText, type Json, type Path } from './document.ts'
 
@@ -11,7 +11,7 @@ export type Substituted = { ok: true; text: string } | { ok: false; message: str
 const opening = /\$(?:(\$)|([A-Za-z_]\w*)|\{|)/g
 const inside = /^([A-Za-z_]\w*)(?:(:?[-?])([\s\S]*))?$/
 
-/** One text. A fault names the variable and never a value. */
+/** Substitutes in one string. An error names the variable, never its value. */
 export const substitute = (template: string, values: Values): Substituted => {
   let result = ''
   let last = 0
@@ -121,7 +121,7 @@ const toMode: Cast = (text) => (/^0[0-7]{1,4}$/.test(text) ? Number.parseInt(tex
 const toNumber: Cast = (text) => (/^[-+]?(?:\d+\.?\d*|\.\d+)$/.test(text) ? Number(text) : null)
 const toTruth: Cast = (text) => (/^(?:y|yes|true|on)$/i.test(text) ? true : /^(?:n|no|false|off)$/i.test(text) ? false : null)
 
-/** `*` is any key, `#` any index. Those of `docker stack deploy`. */
+/** The conversions of `docker stack deploy`. `*` is any key, `#` any index. */
 const casts: readonly [pattern: string, cast: Cast][] = [
   ['services.*.configs.#.mode', toMode],
   ['services.*.secrets.#.mode', toMode],

@@ -1,6 +1,6 @@
 /**
- * What a release declares, as one text: the same text is the same declaration. It stands in the records on the Swarm for as long as the history does, so no
- * content of a secret or config is in it, and no value that looks like a secret: keyed digests stand in their place.
+ * A release's declaration as one canonical text. It stays in the Swarm's records as long as the history does, so keyed digests replace the
+ * contents of secrets and configs, and any value that looks like a secret.
  */
 import { holdsSecret } from '../../lib/redact.ts'
 import { hushCommand, isHushed } from './diff/changes.ts'
@@ -14,13 +14,13 @@ import type { FileObjectSpec, ReleaseObjects } from './swarm/types.ts'
 const format = 1
 
 export interface Manifest {
-  /** As an Engine takes them, without stamps, secrets hushed; by name. */
+  /** The Engine specs by name, without ownership labels and with secrets masked. */
   services: ReadonlyMap<string, JsonMap>
   /** The digests of secrets, by name. */
   secrets: ReadonlyMap<string, string>
 }
 
-/** Keys in order, so that the same is the same text; fractions are allowed here. */
+/** JSON with sorted keys. Unlike `canonical`, it allows fractions. */
 const sortedText = (value: Json): string => {
   if (Array.isArray(value)) return `[${value.map(sortedText).join(',')}]`
   if (!isMap(value)) return JSON.stringify(value)
@@ -59,7 +59,7 @@ export const hush = (spec: JsonMap, where: string, digest: Digest): JsonMap => {
 
 const stampLabels: ReadonlySet<string> = new Set([uidLabel, claimLabel])
 
-/** A spec without our stamp, wherever it stands: also on the volumes of a service's mounts. */
+/** Removes the ownership labels everywhere in a spec, including the volumes of a service's mounts. */
 const unstamped = (value: Json): Json => {
   if (Array.isArray(value)) return value.map(unstamped)
   if (!isMap(value)) return value
@@ -67,16 +67,16 @@ const unstamped = (value: Json): Json => {
   return Object.fromEntries(entries.map(([key, one]) => [key, unstamped(one)]))
 }
 
-/** A service as an Engine shows it, in the form in which a manifest declares it. */
+/** Converts a live service spec to its manifest form. */
 export const asDeclared = (spec: JsonMap, release: string, service: string, digest: Digest): JsonMap =>
   hush(unstamped(spec) as JsonMap, serviceWhere(release, service), digest)
 
-/** What a service's digests are made for. */
+/** The context of a service's digests. */
 const serviceWhere = (release: string, service: string): string => `service ${release}/${service}`
 
 const plain = (value: unknown): JsonMap => JSON.parse(JSON.stringify(value)) as JsonMap
 
-/** @param objects rendered without a stamp: which uid a release has is no part of what it declares */
+/** @param objects rendered without ownership labels, because a release's uid is not part of its declaration */
 export const manifestText = (objects: ReleaseObjects, digest: Digest): string => {
   const { release } = objects
   const file =
@@ -116,7 +116,7 @@ const parse = (text: string): JsonMap | null => {
   return isMap(value) && value['format'] === format ? value : null
 }
 
-/** The names of one kind that it uses as external. Null: as for `readManifest`. */
+/** The names of the external objects of one kind. Null as for `readManifest`. */
 export const externalsIn = (text: string, kind: string): string[] | null => {
   const external = parse(text)?.['external']
   if (!isMap(external)) return null
@@ -124,7 +124,7 @@ export const externalsIn = (text: string, kind: string): string[] | null => {
   return Array.isArray(names) ? names.map(textOf) : []
 }
 
-/** Null: it is none that this version wrote; what it says is not known then. */
+/** Null if this version cannot read the format, so the content is unknown. */
 export const readManifest = (text: string): Manifest | null => {
   const value = parse(text)
   if (value === null) return null
@@ -134,12 +134,12 @@ export const readManifest = (text: string): Manifest | null => {
   }
 }
 
-/** Whether both declare a service in the same way, as far as digests of different keys can be compared. */
+/** Whether two declarations of a service are equal. Digests are ignored if their keys differ. */
 export const sameService = (one: JsonMap | undefined, other: JsonMap | undefined, sameKey: boolean): boolean => {
   if (one === undefined || other === undefined) return false
   const [a, b] = [sortedText(one), sortedText(other)]
   return sameKey ? a === b : withoutDigests(a) === withoutDigests(b)
 }
 
-/** Without its digests, for a comparison with what was made under another key. */
+/** Masks a spec's digests, to compare it with one made under another key. */
 export const digestless = (spec: JsonMap): JsonMap => JSON.parse(withoutDigests(JSON.stringify(spec))) as JsonMap

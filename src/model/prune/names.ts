@@ -1,10 +1,9 @@
-/** What may be called what, and how long a name may be: held before any change, because a Swarm refuses only after some of it was made. */
+/** Name rules and length limits. They are checked before any change, because a Swarm would reject a name only midway through a deploy. */
 
-/** prune R3. */
 export const applicationName = /^[a-z0-9][a-z0-9._-]*$/
-/** Of a Swarm, in the settings and in an app set: letters or digits first, and nothing that an address has. */
+/** A Swarm's name in the settings and in an app set. It cannot be mistaken for an address. */
 export const swarmName = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/
-/** A stack's name becomes a label and the beginning of every name: what Swarm takes at the beginning of each of them. */
+/** A release's name becomes a label and the prefix of its objects' names, so it must be a valid prefix for every kind. */
 export const releaseName = /^[A-Za-z0-9](?:[A-Za-z0-9_.-]*[A-Za-z0-9])?$/
 
 export type SwarmKind = 'service' | 'network' | 'config' | 'secret' | 'volume'
@@ -18,7 +17,7 @@ const limits: Readonly<Record<SwarmKind, { most: number; pattern: RegExp; of: st
   volume: { most: 255, pattern: /^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/, of: 'at least two letters, digits, -, _ and .' },
 }
 
-/** Why a Swarm would refuse the name; null: it would take it. The patterns cannot run away: each run ends in a letter or digit. */
+/** Why a Swarm would reject the name; null if it is valid. Each repeated group of the patterns ends in a letter or digit. */
 export const nameProblem = (kind: SwarmKind, name: string): string | null => {
   const { most, pattern, of } = limits[kind]
   if (name.length > most) return `the ${kind} name "${name}" has ${name.length} characters; Swarm allows at most ${most}`
@@ -27,7 +26,7 @@ export const nameProblem = (kind: SwarmKind, name: string): string | null => {
     : `the ${kind} name "${name}" is invalid: Swarm allows only ${of}, starting and ending with a letter or digit`
 }
 
-/** Names that a Swarm takes for one, because it compares without case (prune R80): each with the earlier one. */
+/** Finds names that differ from an earlier one at most in case. Swarm names are case-insensitive. */
 export const caseTwins = (names: readonly string[]): { name: string; twin: string }[] => {
   const first = new Map<string, string>()
   return names.flatMap((name) => {
@@ -37,5 +36,5 @@ export const caseTwins = (names: readonly string[]): { name: string; twin: strin
   })
 }
 
-/** Its own name as it is, or the release before the key (prune R55). */
+/** The explicit name if set, otherwise `<release>_<key>`. */
 export const scopedName = (release: string, key: string, own: string | undefined): string => own ?? `${release}_${key}`

@@ -1,20 +1,19 @@
 /**
- * Whose a release is, in text: the owner id `cd/<controller>/<application>` and the stamp that names it together with the release. Both are parsed
- * strictly: what is not exactly ours is nobody's, and what is nobody's is never a candidate for anything (prune R5-R7).
+ * Release ownership: the owner id `cd/<controller>/<application>`, and the stamp `<owner id>:release/<name>`. Both are parsed strictly.
+ * Anything that does not match exactly is unowned, and an unowned release is never pruned.
  */
 import type { ReleaseName } from './record-names.ts'
 import { applicationName } from './names.ts'
 
 export const defaultControllerId = 'default'
-/** prune R13. */
 export const longestControllerId = 40
 const ownerPrefix = 'cd/'
 const stampKind = 'release'
 
-/** prune R1: an empty controller id is `default`, on both sides. */
+/** An empty controller id means `default`, both when writing and when reading. */
 export const controllerIdOf = (given: string): string => (given === '' ? defaultControllerId : given)
 
-/** Why it is no controller id (prune R3); null: it is one. */
+/** Why the controller id is invalid; null if it is valid. */
 export const controllerIdProblem = (text: string): string | null => {
   if (text === '') return 'the controller id must not be empty'
   if (/[/:]/.test(text)) return `the controller id "${text}" contains "/" or ":"`
@@ -23,7 +22,7 @@ export const controllerIdProblem = (text: string): string | null => {
 }
 
 /**
- * Why a Swarm could not keep its registration, which is a config of that name (prune 7.3); null: it could. Said before any change.
+ * Why the id cannot be part of the name of its registration config; null if it can. Checked before any change.
  * @param text a valid controller id
  */
 export const controllerNameProblem = (text: string): string | null =>
@@ -32,8 +31,8 @@ export const controllerNameProblem = (text: string): string | null =>
     : `the controller id "${text}" cannot be registered on a Swarm: use letters, digits, ".", "_" and "-", ending with a letter or digit`
 
 /**
- * `cd/<controller>/<application>` (prune R1).
- * @throws for names that R3 refuses: nothing is ever stamped with them
+ * `cd/<controller>/<application>`
+ * @throws for an invalid controller id or application name
  */
 export const ownerId = (controller: string, application: string): string => {
   const id = controllerIdOf(controller)
@@ -43,7 +42,7 @@ export const ownerId = (controller: string, application: string): string => {
   return `${ownerPrefix}${id}/${application}`
 }
 
-/** The application, if the owner id is this controller's (prune R4); null: it is not. */
+/** The application in an owner id of this controller; null for any other id. */
 export const applicationOf = (owner: string, controller: string): string | null => {
   const prefix = `${ownerPrefix}${controllerIdOf(controller)}/`
   if (!owner.startsWith(prefix)) return null
@@ -51,19 +50,19 @@ export const applicationOf = (owner: string, controller: string): string | null 
   return rest === '' || rest.includes('/') ? null : rest
 }
 
-/** The controller of an owner id; null: it is no controller's (an `apply/…`, an old form, garbage: prune R6, R10). */
+/** The controller in an owner id; null for any other form, such as `apply/…`. */
 export const controllerOf = (owner: string): string | null => {
   const controller = /^cd\/([^/]+)\/[^/]+$/.exec(owner)?.[1]
   return controller !== undefined && controllerIdProblem(controller) === null ? controller : null
 }
 
-/** Why the engine writes no such owner id (prune R3); null: it does. */
+/** Why the owner id cannot be written; null if it can. */
 export const ownerProblem = (owner: string): string | null =>
   owner.includes(':') ? `the owner id "${owner}" contains ":", which is reserved as the separator before the resource name` : null
 
 /**
- * The full stamp `<owner id>:release/<name>` (prune R2).
- * @throws for an owner id with a `:` (prune R3)
+ * The full stamp `<owner id>:release/<name>`.
+ * @throws for an owner id that contains `:`
  */
 export const stampOf = (owner: string, release: string): string => {
   const problem = ownerProblem(owner)
@@ -76,7 +75,7 @@ export interface Stamp {
   release: ReleaseName
 }
 
-/** Null: missing, blank, of another kind, or garbage (prune R5, R6). */
+/** Null if the stamp is missing, blank, malformed or of another kind. */
 export const parseStamp = (text: string | undefined): Stamp | null => {
   const at = text?.indexOf(':') ?? -1
   if (text === undefined || at <= 0) return null
@@ -86,23 +85,26 @@ export const parseStamp = (text: string | undefined): Stamp | null => {
     : null
 }
 
-/** Of one revision: its own release's name, and the stamp that it carries. */
+/** A revision's release name and its stamp. */
 export interface Stamped {
   release: string
   stamp: string | undefined
 }
 
-/** The application that owns it, of this controller; null: unowned (prune R5, R6: copied, another's, another kind, none). */
+/**
+ * This controller's application that owns the revision. Null if the stamp is missing, copied from another release, of another kind or
+ * another controller's.
+ */
 export const ownedBy = ({ release, stamp }: Stamped, controller: string): string | null => {
   const parsed = parseStamp(stamp)
   return parsed !== null && parsed.release === release ? applicationOf(parsed.owner, controller) : null
 }
 
 /**
- * Whether a plan must write the release anew for its stamp alone (prune R9): it names somebody else, or can't be read. None at all is no difference,
- * or the first upgrade would write everything anew.
+ * Whether the release must be rewritten because its stamp names another owner or is unreadable. A missing stamp does not count, or the
+ * first upgrade would rewrite every release.
  */
 export const stampDiffers = (now: string | undefined, wanted: string): boolean => now !== undefined && now !== wanted
 
-/** A current revision without a stamp, of a release that is declared, equal in content: never stamped by itself, so a person is told (prune R11). */
+/** A declared release whose current revision has matching content but no stamp. It is never stamped automatically, so it is reported. */
 export const declaredButUnclaimed = (now: string | undefined, contentEqual: boolean): boolean => now === undefined && contentEqual

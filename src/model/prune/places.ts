@@ -1,20 +1,20 @@
 /**
- * Several Swarms: a release is one by the Swarm's own id and its name, never by what a configuration calls the Swarm (prune R76, 7.2). Two names for one
- * Swarm, and two applications for one release, are told and not obeyed.
+ * A release is identified by its Swarm's cluster id and its name, never by the Swarm's configured name. Two names for one Swarm, or two
+ * applications for one release, are reported and not acted on.
  */
 export interface Place {
   clusterId: string
   release: string
 }
 
-/** Names one release on one Swarm; a Swarm compares names without case (prune R80). */
+/** Identifies one release on one Swarm. Swarm names are case-insensitive. */
 export const placeKey = ({ clusterId, release }: Place): string => `${clusterId}/${release.toLowerCase()}`
 
 export interface DeclaredRelease extends Place {
   application: string
 }
 
-/** A release that several applications declare: none of them may have it (prune R69). */
+/** A release that several applications declare. None of them may change it. */
 export interface Contested {
   clusterId: string
   release: string
@@ -28,38 +28,38 @@ export const contested = (declared: readonly DeclaredRelease[]): Contested[] =>
     return first === undefined || applications.length < 2 ? [] : [{ clusterId: first.clusterId, release: first.release, applications }]
   })
 
-/** Names of one Swarm that were found to be the same: an error of the configuration (prune 7.2). */
+/** Finds configured names that point to the same Swarm, which is a configuration error. */
 export const sameSwarm = (found: readonly { name: string; clusterId: string }[]): { clusterId: string; names: string[] }[] =>
   [...Map.groupBy(found, (one) => one.clusterId)].flatMap(([clusterId, group]) =>
     group.length < 2 ? [] : [{ clusterId, names: group.map((one) => one.name).toSorted() }],
   )
 
 /**
- * What a release on record is to this controller's app set.
- * - `declared`: an application of the set declares it, here. That outranks any stamp (prune R16).
- * - `orphaned`: its application is in the set, has this Swarm as its destination, and declares it no more (prune R72).
- * - `moved`: its application is in the set and goes to another Swarm now (prune R77).
- * - `departed`: its application is not in the set (prune R15).
- * - `unmanaged`: it is no application's of this controller (prune R7).
- * - `unknown`: its application never planned, or its Swarm could not be told: nothing follows (prune R20, R30).
+ * How a recorded release relates to this controller's app set.
+ * - `declared`: an application in the set declares it on this Swarm. That overrides any stamp.
+ * - `orphaned`: its application is in the set and targets this Swarm, but no longer declares it.
+ * - `moved`: its application is in the set and now targets another Swarm.
+ * - `departed`: its application is not in the set.
+ * - `unmanaged`: no application of this controller owns it.
+ * - `unknown`: an application has no plan, or its Swarm could not be identified, so nothing is concluded.
  */
 export type ReleaseStanding = 'declared' | 'orphaned' | 'moved' | 'departed' | 'unmanaged' | 'unknown'
 
 export interface Desired {
   application: string
-  /** Where its releases go; null: that Swarm could not be reached to say who it is. */
+  /** Its destination; null if that Swarm could not be reached to read its id. */
   clusterId: string | null
-  /** What its last plan declared; null: it never had one. */
+  /** The releases in its last plan; null if it has none. */
   releases: readonly string[] | null
 }
 
-/** @param owner the application by the release's newest stamp; null: it is none of this controller's */
+/** @param owner the application in the release's newest stamp; null if it is not this controller's */
 export const standingOfRelease = (place: Place, owner: string | null, desired: readonly Desired[]): ReleaseStanding => {
   const name = place.release.toLowerCase()
   const declares = desired.some((one) => one.clusterId === place.clusterId && one.releases?.some((each) => each.toLowerCase() === name))
   if (declares) return 'declared'
   if (owner === null) return 'unmanaged'
-  // One that has not planned yet may be about to take it over, whatever its stamp (prune R20, R23).
+  // An application without a plan may be about to take the release over, whatever its stamp.
   if (desired.some((one) => (one.clusterId ?? place.clusterId) === place.clusterId && one.releases === null)) return 'unknown'
   const application = desired.find((one) => one.application === owner)
   if (application === undefined) return 'departed'

@@ -1,4 +1,4 @@
-/** Reads the values of a document strictly: unknown keys, wrong types and values out of range are faults with their place, and all are found. */
+/** Reads a document's values strictly, and collects every unknown key, wrong type and out-of-range value with its position. */
 import { parseDuration } from '../../lib/duration.ts'
 import { nearest } from '../../lib/nearest.ts'
 import { oddSpaceNote } from '../../lib/text.ts'
@@ -20,11 +20,11 @@ const at = (reader: Reader, path: Path): Json | undefined => valueAt(reader.docu
 const wrong = (reader: Reader, path: Path, expected: string): void =>
   blame(reader, path, `${pathText(path)} must be ${expected}, not ${kindOf(at(reader, path))}`)
 
-/** The key or, where it is not there, what should hold it. */
+/** Reports a missing key at its parent. */
 const missing = (reader: Reader, path: Path, fix: string): void =>
   blame(reader, path.slice(0, -1), `${pathText(path)} is missing`, fix, 'key')
 
-/** The mapping at a path; null: it is none, or not there, and a fault says so. Keys with a reason are refused with it. */
+/** The mapping at a path. Reports an error and returns null if there is none. A key in `refused` is rejected with that reason. */
 export const mapping = (
   reader: Reader,
   path: Path,
@@ -47,7 +47,7 @@ export const mapping = (
   return value
 }
 
-/** Missing and null give undefined; `need` makes that a fault that says what belongs there. */
+/** Missing and null give undefined. If `need` is set, they are errors with that fix. */
 export const text = (reader: Reader, path: Path, need: string | null = null): string | undefined => {
   const value = at(reader, path)
   if (value === undefined || value === null) {
@@ -109,7 +109,7 @@ export const texts = (reader: Reader, path: Path): string[] => {
   return value.flatMap((_, index) => text(reader, [...path, index], 'Use a string, or remove the entry') ?? [])
 }
 
-/** The entries of a list, by index; null: it is missing, null or no list, and a fault says so. */
+/** The list at a path. Reports an error and returns null if there is none. */
 export const listAt = (reader: Reader, path: Path, need: string): Json[] | null => {
   const value = at(reader, path)
   if (Array.isArray(value)) return value

@@ -1,6 +1,6 @@
-/** What records on a Swarm are called, and the labels that they carry (prune 7.1, 7.3); those of objects are in `swarm/stamp.ts`. */
+/** The names and labels of records on a Swarm. The labels of deployed objects are in `swarm/stamp.ts`. */
 declare const brand: unique symbol
-/** Names one release for ever: random, 12 characters, the first a letter. */
+/** A release's permanent id: 12 random characters, starting with a letter. */
 export type ReleaseUid = string & { readonly [brand]: 'ReleaseUid' }
 export type ReleaseName = string & { readonly [brand]: 'ReleaseName' }
 
@@ -10,20 +10,20 @@ export const isReleaseUid = (text: string): text is ReleaseUid => uidPattern.tes
 export const releaseUidLength = 12
 
 export const recordLabels = {
-  /** What kind of record it is; on records alone. */
+  /** The record's type. Only records have this label. */
   record: 'leasehold.record',
-  /** The full stamp. Absent: unowned; never blank (prune R2). */
+  /** The full stamp, never blank. Absent means unowned. */
   owner: 'leasehold.owner',
   state: 'leasehold.state',
   revision: 'leasehold.revision',
   epoch: 'leasehold.epoch',
-  /** Of a revision: what it still claims, with the ids of what was made. */
+  /** On a revision: its active claims, with the ids of the created objects. */
   objects: 'leasehold.objects',
-  /** Of folded claims: all of them. */
+  /** On the claims record: all folded claims. */
   folded: 'leasehold.folded',
   key: 'leasehold.key',
   signature: 'leasehold.signature',
-  // Of a controller's registration.
+  // On a controller's registration.
   holder: 'leasehold.holder',
   beat: 'leasehold.beat',
   appSet: 'leasehold.appset',
@@ -49,7 +49,7 @@ const release = new RegExp(`^leasehold\\.(rel|claims)\\.(${uidText})$`)
 const revision = new RegExp(`^leasehold\\.rev\\.(${uidText})\\.([1-9][0-9]{0,8})$`)
 const controller = /^leasehold\.ctl\.([A-Za-z0-9._-]*[A-Za-z0-9])$/
 
-/** Exactly, and with case: what is only like one of ours is none (prune R78). */
+/** The match is exact and case-sensitive: a similar name is not a record. */
 export const parseRecordName = (name: string): ParsedName | null => {
   const [, which, of] = release.exec(name) ?? []
   if (of !== undefined) return { type: which === 'rel' ? 'head' : 'claims', uid: of as ReleaseUid }
@@ -59,6 +59,6 @@ export const parseRecordName = (name: string): ParsedName | null => {
   return id === undefined ? null : { type: 'controller', controllerId: id }
 }
 
-/** Whether a config pretends to be a record, by its name or by its label: then it is read as one, or reported (prune R78). */
+/** Whether a config looks like a record by its name or label. If so, it is either read as one or reported. */
 export const pretends = (config: { name: string; labels: Readonly<Record<string, string>> }): boolean =>
   /^leasehold\./i.test(config.name) || Object.hasOwn(config.labels, recordLabels.record)

@@ -1,23 +1,23 @@
-/** What the records of releases hold, and how what was read is taken apart: a record is whole or it is none (prune 7.1, R78). */
+/** The contents of release records, and their parsers. A record that is only partly valid is rejected. */
 import { type Json, canonical } from './canonical.ts'
 import { type Claim, type ClaimObjects, type HeldClaim, isSwarmKind } from './claims.ts'
 import { type ReleaseName, type ReleaseUid, isReleaseUid } from './record-names.ts'
 
-/** Of the format; another is not read, and not touched. */
+/** The format version. Records of another version are neither read nor modified. */
 export const recordVersion = 1
 
-/** Measured (docker facts 3.3): an Engine takes 1,023,999 bytes of data, older ones half of that; and at least 300 kB in a label. */
+/** Measured: an Engine accepts 1,023,999 bytes of data (older ones half of that), and at least 300 kB in a label. */
 export const mostDataBytes = 500_000
 export const mostLabelBytes = 300_000
-/** A record that is larger when unpacked was not written by us. */
+/** Leasehold never writes a record that is larger than this when decompressed. */
 export const mostPlainBytes = 16_000_000
 
-/** Fixed at creation. */
+/** Immutable. */
 export interface HeadBody {
   uid: ReleaseUid
   clusterId: string
   release: ReleaseName
-  /** The controller that made it. */
+  /** The controller that created it. */
   createdBy: string
   /** ms. */
   createdAt: number
@@ -27,7 +27,7 @@ export interface RevisionBody {
   uid: ReleaseUid
   clusterId: string
   release: ReleaseName
-  /** The owner id of its application: with the release, the full stamp (prune R2). */
+  /** Its application's owner id. With the release name, it forms the full stamp. */
   owner: string
   number: number
   epoch: number
@@ -36,9 +36,9 @@ export interface RevisionBody {
   /** SHA-256 of the manifest, in hex. */
   manifestHash: string
   manifest: string
-  /** Of git, that it was rendered from; missing: an older version wrote it, or it came from no repository. */
+  /** The git commit that it was rendered from. Missing if an older version wrote it or it had no repository. */
   commit?: string
-  /** That it was deployed in; missing: an older version wrote it. */
+  /** The wave that it was deployed in. Missing if an older version wrote it. */
   wave?: number
   claims: readonly Claim[]
   carried: readonly HeldClaim[]
@@ -51,9 +51,9 @@ export interface ClaimsBody {
 }
 
 export interface AppSetSource {
-  /** Of repository, path and branch; changes when the controller is pointed at another set. */
+  /** A hash of repository, path and branch. It changes when the controller is pointed at another app set. */
   fingerprint: string
-  /** For people; without credentials. */
+  /** For display, without credentials. */
   source: string
 }
 
@@ -75,11 +75,11 @@ export interface Bodies {
   controller: ControllerBody
 }
 
-/** A release that is being taken back is `removing`; what could not be taken is `residual` (prune R40). */
+/** A release is `removing` while it is being deleted, and `residual` if something could not be deleted. */
 export type HeadState = 'active' | 'removing' | 'residual'
 export const headStates: readonly HeadState[] = ['active', 'removing', 'residual']
 
-/** What changes of a head: in its labels, moved by the version that was read. */
+/** The mutable part of a head. It is stored in labels and updated conditionally on the version that was read. */
 export interface HeadLabels {
   /** The full stamp. */
   stamp: string
@@ -89,7 +89,7 @@ export interface HeadLabels {
   epoch: number
 }
 
-/** What changes of a revision. */
+/** The mutable part of a revision. */
 export interface RevisionLabels {
   state: 'intent' | 'committed'
   objects: ClaimObjects
@@ -101,7 +101,7 @@ export const envelopeText = (type: keyof Bodies, body: unknown, key: string): st
 export const headLabelsText = (body: HeadBody, labels: HeadLabels): string =>
   canonical({ type: 'head-labels', uid: body.uid, clusterId: body.clusterId, ...labels })
 
-/** @param data SHA-256 of the record's bytes: labels of one revision are never another's */
+/** @param data SHA-256 of the record's bytes, so that one revision's labels are never valid for another */
 export const revisionLabelsText = (body: RevisionBody, data: string, labels: RevisionLabels): string =>
   canonical({ type: 'revision-labels', uid: body.uid, clusterId: body.clusterId, number: body.number, data, ...labels })
 
@@ -118,7 +118,7 @@ export const reclaimText = (body: ControllerBody, reclaim: { epoch: number; inst
     publicKey: reclaim.publicKey,
   })
 
-// --- taking apart -------------------------------------------------------------------------------------------------
+// --- parsing ------------------------------------------------------------------------------------------------------
 
 type Fields = Readonly<Record<string, unknown>>
 export const fieldsOf = (value: unknown): Fields => (typeof value === 'object' && value !== null ? (value as Fields) : {})
@@ -165,15 +165,15 @@ const parsers: { [T in keyof Bodies]: (fields: Fields) => boolean } = {
     isCount(f['createdAt']),
 }
 
-/** Null: it is none of that type. */
+/** Null if the value is not a valid body of that type. */
 export const parseBody = <T extends keyof Bodies>(type: T, value: unknown): Bodies[T] | null =>
   parsers[type](fieldsOf(value)) ? (value as Bodies[T]) : null
 
-/** Null: not a number as it is written in a label. */
+/** Parses a count in a label; null if it is malformed. */
 export const countIn = (text: string | undefined): number | null =>
   text !== undefined && /^(0|[1-9][0-9]{0,14})$/.test(text) ? Number(text) : null
 
-/** Null: no such list. Only claims of the revision itself may stand in it. */
+/** Null if the map is malformed or contains a claim that the revision does not have. */
 export const parseObjects = (value: unknown, body: RevisionBody): ClaimObjects | null => {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return null
   const own = new Set([...body.claims, ...body.carried].map((claim) => claim.id))

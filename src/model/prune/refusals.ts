@@ -1,4 +1,4 @@
-/** Why an apply of a release is refused before its first change: what can't be done whole is not begun (prune 2.3, 2.4, R79). */
+/** Reasons to refuse an apply before its first change, so that an apply that cannot finish never starts. */
 import { adoptHint, adopts } from './adoption.ts'
 import type { PlanEntry, ReleasePlan } from './diff/plan.ts'
 

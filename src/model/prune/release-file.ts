@@ -1,4 +1,4 @@
-/** The release file of an application: its releases, each from Compose files and values (prune 2.2, narrowed: no charts). */
+/** An application's release file: its releases, each built from Compose files and values. Charts are not supported. */
 import type { Document } from './document.ts'
 import type { Fault } from './fault.ts'
 import { caseTwins, nameProblem, releaseName } from './names.ts'
@@ -15,7 +15,7 @@ export interface ReleaseEntry {
   wave: number
   /** Objects of an existing stack with this name may be adopted. */
   adopt: boolean
-  /** Where it stands in its file. */
+  /** Its index in the file. */
   index: number
 }
 
@@ -23,7 +23,7 @@ export type ReleaseFileResult = { ok: true; releases: ReleaseEntry[] } | { ok: f
 
 const notYet = 'not supported yet'
 
-/** `file` is the path of the release file in its repository: the files that it names stand beside it. */
+/** `file` is the release file's path in its repository. Paths in it are relative to its folder. */
 export const readReleaseFile = (document: Document, file: string): ReleaseFileResult => {
   const reader = readerOf(document)
   const releases: ReleaseEntry[] = []

@@ -1,6 +1,6 @@
-/** Paths inside a repository or folder: relative, with `/`, and never out of it. Links are judged where files are read. */
+/** Paths inside a repository or folder: relative, separated by `/`, and never leaving it. Symlinks are checked when files are read. */
 
-/** Joined and tidied; null: it is absolute, leaves the tree, or is no path at all. `''` is the tree itself. */
+/** Joins and normalizes. Null if the path is absolute, invalid or leaves the tree. `''` is the root. */
 export const joinPath = (folder: string, path: string): string | null => {
   if (path.startsWith('/') || path.includes('\0') || path.includes('\\')) return null
   const parts: string[] = folder === '' ? [] : folder.split('/')
@@ -12,5 +12,5 @@ export const joinPath = (folder: string, path: string): string | null => {
   return parts.join('/')
 }
 
-/** `''` for what lies at the top. */
+/** `''` for a top-level file. */
 export const folderOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')))

@@ -6,13 +6,13 @@ import { joinPath } from './repository-path.ts'
 export interface Source {
   /** An HTTPS or SSH URL, or an absolute path on this machine. It never contains a password. */
   repoURL: string
-  /** A branch, a tag, or a whole commit id. */
+  /** A branch, a tag or a full commit id. */
   revision: string
-  /** Tidied, inside the repository. */
+  /** A normalized path inside the repository. */
   releaseFile: string
 }
 
-/** Null: something is wrong with it, and faults say what. */
+/** Reports errors and returns null if the source is invalid. */
 export const readSource = (reader: Reader, path: Path): Source | null => {
   if (!mapping(reader, path, ['repoURL', 'revision', 'releaseFile'], { chart: 'not supported yet' })) return null
   const repoURL = text(reader, [...path, 'repoURL'], 'Set the repository to an HTTPS or SSH URL, or an absolute path')
@@ -68,7 +68,7 @@ export const repositoryProblem = (repoURL: string): Problem | null => {
   return null
 }
 
-/** The rules of git for names of branches and tags, so that no revision is taken for an option or an expression. */
+/** Applies git's rules for branch and tag names, so that a revision is never read as an option or an expression. */
 export const revisionProblem = (revision: string): Problem | null => {
   const plain = /^[^\s\p{Cc}~^:?*[\\]+$/u.test(revision) && !revision.includes('..') && !revision.includes('@{') && !revision.includes('//')
   if (plain && !/^[-/.]|[/.]$|\.lock$/.test(revision) && revision.length <= 250) return null

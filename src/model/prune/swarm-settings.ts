@@ -1,9 +1,9 @@
-/** The Swarms of an installation, as its settings write them: `name=address` with commas between, or a mapping from names to addresses. */
+/** Parses the setting that lists the Swarms: comma-separated `name=address` pairs, or a mapping of names to addresses. */
 import { AddressError, parseAddress, type EngineAddress, type TlsFiles } from '../../lib/docker/address.ts'
 import { swarmName } from './names.ts'
 
 export interface NamedSwarm {
-  /** `''`: the one that is meant where none is named. */
+  /** `''` for the default Swarm. */
   name: string
   address: EngineAddress
 }
@@ -20,7 +20,7 @@ const wrong = (problem: string): never => {
   throw new Wrong(problem)
 }
 
-/** The Engines of single nodes are written the same way. */
+/** The Engines of individual nodes are configured in the same format. */
 type What = 'Swarm' | 'node'
 
 const calledIn = (what: What, name: string): string => (name === '' ? `the unnamed ${what}` : `the ${what} "${name}"`)
@@ -80,7 +80,7 @@ const addressOf = (what: What, { name, host, tls }: Given): NamedSwarm => {
   }
 }
 
-/** @returns at least one; what is wrong, without the name of the setting, and without a password */
+/** @returns at least one Swarm, or a problem that contains neither the setting's name nor a password */
 export const parseSwarms = (text: string, what: What = 'Swarm'): SwarmsResult => {
   try {
     const given = text.trim().startsWith('{') ? mapped(what, text) : listed(text)

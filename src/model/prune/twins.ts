@@ -1,4 +1,7 @@
-/** Names that a Swarm takes for one because it compares without case, while its labels and filters do not (prune R80). Said before any change. */
+/**
+ * Checks names before any change. Swarm names are case-insensitive while labels and filters are not, so names that differ only in case
+ * conflict.
+ */
 import { type SwarmKind, nameProblem, releaseName } from './names.ts'
 
 export interface NamedObject {
@@ -10,18 +13,18 @@ export interface NameCheck {
   release: string
   /** All objects that the release is about to have. */
   planned: readonly NamedObject[]
-  /** Names of the releases that the Swarm has records of, this one among them or not. */
+  /** The names of all recorded releases on the Swarm, with or without this one. */
   releases: readonly string[]
-  /** What is on the Swarm, of whomever. */
+  /** All live objects on the Swarm, whoever owns them. */
   present: readonly NamedObject[]
 }
 
-/** A release's name is a label and in the name of all of its objects; its records are named by its uid and have room for any (prune R79). */
+/** A release's name is a label and part of its objects' names. Its records are named by uid, so they add no limit. */
 const longestRelease = 63
 
 const sameButCase = (a: string, b: string): boolean => a !== b && a.toLowerCase() === b.toLowerCase()
 
-/** Everything that is wrong with the names, each a sentence; empty: nothing is (prune R79, R80). */
+/** One sentence for each problem with the names. */
 export const nameProblems = ({ release, planned, releases, present }: NameCheck): string[] => {
   const problems: string[] = []
   if (!releaseName.test(release) || release.length > longestRelease)
@@ -29,7 +32,7 @@ export const nameProblems = ({ release, planned, releases, present }: NameCheck)
   for (const other of new Set(releases)) {
     if (sameButCase(other, release)) problems.push(`release "${other}" already exists and differs from "${release}" only in case`)
   }
-  // A volume belongs to a node, and a node compares with case.
+  // Volume names are local to a node and case-sensitive.
   const compared = [...planned, ...present].filter((one) => one.kind !== 'volume')
   const names = new Map<string, Set<string>>()
   for (const { kind, name } of compared) {

@@ -1,6 +1,6 @@
 /**
- * Revisions without a stamp, of a release that an application still declares (prune R11). Content that is equal is no reason to write, so nothing stamps
- * them by itself, and what carries no stamp is nobody's. A person may claim them, as they were shown.
+ * Unstamped revisions of a release that is still declared. Equal content causes no write, so they are never stamped automatically and stay
+ * unowned. An operator can claim them, exactly as they were shown.
  */
 import { sha256 } from '../../lib/sha256.ts'
 import { canonical } from './canonical.ts'
@@ -13,7 +13,7 @@ export interface Unstamped {
   revisions: readonly { number: number; configId: string; /** SHA-256 of the record's bytes. */ hash: string }[]
 }
 
-/** Stands for exactly these records: what a person claims is what was looked at. 64 hex digits. */
+/** 64 hex digits that identify exactly these records, so that a claim covers only what was reviewed. */
 export const unclaimedFingerprint = ({ clusterId, application, release, uid, revisions }: Unstamped): string =>
   sha256(
     canonical({ clusterId, application, release, uid, revisions: revisions.map(({ number, configId, hash }) => [number, configId, hash]) }),
@@ -22,16 +22,16 @@ export const unclaimedFingerprint = ({ clusterId, application, release, uid, rev
 export interface ClaimFacts {
   application: string
   release: string
-  /** By its last plan; null: it has none. */
+  /** The releases in the application's last plan; null if it has none. */
   declared: readonly string[] | null
-  /** Of all releases with that name on the Swarm; null: the records disagree on which it is, or there is none. */
+  /** The release with that name on the Swarm; null if there is none, or more than one. */
   found: { headController: string | null; otherDoubts: readonly string[]; fingerprint: string; unstamped: number } | null
   controllerId: string
-  /** As it was shown. */
+  /** The fingerprint that the operator was shown. */
   fingerprint: string
 }
 
-/** Why a claim is refused; null: it stands. `changed`: it was looked at before something changed. */
+/** Why a claim is refused; null if it is valid. `changed`: the records changed after they were shown. */
 export const whyNoClaim = (facts: ClaimFacts): { kind: 'unfit' | 'changed'; why: string } | null => {
   const { application, release, declared, found, controllerId } = facts
   const unfit = (why: string) => ({ kind: 'unfit', why }) as const

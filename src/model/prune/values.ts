@@ -1,11 +1,11 @@
-/** Values files: flat YAML, one name and one plain value a line; a later file wins. They are all that `${VAR}` is taken from. */
+/** Values files: flat YAML with one scalar per name, where a later file wins. They are the only source for `${VAR}`. */
 import { isMap, kindOf, type Document } from './document.ts'
 import { faultAt, type Fault } from './fault.ts'
 import type { Values } from './interpolate.ts'
 
 export type ValuesResult = { ok: true; values: Values } | { ok: false; faults: Fault[] }
 
-/** An empty file has no values. Null is refused: whether it means "" or "not set" nobody can tell. */
+/** An empty file has no values. A null value is rejected, because it could mean "" or unset. */
 export const mergeValues = (documents: readonly Document[]): ValuesResult => {
   const values = new Map<string, string>()
   const faults: Fault[] = []

@@ -1,6 +1,6 @@
 /**
- * Settings and where each came from. Pure: flags, environment and the parsed file come in, values with their origin go out.
- * Precedence is flag, environment, file, default. An empty environment variable counts as unset, but for a token's.
+ * Resolves each setting and its origin from flags, the environment and the parsed file, without I/O. The precedence is flag, environment,
+ * file, default. An empty environment variable counts as unset, except for the token.
  */
 import { parsePostgresUrl } from '../../lib/postgres-url.ts'
 import { oddSpaceNote } from '../../lib/text.ts'
@@ -39,7 +39,7 @@ export interface FileEntry {
   line: number
 }
 export interface ConfigSources {
-  /** By setting name; absent or undefined: not given. */
+  /** By setting name. Absent or undefined means not given. */
   flags: Partial<Record<SettingName, string | undefined>>
   environment: Readonly<Record<string, string | undefined>>
   file: { path: string; entries: readonly FileEntry[] } | null
@@ -53,11 +53,11 @@ export type ConfigResult = { ok: true; settings: Settings } | { ok: false; probl
 
 interface Definition<T> {
   environment: string
-  /** null: not on the command line; a secret there would show in the process table, and a rule of the house belongs in its file. */
+  /** Null if there is no flag: a secret would show in the process table, and a site policy belongs in the file. */
   flag: string | null
   secret?: 'whole' | 'password'
   isPath?: true
-  /** A look-up of a secret that failed leaves its variable empty: that must not make an admin of whoever meant to be less. */
+  /** A failed secret lookup leaves its variable empty, which must not fall back to the admin token. */
   emptyIsGiven?: true
   /** In the file it may be a mapping, which is read as its JSON. */
   mapping?: true
@@ -70,7 +70,7 @@ interface Definition<T> {
 /** Kubernetes sets `NAME_PORT=tcp://10.0.0.1:7400` in every container for each service of its namespace. */
 export const isServiceLink = (name: string, value: string): boolean => name.endsWith('_PORT') && /^(?:tcp|udp|sctp):\/\//.test(value)
 
-/** decisions: 30 days. The events of a deletion and audit records are kept for ever, at any setting. */
+/** Deletion events and audit records are kept forever, regardless of this setting. */
 export const defaultEventsTtlSeconds = 30 * 86_400
 
 const path = (environment: string, flag: string | null, what: string): Definition<string | null> => ({
@@ -184,7 +184,7 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
   },
   appsetFile: path('LEASEHOLD_APPSET_FILE', '--appset-file', 'a file'),
   appsetDir: path('LEASEHOLD_APPSET_DIR', '--appset-dir', 'a folder'),
-  // What is wrong with an address or a revision is said where all of them are looked at together.
+  // The repository and the revision are fully validated later, together with the other app set settings.
   appsetRepo: {
     environment: 'LEASEHOLD_APPSET_REPO',
     flag: '--appset-repo',
@@ -309,7 +309,7 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
     if (!Object.hasOwn(definitions, entry.key)) {
       return { ok: false, problem: `${place}: unknown key "${entry.key}"; valid keys: ${settingNames.join(', ')}` }
     }
-    // `port:` with nothing behind it is the default, as everywhere.
+    // A key without a value, such as `port:`, means the default.
     if (entry.value === null) continue
     if (Array.isArray(entry.value) && entry.value.every(isPlain) && definitions[entry.key as SettingName].list) {
       if (entry.value.length > 0) entries.set(entry.key, { ...entry, value: entry.value.join(',') })
@@ -324,7 +324,7 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
     entries.set(entry.key, entry)
   }
   const settings: Partial<Record<SettingName, Setting<unknown>>> = {}
-  // What a stronger source hides is checked too: a mistake in the file must not wait for the day the flag is left out.
+  // Overridden file values are validated too, so that an error does not stay hidden until the flag is dropped.
   for (const entry of entries.values()) {
     const read = readValue(entry.key as SettingName, textOf(entry.value))
     if (!read.ok) return { ok: false, problem: `${sources.file?.path}:${entry.line}: ${entry.key} ${read.problem}` }
@@ -339,7 +339,7 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
     const read = readValue(name, given.text)
     if (!read.ok) {
       const place = given.from === 'file' ? given.origin.slice('file '.length) : given.origin
-      // An address may hold a password in its user part or its query.
+      // An address may contain a password in its user part or its query.
       const shown = definition.secret || definition.mapping || /[@?]/.test(given.text) ? '' : `, not ${JSON.stringify(given.text)}`
       return { ok: false, problem: `${place}: ${name} ${read.problem}${shown}` }
     }

@@ -1,13 +1,13 @@
 /**
- * Every variable of the environment that means something here, and those that look as if they did: a misspelt one is ignored, and nobody would know. One that
- * looks as if it bounded what is deleted stops the start.
+ * Detects unknown `LEASEHOLD_` variables, because a misspelt one would be ignored silently. One that resembles a deletion setting prevents
+ * startup.
  */
 import { nearest } from '../../lib/nearest.ts'
 import { environmentOf, isServiceLink, settingNames } from './config.ts'
 import { rateVariables } from './rate.ts'
 import { sweepVariables, type Environment } from './sweep.ts'
 
-/** Read by other parts than the settings: the provider `process`, `bin/leasehold`, and what is set inside a box. */
+/** Variables that are not settings: read by providers or `bin/leasehold`, or set inside a box. */
 const others = [
   'LEASEHOLD_DOCKER_HOST',
   'LEASEHOLD_PROCESS_MODE',
@@ -19,20 +19,20 @@ const others = [
   'LEASEHOLD_ATTEMPT',
 ] as const
 
-/** Of our own test runs. */
+/** Variables of the project's own tests and benchmarks. */
 const house = /^LEASEHOLD_(TEST_|BENCH_|CI_RUN$|SEED$|KILL_ROUNDS$)/
 
 export interface UnknownVariable {
   name: string
-  /** null: nothing is near. */
+  /** The most similar known variable; null if there is none. */
   nearest: string | null
-  /** It looks as if it decided what is deleted, or when. */
+  /** It resembles a setting that controls what is deleted, or when. */
   safety: boolean
 }
 
 const safetySettings = ['limitPerSweep', 'limitSharePercent', 'limitPerDay', 'fourEyes', 'pruneGraceSeconds', 'controllerStack'] as const
 const looksSafe = /ORPHAN|SWEEP|CLEAN_?UP|GRACE|LIMIT|FREEZE|FOUR_?EYES|DRY_?RUN|DELET|REMOV|PROTECT|^LEASEHOLD_(?:MODE|KEEP|HOLDS?)$/
-/** Of a provider that this program may not have: it concerns nothing here, unless the provider's name is what is misspelt. */
+/** A sweep variable for a provider that is not installed is harmless, unless it misspells an installed provider's name. */
 const ofProvider = /^LEASEHOLD_([A-Z0-9_]+)_ORPHAN_SWEEP_(?:ENABLED|DELETE|INTERVAL_SECONDS|GRACE_SECONDS)$/
 
 /** Variables that Kubernetes sets for each service of a namespace, besides `NAME_PORT`. */
@@ -60,7 +60,7 @@ export const unknownVariables = (environment: Environment, providers: readonly s
     .map(([name]) => {
       const near = nearest(name, known)
       const safety = isSafety(name, near, safe, providers)
-      // A beginning of one is nearer to it than any other of the same length.
+      // Prefer a setting whose name starts with this one.
       const begun = [...safe].filter((one) => one.startsWith(`${name}_`))
       return { name, nearest: safety ? (begun[0] ?? nearest(name, safe)) : near, safety }
     })
@@ -70,7 +70,7 @@ export const unknownVariables = (environment: Environment, providers: readonly s
 export const unknownVariableText = ({ name, nearest: near }: UnknownVariable): string =>
   `unknown environment variable ${name}${near === null ? '' : `: did you mean ${near}?`}`
 
-/** The start is refused by it; null: nothing looks like that. */
+/** The error that prevents startup; null if no unknown variable resembles a deletion setting. */
 export const refusedVariables = (unknown: readonly UnknownVariable[]): string | null => {
   const unsafe = unknown.filter((one) => one.safety)
   if (unsafe.length === 0) return null

@@ -15,16 +15,16 @@ export interface Settings {
   /** Address that `serve` listens on. */
   host: Setting<string>
   port: Setting<number>
-  /** Where the coordinator is; `none`: there is none (leases R2); null: not said. */
+  /** The coordinator's address; `none` for direct mode; null if unset. */
   url: Setting<string | null>
   /** The address at which browsers reach the coordinator. */
   publicUrl: Setting<string | null>
-  /** Addresses and CIDR blocks, separated by commas, whose `X-Forwarded-For` is believed. */
+  /** Addresses and CIDR blocks, separated by commas, whose `X-Forwarded-For` is trusted. */
   trustedProxies: Setting<string | null>
   token: Setting<string | null>
   /** null: SQLite in the data folder. */
   databaseUrl: Setting<string | null>
-  /** Holds the first admin token; null: one is generated in the data folder. */
+  /** The file with the first admin token; null: one is generated in the data folder. */
   adminTokenFile: Setting<string | null>
   /** The first start creates the `process` backend `local`. */
   localBackend: Setting<boolean>
@@ -33,35 +33,35 @@ export interface Settings {
   /** As `parseFleets` reads it. */
   fleets: Setting<string | null>
   logLevel: Setting<LogLevel>
-  /** How long events are kept, in seconds; 0 or less: they are logged and not stored (orphans R86). */
+  /** How long events are kept, in seconds. With 0 or less, they are logged and not stored. */
   eventsTtlSeconds: Setting<number>
-  /** How long what has ended and is proved gone keeps its own rows, in days; what is said of it for ever stays. */
+  /** How many days an ended lease keeps its rows after its deletion is verified. The permanent records stay. */
   retainLeasesDays: Setting<number>
-  /** And findings that are resolved. */
+  /** How many days resolved findings are kept. */
   retainFindingsDays: Setting<number>
-  /** And certificates of sweeps that no removal stands on. */
+  /** How many days sweep reports are kept, unless a removal is based on them. */
   retainSweepsDays: Setting<number>
-  /** How many removals a sweep may begin without a person, at most. */
+  /** The most removals that a sweep may start without approval. */
   limitPerSweep: Setting<number>
-  /** And of the groups of ours in the account, in per cent. */
+  /** The same limit, as a percentage of the account's managed groups. */
   limitSharePercent: Setting<number>
-  /** And in 24 h in one account. */
+  /** The same limit, per account in 24 h. */
   limitPerDay: Setting<number>
-  /** How many live leases a project may have, and each owner in it; null: any number. */
+  /** The most live leases per project, and per owner in it; null means unlimited. */
   maxLeasesPerProject: Setting<number | null>
   maxLeasesPerOwner: Setting<number | null>
-  /** How many creates may be under way at once. */
+  /** The most concurrent creates. */
   maxCreatesPerProject: Setting<number | null>
   maxCreatesPerOwner: Setting<number | null>
   /** How often the machines of active leases are checked. */
   leaseCheckSeconds: Setting<number>
   /** PostgreSQL replicates synchronously, so a failover that kept the last commit does not stop removals. */
   synchronousFailover: Setting<boolean>
-  /** Bars approving one's own plan. */
+  /** Forbids approving one's own plan. */
   fourEyes: Setting<boolean>
-  /** Project of new leases where none is named; null: the one of the token. */
+  /** The default project for new leases; null: the token's project. */
   project: Setting<string | null>
-  /** Where the app set is, one of the three; none: no applications are followed. A file that is mounted or written by hand. */
+  /** The app set as a mounted or manually written file. Without this, `appsetDir` or `appsetRepo`, no applications are synced. */
   appsetFile: Setting<string | null>
   /** A folder that another process publishes to. */
   appsetDir: Setting<string | null>
@@ -70,9 +70,9 @@ export interface Settings {
   appsetRevision: Setting<string | null>
   /** Its path in the folder or the repository; null: `applications.yaml`. */
   appsetPath: Setting<string | null>
-  /** Between two readings of it; null: 180 from a repository, else 10. */
+  /** How often the app set is read; null: 180 for a repository, otherwise 10. */
   appsetIntervalSeconds: Setting<number | null>
-  /** Two installations that write on one Swarm must differ in it (prune R13). */
+  /** Two installations that write to one Swarm need different ids. */
   controllerId: Setting<string>
   gitCredentials: Setting<string | null>
   gitKnownHosts: Setting<string | null>
@@ -80,19 +80,19 @@ export interface Settings {
   webhookSecretFile: Setting<string | null>
   /** For the job that reaches volumes on other nodes; null: none is run. */
   volumeJobImage: Setting<string | null>
-  /** Ids or names of Swarms, with commas. */
+  /** Ids or names of Swarms, separated by commas. */
   abandon: Setting<string | null>
   /** Written like `swarms`. */
   nodeEngines: Setting<string | null>
   /** As `parseSwarms` reads it; null: `LEASEHOLD_DOCKER_HOST`, else the Engine of this machine. */
   swarms: Setting<string | null>
-  /** Takes away the releases of applications that left the app set or moved (prune R13). */
+  /** Deletes the releases of applications that left the app set or moved. */
   prune: Setting<boolean>
-  /** And their volumes (prune R44). */
+  /** Also deletes their volumes. */
   pruneVolumes: Setting<boolean>
-  /** The quarantine, and then the time at zero. */
+  /** The length of the quarantine, and of the following time at zero replicas. */
   pruneGraceSeconds: Setting<number>
-  /** The stack that the controller runs as (prune R27). */
+  /** The stack that the controller itself runs as. */
   controllerStack: Setting<string | null>
   /** Names or paths of packages, separated by commas. */
   providerPackages: Setting<string | null>

@@ -1,4 +1,7 @@
-/** How many calls a second an account gets, of each provider. Where nothing is said, nothing limits it until its provider throttles. */
+/**
+ * Each provider's limit on calls per second per account. Without a setting or a provider default, calls are unlimited until the provider
+ * throttles.
+ */
 import type { Setting } from './config.ts'
 import type { ProviderDefaults } from './provider.ts'
 import type { Environment, SweepVariable } from './sweep.ts'
@@ -11,7 +14,7 @@ const expected = `any, or a number of calls per second from 0.1 to ${highest}`
 
 export type RateResult = { ok: true; rate: Setting<number | null> } | { ok: false; problem: string }
 
-/** The provider's own variable goes before that of all; both are read, so that a mistake in either stops the start. */
+/** The provider's variable overrides the global one. Both are validated, so that an error in either prevents startup. */
 export const rateSetting = (environment: Environment, { name: provider, callsPerSecond }: ProviderDefaults): RateResult => {
   let rate: Setting<number | null> = { value: callsPerSecond ?? null, origin: 'default' }
   for (const variable of [ofAll, ofOne(provider)]) {

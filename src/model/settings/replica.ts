@@ -1,11 +1,11 @@
-/** Each replica decides by its own settings, and any of them may get a request or a row: where they differ, chance decides. */
+/** Compares the settings of replicas. Any replica may get a request or a row, so different settings make the behaviour depend on chance. */
 
-/** By the names that `leasehold config` has for them; null: no bound. */
+/** Keyed by the names that `leasehold config` shows. Null means no limit. */
 export type ReplicaSettings = Readonly<Record<string, string | number | boolean | null>>
 
 /**
- * One sentence for each setting that is not the same on all. A replica that does not know a setting, as one of another version or without that provider, does not
- * differ in it.
+ * One sentence for each setting that differs. A replica that lacks a setting, because of its version or its providers, does not count as
+ * differing.
  */
 export const disagreements = (replicas: readonly { name: string; settings: ReplicaSettings }[]): string[] =>
   [...new Set(replicas.flatMap(({ settings }) => Object.keys(settings)))].flatMap((key) => {

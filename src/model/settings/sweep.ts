@@ -1,6 +1,6 @@
 /**
- * The sweep's settings of each provider, with where each came from (orphans R67, R73-R75a, U1). An empty variable counts as unset; an explicit 0 is 0
- * where 0 means something (case H3); whatever is neither is refused with the variable's name.
+ * Each provider's sweep settings, with their origins. An empty variable counts as unset, and an explicit 0 is kept where it is valid. An
+ * invalid value is rejected with the variable's name.
  */
 import type { Setting } from './index.ts'
 import type { ProviderDefaults } from './provider.ts'
@@ -26,7 +26,7 @@ const providerVariable = (provider: string, rest: string): string =>
 
 export interface SweepVariable {
   name: string
-  /** In a sentence. */
+  /** A one-sentence description. */
   text: string
   fallback: string
 }
@@ -68,7 +68,7 @@ const ofOne = (provider: string): SweepVariable[] => [
   },
 ]
 
-/** Every variable that the settings of sweeps are read from: those of all providers, then those of each. */
+/** Every sweep variable: the global ones, then each provider's. */
 export const sweepVariables = (providers: readonly string[]): SweepVariable[] => [...ofAll, ...providers.flatMap(ofOne)]
 
 type Read<T> = { ok: true; value: Setting<T> | null } | { ok: false; problem: string }
@@ -91,7 +91,7 @@ const readMode = (environment: Environment): Read<SweepMode> => {
 }
 
 const words: Readonly<Record<string, boolean>> = { 1: true, true: true, yes: true, on: true, 0: false, false: false, no: false, off: false }
-/** @returns null: the word says neither */
+/** @returns null if the word means neither on nor off */
 export const switchOf = (text: string): boolean | null => {
   const word = text.toLowerCase()
   return Object.hasOwn(words, word) ? words[word] === true : null
@@ -123,8 +123,8 @@ export const marginMs = ({ marginSeconds = 600, visibilitySeconds = 0 }: { margi
   Math.max(marginSeconds, 2 * visibilitySeconds) * 1000
 
 /**
- * orphans R75a: `off`, global or of the provider, beats everything; then the provider's own DELETE; then the global mode.
- * Reads every variable that concerns the provider, also one that another hides: a mistake must not wait for its day.
+ * `off`, global or per provider, overrides everything. Next comes the provider's DELETE, then the global mode. Overridden variables are
+ * validated too, so that an error does not stay hidden.
  */
 export const effectiveMode = (
   environment: Environment,
@@ -143,8 +143,8 @@ export const effectiveMode = (
 }
 
 /**
- * All settings of one provider's sweeps.
- * @param allowZeroGrace `--allow-zero-grace`: without it a grace of 0 in `delete` mode is refused
+ * All sweep settings of one provider.
+ * @param allowZeroGrace `--allow-zero-grace`; without it, a grace period of 0 in `delete` mode is rejected
  */
 export const sweepSettings = (environment: Environment, defaults: ProviderDefaults, allowZeroGrace: boolean): SettingsResult => {
   const { name: provider, sweepIntervalSeconds = 900 } = defaults

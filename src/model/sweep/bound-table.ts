@@ -1,10 +1,10 @@
 /**
- * What active instances are bound to, for millions of them: 16 bytes for each, between a third and two thirds of the table in use. It answers the question of
- * `isPlainlyTracked` without a look into the database for each page, and remembers what was shown.
+ * A compact hash table of the resources that active instances are bound to: 16 bytes each, at a load of one to two thirds, so that millions
+ * fit. It answers `isPlainlyTracked` without a database query per page, and records which refs were listed.
  *
- * It is filled before the listing, so it may only protect: what changed since is doubted, and what is doubted or not known is looked up after its page, as
- * ever (orphans R49). Refs are exact (36^12 is below 2^63); of the rest there are hashes of 62 bits, salted for each sweep, so that a stranger that passes by
- * chance passes in one sweep and no other, and can't be made to.
+ * It is filled before the listing, so it may only prevent deletion. An entry that changes afterwards is marked as doubtful, and doubtful or
+ * unknown refs are looked up in the database after their page. Refs are stored exactly (36^12 is below 2^63). The rest is stored as 62 bits
+ * of hash, salted per sweep, so that a chance collision affects only one sweep and cannot be provoked.
  */
 import type { SweepPolicy } from './evidence.ts'
 import type { SeenResource } from './seen.ts'
@@ -12,28 +12,31 @@ import { claimedEpoch } from '../mac.ts'
 
 export interface BoundWords {
   ref: string
-  /** `token\nscope\nlocation` of the attempt; null: nothing is recorded, and it never vouches for anything. */
+  /** `token\nscope\nlocation` of the attempt. Null if nothing is recorded; the entry then never matches. */
   place: string | null
-  /** `kind\nimmutable id` of what it recorded. */
+  /** `kind\nimmutable id` of the recorded resource. */
   identity: string | null
 }
 
 export interface BoundTable {
   add(words: BoundWords): void
-  /** Is it plainly tracked? Then its ref counts as seen, if it is the resource itself. False says nothing. */
+  /** Whether the resource is plainly tracked. If it is the bound resource itself, its ref is marked as seen. False proves nothing. */
   letsGo(seen: SeenResource, policy: Pick<SweepPolicy, 'installation' | 'ownerKind' | 'own'>): boolean
-  /** Its owner changed after it was added: it vouches for nothing any more. */
+  /** Marks an entry whose owner changed after it was added, so that it no longer matches. */
   doubt(ref: string): void
-  /** For what was looked up otherwise. */
+  /** For a ref that was looked up in the database. */
   markSeen(ref: string): void
   wasSeen(ref: string): boolean
-  /** Of those that were added; null is a place to yield. */
+  /** The added refs that were not seen. Null marks a point to yield. */
   unseen(): Generator<string | null>
 }
 
 const shards = 256
 const smallest = 16
-/** Of each: the two halves of its ref; its place, with the marks in the lowest bits; its identity. A first half of 0 is an empty slot. */
+/**
+ * Each slot has the two halves of the ref, the place hash with the marks in its lowest bits, and the identity hash. A first half of 0 is an
+ * empty slot.
+ */
 const wide = 4
 const seenMark = 1
 const doubtMark = 2
@@ -66,7 +69,7 @@ const finish = (hash: number): number => {
 }
 const withoutMarks = (hash: number): number => (hash & ~marks) >>> 0
 
-/** Six characters of `[a-z0-9]` as a number below 2^32; -1: something else. */
+/** Six characters of `[a-z0-9]` as a number below 2^32; -1 for any other text. */
 const half = (text: string, from: number): number => {
   let value = 0
   for (let i = from; i < from + 6; i++) {
@@ -81,7 +84,7 @@ const halfText = (value: number): string => value.toString(36).padStart(6, '0')
 
 const spread = (high: number, low: number): number => finish(Math.imul(high, 0x9e3779b1) ^ low)
 
-/** Where this ref stands, or the empty slot where it would. */
+/** The slot of this ref, or the empty slot where it belongs. */
 const slotOf = (slots: Uint32Array, high: number, low: number): number => {
   const last = slots.length / wide - 1
   for (let slot = (spread(high, low) >>> 8) & last; ; slot = (slot + 1) & last) {
@@ -96,7 +99,7 @@ const grow = (shard: Shard): void => {
   for (let at = 0; at < shard.slots.length; at += wide)
     if (shard.slots[at] !== 0)
       bigger.set(shard.slots.subarray(at, at + wide), slotOf(bigger, shard.slots[at] as number, shard.slots[at + 1] as number))
-  // Given back at once: a million make so much of it that waiting for the collector shows in the peak.
+  // Free the old buffer at once: with a million entries, waiting for the garbage collector raises peak memory.
   shard.slots.buffer.transfer(0)
   shard.slots = bigger
 }
@@ -106,11 +109,11 @@ const mark = ({ slots, at }: Slot, what: number): void => {
 }
 const isMarked = ({ slots, at }: Slot, what: number): boolean => ((slots[at + 2] as number) & what) !== 0
 
-/** @param salt any 32 bits, others for each sweep */
+/** @param salt any 32 bits, different for each sweep */
 export const createBoundTable = (salt: number): BoundTable => {
-  /** A shard is made when it is first asked for: most sweeps are small. */
+  /** Shards are created on first use, because most sweeps are small. */
   const table: Record<number, Shard> = {}
-  /** Seen, and not in the table: bound since, or to be judged. */
+  /** Seen refs that are not in the table: bound later, or still to be classified. */
   const others = new Set<string>()
   const shardOf = (high: number, low: number): Shard =>
     (table[spread(high, low) & (shards - 1)] ??= { slots: new Uint32Array(smallest * wide), count: 0 })
@@ -129,7 +132,7 @@ export const createBoundTable = (salt: number): BoundTable => {
     add({ ref, place, identity }) {
       const high = half(ref, 0)
       const low = half(ref, 6)
-      // No ref of ours: looked up otherwise, like everything that is not in here.
+      // An invalid ref is left out, and is looked up in the database like any other miss.
       if (ref.length !== 12 || high <= 0 || low < 0) return
       const shard = shardOf(high, low)
       const at = slotOf(shard.slots, high, low)
@@ -144,7 +147,7 @@ export const createBoundTable = (salt: number): BoundTable => {
       const { tags, resource } = seen
       if (tags.ref === null || tags.attempt === null || tags.installation !== installation) return false
       if (seen.labels === null || seen.existence !== 'exists') return false
-      // Unproved, and so looked at closely.
+      // An unverified tag claims a newer epoch, which needs full classification.
       if ((claimedEpoch(tags.mac) ?? 0) > own.epoch) return false
       const found = find(tags.ref)
       if (found === null || isMarked(found, doubtMark)) return false

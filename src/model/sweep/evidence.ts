@@ -1,6 +1,6 @@
 /**
- * What a verdict is judged on: the words of the listing and of our own records, as plain values. The provider contract's `ListedResource` fits
- * `SeenResource`; the engine makes the rest from rows that it read in one statement (orphans R46, R47). Times in ms.
+ * The inputs of a verdict as plain values, from the listing and from the database. The provider contract's `ListedResource` fits
+ * `SeenResource`. The engine builds the rest from rows that it reads in one statement. Times are in ms.
  */
 import type { Own } from './own.ts'
 import type { HoldFacts } from '../removal/holds-index.ts'
@@ -35,11 +35,11 @@ export interface AttemptEvidence {
   openedAt: number
   deadlineAt: number
   endedAt: number | null
-  /** The owner resource's identity; null while it never reached us. */
+  /** The owner resource's identity; null if it was never recorded. */
   kind: string | null
   nativeId: string | null
   immutableId: string | null
-  /** The key of its keyed tag; null: none was written. */
+  /** The key of its signed tag; null if none was written. */
   macKey: string | null
   /** The companions whose ids were recorded at creation. */
   companions?: readonly SeenResource['resource'][]
@@ -48,32 +48,34 @@ export interface AttemptEvidence {
 export interface LeaseEvidence {
   id: string
   state: LeaseState
-  /** Released without removal: somebody still wants the box (leases R37). */
+  /** The lease was released with its box retained. */
   retained: boolean
-  /** What of it keeps its box from found removals, as a keep label on the box would (decisions 4); null or missing: nothing does. */
+  /** The lease's keep label, which blocks orphan removal as one on the box would; null or missing if there is none. */
   keep?: string | null
 }
 
-/** A removal of this ref: what it bound is recorded for ever. */
+/** A removal of this ref. The members that it bound are recorded permanently. */
 export interface RemovalEvidence {
   id: string
   attemptId: string
   open: boolean
-  /** What a sweep began and somebody or something stops now, a part of it perhaps gone already; null or missing: it is not stopped, or not begun. */
+  /**
+   * What blocks an orphan removal that has started, and may have deleted some members. Null or missing if it is not blocked or not started.
+   */
   stoppedBy?: string | null
   bound: readonly { scope: string; location: string; kind: string; immutableId: string; nativeId: string }[]
-  /** Immutable ids of what of it is proved gone; missing: nothing is known of that. */
+  /** The immutable ids of the members whose deletion is verified; missing if unknown. */
   progress?: readonly string[]
-  /** A person ended it without proof (orphans R91); null or missing: nobody did. `at` in ms. */
+  /** Set if an operator closed it without verification. `at` is in ms. */
   closed?: { by: string; reason: string; at: number } | null
-  /** Why its record says nothing that can be understood here (leases R89); null or missing: it does. */
+  /** Why its record cannot be parsed; null or missing if it can. */
   unreadable?: string | null
 }
 
-/** Everything that we know of one ref. `ledger: null`: nobody here ever issued it. */
+/** Everything recorded about one ref. `ledger` is null if this installation never issued it. */
 export interface RefEvidence {
   ref: string
-  /** When these rows were read: after the page that showed the ref (orphans R49). */
+  /** When these rows were read, which is after the page that listed the ref. */
   readAt: number
   ledger: LedgerEvidence | null
   instance: InstanceEvidence | null
@@ -82,26 +84,26 @@ export interface RefEvidence {
   removals: readonly RemovalEvidence[]
 }
 
-/** What is the same for all groups of one sweep. */
+/** The inputs that all groups of one sweep share. */
 export interface SweepPolicy {
   installation: string
   project: string
   provider: string
-  /** The account as the provider itself named it before the listing (orphans U16). */
+  /** The account that the provider reported before the listing. */
   scope: string
   ownerKind: string
-  /** Its provider's listings show the labels that all was made with. */
+  /** The provider's listings show the labels that resources were created with. */
   writesLabels?: true
-  /** Every kind that an attempt makes there, the owner's too. */
+  /** Every kind that an attempt creates, including the owner kind. */
   kinds: readonly string[]
-  /** How long around the listing a change of the owner makes a group unjudgeable (orphans R62, R63). */
+  /** A group cannot be classified if its owner changed within this time before the listing. */
   marginMs: number
-  /** How long an attempt may be in flight; past twice it, it is stuck (orphans U1). */
+  /** How long an attempt may take. After twice this time, it is stuck. */
   attemptMs: number
-  /** The standing ones. */
+  /** The active holds. */
   holds: readonly HoldFacts[]
   own: Own
-  /** Which groups may be taken back as a whole; missing: the provider knows none. */
+  /** The group shapes that may be deleted as a whole; missing if the provider defines none. */
   topology?: Topology
 }
 
@@ -113,7 +115,7 @@ export interface SweepClock {
 
 export type FactSource = 'listing' | 'coverage' | 'ledger' | 'instance' | 'attempt' | 'lease' | 'removal' | 'hold' | 'policy'
 
-/** One thing that a verdict rests on, who says so, and when that was known. */
+/** One fact that a verdict is based on, with its source and time. */
 export interface Fact {
   fact: string
   source: FactSource
@@ -123,13 +125,13 @@ export interface Fact {
 const active: ReadonlySet<InstanceState> = new Set(['provisioning', 'idle', 'busy'])
 export const isActive = (instance: InstanceEvidence): boolean => active.has(instance.state)
 
-/** The attempt whose resource the instance is; undefined also when the row names one that is not there. */
+/** The attempt that the instance is bound to. Undefined if there is none, or its row is missing. */
 export const boundAttempt = (evidence: RefEvidence): AttemptEvidence | undefined => {
   const id = evidence.instance?.boundAttemptId
   return id === null || id === undefined ? undefined : evidence.attempts.find((attempt) => attempt.id === id)
 }
 
-/** orphans U9: scope, location, kind and immutable id; a name alone is no identity (case B13). */
+/** Compares scope, location, kind and immutable id. A name alone is not an identity. */
 export const isResourceOf = (attempt: AttemptEvidence, seen: SeenResource): boolean =>
   attempt.immutableId !== null &&
   attempt.immutableId === seen.resource.immutableId &&
@@ -138,14 +140,14 @@ export const isResourceOf = (attempt: AttemptEvidence, seen: SeenResource): bool
   attempt.kind === seen.resource.kind
 
 /**
- * Does this show the resource that the ref's instance is bound to? The question of the guard on counts and of "missing": asked of everything listed, also of
- * what is held, on its way out, or has unreadable labels, for all of that is there.
+ * Whether this is the resource that the ref's instance is bound to. The inventory sanity check and the search for missing boxes apply it to
+ * everything listed, including resources that are protected, being deleted or have unreadable labels, since those all exist.
  */
 export const showsBound = (seen: SeenResource, evidence: RefEvidence): boolean => {
   const bound = boundAttempt(evidence)
   return bound !== undefined && seen.existence !== 'gone' && isResourceOf(bound, seen)
 }
 
-/** When an attempt that still looks open is stuck: after twice its deadline (orphans R53). */
+/** An open attempt is stuck after twice its allowed duration. */
 export const stuckAt = (attempt: Pick<AttemptEvidence, 'openedAt' | 'deadlineAt'>): number =>
   attempt.openedAt + 2 * (attempt.deadlineAt - attempt.openedAt)

@@ -1,34 +1,34 @@
 /**
- * What one attempt made, as far as a listing shows it: by location, ref and attempt token, then by attachment, never by ref alone (orphans R13, R60,
- * U14). A copy with copied tags is a group of its own: a group has one owner resource at most, and may have lost it (R19).
+ * Groups the listed resources that one attempt created: by location, ref and attempt token, then by attachment, never by ref alone. A group
+ * has at most one owner resource, and may have lost it. A clone with copied tags therefore forms its own group.
  */
 import type { SeenResource } from './seen.ts'
 
 export interface Group {
   location: string
   ref: string | null
-  /** What the leader's tag says; whoever disagrees with it is found out when ownership is proved. */
+  /** From the leader's tag. A member that disagrees is detected when ownership is verified. */
   installation: string | null
-  /** The attempt's token: what was fixed at creation, else what the tag says. */
+  /** The attempt's token: the immutable one if present, otherwise the tag's. */
   token: string | null
   owner: SeenResource | null
-  /** All of it, the owner first, the rest by kind and id: the order in which a removal takes them. */
+  /** All members in removal order: the owner first, then by kind and id. */
   members: readonly SeenResource[]
   /** Native ids outside the group that members are attached to. */
   outside: readonly string[]
-  /** Members that several owner resources of the same attempt share: nobody can say whose they are. */
+  /** The members are shared by several owner resources of the same attempt, so their owner is ambiguous. */
   shared: boolean
-  /** One resource was listed twice with different words: the listing is no ground for a verdict. */
+  /** A resource was listed twice with different details, so the listing cannot support a verdict. */
   inconsistent: boolean
 }
 
-// A NUL stands in no id and no tag: it can't be written into the environment or a label.
+// No id or tag contains NUL, because it cannot be written into an environment variable or a label.
 const key = (...parts: (string | null)[]): string => parts.join('\0')
 
 export const identityKey = (seen: SeenResource): string =>
   key(seen.resource.scope, seen.resource.location, seen.resource.kind, seen.resource.immutableId)
 
-/** The same text for the same facts, whatever order they came in. */
+/** Equal facts give an equal text, in any order. */
 export const stableText = (seen: SeenResource): string =>
   JSON.stringify([
     seen.resource.scope,
@@ -51,7 +51,7 @@ export const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1
 
 const tokenOf = (seen: SeenResource): string | null => seen.fixedAttemptToken ?? seen.tags.attempt
 
-/** Not by the installation's tag: a machine that somebody took it off is still the machine of its disk. */
+/** Ignores the installation tag: a machine that lost it still belongs with its disk. */
 const bucketKey = (seen: SeenResource): string =>
   seen.tags.ref === null ? `?${identityKey(seen)}` : key(seen.resource.scope, seen.resource.location, seen.tags.ref, tokenOf(seen))
 
@@ -60,10 +60,10 @@ interface Listed {
   inconsistent: boolean
 }
 
-/** So many resources between two places to yield. */
+/** How many resources are processed between yields. */
 const pace = 250
 
-/** Each resource once. Of differing words the smaller text stays, so that the order of pages decides nothing. */
+/** Deduplicates resources. Of two differing entries the smaller text is kept, so that the order of pages does not matter. */
 function* distinct(resources: readonly SeenResource[]): Generator<null, Map<string, Listed>> {
   const byIdentity = new Map<string, Listed>()
   for (const [i, seen] of resources.entries()) {
@@ -72,7 +72,7 @@ function* distinct(resources: readonly SeenResource[]): Generator<null, Map<stri
     const before = byIdentity.get(identity)
     if (!before) byIdentity.set(identity, { seen, inconsistent: false })
     else {
-      // Existing comes before going and gone: what was shown to exist once is not dropped.
+      // `exists` sorts before `going` and `gone`, so a resource that was once listed as existing is not dropped.
       const texts = [before.seen.existence + stableText(before.seen), seen.existence + stableText(seen)] as const
       if (texts[0] !== texts[1]) byIdentity.set(identity, { seen: texts[0] < texts[1] ? before.seen : seen, inconsistent: true })
     }
@@ -80,7 +80,7 @@ function* distinct(resources: readonly SeenResource[]): Generator<null, Map<stri
   return byIdentity
 }
 
-/** Most groups of most listings: one resource, and nothing attached to it. */
+/** The common case: one resource without other members. */
 const single = ({ seen, inconsistent }: Listed, ownerKind: string): Group => ({
   location: seen.resource.location,
   ref: seen.tags.ref,
@@ -100,7 +100,7 @@ const makeGroup = (owner: Listed | null, rest: readonly Listed[], shared: boolea
   const members = owner ? [owner, ...sorted] : sorted
   const first = (members[0] as Listed).seen
   const inside = new Set(members.map((member) => member.seen.resource.nativeId))
-  // Where a disk bears its machine's name, an edge to its own name is the machine, and only the owner resource can be that.
+  // If a disk has its machine's name, an attachment to that name means the machine, which can only be the owner resource.
   const isInside = (member: Listed, id: string): boolean =>
     owner?.seen.resource.nativeId === id || (inside.has(id) && member.seen.resource.nativeId !== id)
   const outside = new Set(members.flatMap((member) => member.seen.attachedTo.filter((id) => !isInside(member, id))))
@@ -117,7 +117,9 @@ const makeGroup = (owner: Listed | null, rest: readonly Listed[], shared: boolea
   }
 }
 
-/** Internals of one bucket, each with what it hangs together with, seen as an undirected graph that ends at owner resources. */
+/**
+ * The connected components of one bucket's internal resources. Attachments are undirected edges, and owner resources do not connect them.
+ */
 const components = (internals: readonly Listed[]): Listed[][] => {
   const left = new Set(internals)
   const byId = new Map<string, Listed[]>()
@@ -145,7 +147,7 @@ const groupsOf = (bucket: readonly Listed[], ownerKind: string): Group[] => {
   const owners = bucket.filter((one) => one.seen.resource.kind === ownerKind)
   const joined = new Map(owners.map((owner): [Listed, Listed[]] => [owner, []]))
   const groups: Group[] = []
-  /** Without an owner that could hold them together: what was fixed at their creation says that one attempt made them all (leases R64). */
+  /** Members without an owner resource, whose immutable tokens show that one attempt created them all. */
   const orphaned: Listed[] = []
   for (const component of components(bucket.filter((one) => one.seen.resource.kind !== ownerKind))) {
     const ids = new Set(component.map((one) => one.seen.resource.nativeId))
@@ -154,7 +156,7 @@ const groupsOf = (bucket: readonly Listed[], ownerKind: string): Group[] => {
     if (touching.length === 1) joined.get(touching[0] as Listed)?.push(...component)
     else if (touching.length > 1) groups.push(makeGroup(null, component, true))
     else {
-      // Unattached: its own fixed token names the attempt, and only one owner resource bears the same.
+      // An unattached component joins the owner if its immutable token names the attempt and exactly one owner resource has that token.
       const named = owners.filter((owner) => owner.seen.fixedAttemptToken !== null)
       const same = component.every((one) => one.seen.fixedAttemptToken !== null) && named.length === 1
       if (same) joined.get(named[0] as Listed)?.push(...component)
@@ -168,8 +170,8 @@ const groupsOf = (bucket: readonly Listed[], ownerKind: string): Group[] => {
 }
 
 /**
- * Every group of a listing, one at a time, so that whoever takes them may yield in between; null: nothing yet, and a place to yield all the same. What the
- * provider calls gone does not exist and belongs to none (case F3). The groups do not depend on the order of the listing; which comes first does.
+ * Generates a listing's groups one at a time, so that the caller can yield in between. Null is only a point to yield. Resources that the
+ * provider reports as gone are skipped. The listing's order affects the order of the groups, not their content.
  */
 export function* eachGroup(resources: readonly SeenResource[], ownerKind: string): Generator<Group | null> {
   const buckets = new Map<string, Listed[]>()
@@ -185,7 +187,7 @@ export function* eachGroup(resources: readonly SeenResource[], ownerKind: string
   for (const bucket of buckets.values()) yield* groupsOf(bucket, ownerKind)
 }
 
-/** All of them at once, in an order that the listing's does not decide. */
+/** All groups, in an order that is independent of the listing's. */
 export const formGroups = (resources: readonly SeenResource[], ownerKind: string): Group[] =>
   [...eachGroup(resources, ownerKind)]
     .filter((group) => group !== null)
@@ -193,5 +195,5 @@ export const formGroups = (resources: readonly SeenResource[], ownerKind: string
     .toSorted(([a], [b]) => compare(a, b))
     .map(([, group]) => group)
 
-/** The resource by which people name the group. */
+/** The resource that names the group. */
 export const leader = (group: Group): SeenResource => group.members[0] as SeenResource

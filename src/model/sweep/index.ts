@@ -1,4 +1,4 @@
-/** When a cleanup lists, how a sweep ended, and when the next one is due (orphans R35-R44, R68, R76-R81; leases R54, R60). Times in ms. */
+/** Decides when a sweep lists, what its outcome is, and when the next one is due. Times are in ms. */
 import { counted } from '../../lib/counted.ts'
 import { cellsNot, nothingListed, type Inventory } from './inventory.ts'
 import type { SweepMode } from '../settings/sweep.ts'
@@ -8,20 +8,20 @@ export type SweepOutcome = 'clean' | 'unsettled' | 'failed'
 const hour = 3_600_000
 const longestRetryMs = 6 * hour
 export const fullSweepMs = 24 * hour
-/** A stalled worker's create may surface so long after its owner or attempt was closed (orphans R40). */
+/** A stalled worker's create may appear this long after its owner or attempt was closed. */
 export const lateSurfaceMs = 900_000
 
 export interface GateFacts {
   mode: SweepMode
   now: number
   marginMs: number
-  /** Null: never cleaned. */
+  /** Null if no sweep has been clean yet. */
   cleanAt: number | null
   cleanMode: SweepMode | null
   lastOutcome: SweepOutcome | null
-  /** When the last listing began; null: none ever did. */
+  /** When the last listing began; null if there was none. */
   lastListingAt: number | null
-  /** The project's newest activity on any backend: an attempt opened or ended, an instance or lease created, changed or deleted (orphans R44). */
+  /** The project's latest activity on any backend: an attempt opened or ended, or an instance or lease created, changed or deleted. */
   instanceActivityAt: number | null
   jobActivityAt: number | null
   /** The newest end of an owner or attempt of the project. */
@@ -29,9 +29,9 @@ export interface GateFacts {
   openOrphans: number
   /** The earliest time at which an open finding is to be reported again; null: none is open. */
   reportDueAt: number | null
-  /** The first end of a hold from `cleanAt` on, past or to come; null: none ends, or nothing is told as protected. */
+  /** The first expiry of a hold since `cleanAt`, past or future. Null if none expires, or nothing is reported as protected. */
   holdEndsAt: number | null
-  /** A kind that was denied at the last listing can be listed now (orphans R102). */
+  /** A kind that was denied in the last listing can now be listed. */
   deniedKindReadable: boolean
 }
 
@@ -65,7 +65,7 @@ const triggerTexts: Record<string, string> = {
 
 export const triggersText = (reasons: readonly string[]): string => reasons.map((reason) => triggerTexts[reason] ?? reason).join(', ')
 
-/** orphans R40-R44: the reasons to list, all of them; none: the row is only marked as processed. `off` never lists. */
+/** All reasons to list. With none, the row is only marked as processed. Mode `off` never lists. */
 export const gateOpen = (facts: GateFacts): GateReason[] => {
   if (facts.mode === 'off') return []
   const since = (at: number | null): boolean => at !== null && facts.cleanAt !== null && at >= facts.cleanAt
@@ -91,28 +91,28 @@ export const gateOpen = (facts: GateFacts): GateReason[] => {
 }
 
 export interface SweepFacts {
-  /** `raised`: nothing could be trusted; `stranded`: another account than the ledger's (orphans R100). */
+  /** `raised`: the listing failed. `stranded`: the credentials are for a different account than the ledger's. */
   listing: 'listed' | 'raised' | 'stranded'
   /** Null unless listed. */
   inventory: Inventory | null
-  /** How many groups were judged so, by reason. */
+  /** The number of groups for each verdict reason. */
   verdicts: Readonly<Partial<Record<VerdictReason, number>>>
   /** When the last of the groups that are too young can be classified; 0 or missing if there are none. */
   settlingUntil?: number
   deletionsFailed: number
   deletionsInProgress: number
-  /** Of a dry run: what a sweep would begin to take back. */
+  /** In a dry run: how many deletions a sweep would start. */
   deletionsToBegin?: number
   /** Orphans that wait, or were dropped because they changed. */
   inQuarantine: number
   awaitingApproval: number
   awaitingLimit: number
   changed: number
-  /** Denied cells that no earlier sweep has reported (orphans R102). */
+  /** Denied cells that no earlier sweep has reported. */
   newlyDenied: number
-  /** Boxes that should be there and were not shown, until a second inventory and an exact read decide (decisions 2). */
+  /** Expected boxes that were not listed, until a second inventory and a lookup by id decide. */
   notSeen?: number
-  /** Resources that were told of, are not listed any more, and are not proved gone. */
+  /** Reported resources that are no longer listed, and whose absence is not verified. */
   hidden?: number
 }
 
@@ -153,7 +153,7 @@ export const sweepOutcome = (facts: SweepFacts): Ended => {
   }
   count(facts.deletionsInProgress, 'deletion is in progress', 'deletions are in progress')
   count(facts.deletionsToBegin ?? 0, 'deletion would begin', 'deletions would begin')
-  // Also in report mode: as clean, the gate would close before the second inventory.
+  // This counts in report mode too: a clean outcome would close the gate before the second inventory.
   count(facts.inQuarantine, 'orphan is in quarantine', 'orphans are in quarantine')
   count(facts.awaitingApproval, 'orphan needs approval', 'orphans need approval')
   count(facts.awaitingLimit, 'orphan waits for earlier deletions', 'orphans wait for earlier deletions')
@@ -167,7 +167,7 @@ export const sweepOutcome = (facts: SweepFacts): Ended => {
   return { outcome: why.length > 0 ? 'unsettled' : 'clean', why }
 }
 
-/** orphans R76, R81: what a clean sweep proves is seen ends at its listing's start − margin, and never moves back. */
+/** A clean sweep covers the time up to its listing's start minus the margin. That mark never moves back. */
 export const nextCleanAt = (before: number | null, listingStartedAt: number, marginMs: number): number =>
   Math.max(before ?? Number.NEGATIVE_INFINITY, listingStartedAt - marginMs)
 
@@ -178,7 +178,7 @@ export interface Cleanup {
   failures: number
 }
 
-/** orphans R76-R81: what a sweep leaves behind on its row. */
+/** The state that a sweep stores in its row. */
 export const afterSweep = (before: Cleanup, ended: Ended, listingStartedAt: number, marginMs: number, mode: SweepMode): Cleanup => {
   switch (ended.outcome) {
     case 'failed':
@@ -191,10 +191,10 @@ export const afterSweep = (before: Cleanup, ended: Ended, listingStartedAt: numb
 }
 
 /**
- * orphans R35, R36, U1: interval × 2^(n−1), at most the larger of 6 h and the interval. Jitter only adds.
- * @param failures failed sweeps in a row, 0 after one that did not fail
+ * The delay is interval × 2^(n−1), capped at the larger of 6 h and the interval. Jitter only adds to it.
+ * @param failures consecutive failed sweeps
  * @param jitter from 0 to 1, of the 20 % that may be added
- * @param circuitOpenUntil while the scope's circuit is open, the later of the two counts
+ * @param circuitOpenUntil the earliest result while the scope's circuit is open
  */
 export const nextDue = (
   now: number,
@@ -209,23 +209,23 @@ export const nextDue = (
 }
 
 const circuitMinutes = [5, 15, 45, 60] as const
-/** leases R60: how long a scope is left alone after so many failures in a row; 0: its circuit is closed. */
+/** How long a scope's sweeps pause after this many consecutive failures; 0 if the circuit stays closed. */
 export const circuitOpenMs = (failures: number): number =>
   failures < 3 ? 0 : (circuitMinutes[Math.min(failures - 3, circuitMinutes.length - 1)] as number) * 60_000
 
-/** One account's listings, whichever backend they were for (leases R60). No circuit: the last one went well. */
+/** The circuit breaker for one account's listings, across its backends. An account whose last listing succeeded has none. */
 export interface Circuit {
-  /** In a row. */
+  /** Consecutive failures. */
   failures: number
-  /** When the newest of them was noted. */
+  /** When the latest failure was recorded. */
   failedAt: number
-  /** Null: fewer failures than open it. */
+  /** Null while there are too few failures to open it. */
   openUntil: number | null
 }
 
 /**
- * leases R60: one more failed listing. One that began before the newest failure was noted is the same failure, seen by another backend: ten backends of an
- * account that is down for a minute do not open its circuit by themselves.
+ * Records a failed listing. One that began before the latest failure was recorded counts as the same failure, so that a short outage seen
+ * by ten backends does not open the circuit.
  */
 export const circuitAfterFailure = (before: Circuit | null, startedAt: number, now: number): Circuit => {
   if (before !== null && startedAt < before.failedAt) return before
@@ -234,17 +234,17 @@ export const circuitAfterFailure = (before: Circuit | null, startedAt: number, n
   return { failures, failedAt: now, openUntil: open === 0 ? null : now + open }
 }
 
-/** What is left of it now; null: the account may be listed. */
+/** When the open circuit closes; null if the account may be listed now. */
 export const circuitOpenUntil = (circuit: Pick<Circuit, 'openUntil'> | null | undefined, now: number): number | null =>
   circuit?.openUntil != null && circuit.openUntil > now ? circuit.openUntil : null
 
 /**
- * What an account's circuit says, in the same words wherever it is told: `status`, `doctor`, `explain`.
- * @param openUntil when it is left alone until (ISO 8601); null: it is not, or not any more
+ * The circuit's description in `status`, `doctor` and `explain`.
+ * @param openUntil when the pause ends (ISO 8601); null if sweeps are not paused
  */
 export const circuitText = (circuit: { failures: number; openUntil: string | null; error: string }): string =>
   `${counted(circuit.failures, 'listing')} in a row failed: ${circuit.error}; ${circuit.openUntil === null ? 'the next scheduled sweep retries' : `scheduled sweeps are paused until ${circuit.openUntil}`}`
 
-/** orphans R68: when an open finding is to be reported again. Never reported: at once; 0: at every cleanup. */
+/** When an open finding is next reported. The first report is immediate, and an interval of 0 reports at every sweep. */
 export const reportDueAt = (finding: { firstSeenAt: number; reportedAt: number | null }, reportEveryMs: number): number =>
   finding.reportedAt === null ? finding.firstSeenAt : finding.reportedAt + reportEveryMs

@@ -1,6 +1,6 @@
 /**
- * What a listing proves. An inventory is sealed once, when its listing has ended, with one cell per location and kind; absence is concluded from a
- * `CompleteCell` only, and nothing outside this file can make one (I5). Not in here: what was seen, which the caller judges page by page.
+ * What a listing proves. An inventory is sealed once, when its listing ends, with one cell per location and kind. Absence is concluded only
+ * from a `CompleteCell`, which only this file can create (I5). The resources are not stored here: the caller classifies them page by page.
  */
 
 declare const sealed: unique symbol
@@ -20,11 +20,11 @@ export interface Cell extends CoverageReport {
   resources: number
 }
 
-/** A cell in which everything was seen, of an inventory whose counts are plausible: the only ground for "it is not there". */
+/** A fully listed cell of an inventory that passed the sanity check. It is the only evidence of absence. */
 export interface CompleteCell {
   readonly location: string
   readonly kind: string
-  /** ms: the listing's, not the page's. */
+  /** The start of the whole listing, not of a page, in ms. */
   readonly startedAt: number
   readonly endedAt: number
   readonly [complete]: true
@@ -33,21 +33,24 @@ export interface CompleteCell {
 export type Guard =
   | { kind: 'passed' }
   | { kind: 'tripped'; rule: 'refs' | 'tags'; why: string }
-  /** It would have tripped, and a person let this inventory pass. */
+  /** The check failed, and an operator overrode it. */
   | { kind: 'let-pass'; by: string; why: string }
 
-/** What the ledger expects of this listing. Counts only what lies in cells that the provider called complete. */
+/** What the ledger expects of this listing. It counts only the cells that the provider reported as complete. */
 export interface Expectation {
-  /** Refs that the ledger says exist: bound, not ended, past visibility. */
+  /** Refs that should exist: bound, not ended, and past the consistency window. */
   expected: number
   seen: number
-  /** Of those not seen, how many an exact read has proved absent since: they explain themselves. */
+  /** How many of the unlisted refs a lookup by id has since verified as absent. */
   explained: number
-  /** Resources whose tags could be read in the last plausible listing of their cell, as far as this one can have shown them again (`tag-shape.ts`). */
+  /**
+   * Resources whose tags were readable in their cell's last plausible listing, capped at what this listing can have shown again
+   * (`tag-shape.ts`).
+   */
   hadTags: number
   /** Of these, how many have unreadable tags now. */
   unreadable: number
-  /** The person who lets an implausible inventory pass; null: nobody. */
+  /** The operator who overrides a failed check; null if there is no override. */
   letPassBy: string | null
 }
 
@@ -62,10 +65,10 @@ export interface Inventory {
 }
 
 export interface ListingReport {
-  /** ms, taken before the first call to the provider (orphans R45). */
+  /** Taken before the first provider call, in ms. */
   startedAt: number
   endedAt: number
-  /** Every location and kind that was asked for: a cell without a report is partial. */
+  /** Every location and kind that was requested. A cell without a report is partial. */
   locations: readonly string[]
   kinds: readonly string[]
   coverage: readonly CoverageReport[]
@@ -76,29 +79,29 @@ export interface ListingReport {
 
 export const cellKey = (location: string, kind: string): string => `${location}\n${kind}`
 
-/** A person lets one sweep pass, and exactly the counts that were shown to that person. */
+/** An operator's override for one sweep, valid only for the counts that were shown. */
 export interface LetPass {
   by: string
   reason: string
-  /** `countsText` of them. */
+  /** The `countsText` of those counts. */
   numbers: string
 }
 
 export const countsText = (counts: Omit<Expectation, 'letPassBy'>): string =>
   JSON.stringify([counts.expected, counts.seen, counts.explained, counts.hadTags, counts.unreadable])
 
-/** Who lets these counts pass; null: nobody, also when other counts were let pass. */
+/** Who overrode the check for these counts; null if there is no override, or it is for other counts. */
 export const letPassBy = (pass: LetPass | null, counts: Omit<Expectation, 'letPassBy'>): string | null =>
   pass !== null && pass.numbers === countsText(counts) ? pass.by : null
 
-/** Fewer expected refs than this say nothing by being missed (decisions, guard on counts). */
+/** With fewer expected refs than this, missing refs do not fail the check. */
 const guardedFrom = 5
 
-/** How many of the unseen an exact read has to prove absent before the guard on refs lets the rest be believed; 0: none. */
+/** How many unlisted refs a lookup by id must verify as absent for the check on refs to pass. */
 export const readsNeeded = ({ expected, seen }: Pick<Expectation, 'expected' | 'seen'>): number =>
   expected < guardedFrom ? 0 : Math.max(0, Math.ceil((expected * 4) / 5) - seen)
 
-/** decisions, guard on counts; case I2: tags that can't be read are not tags that are not there. */
+/** The inventory sanity check. Unreadable tags are not the same as absent tags. */
 export const judgeCounts = (counts: Expectation): Guard => {
   const accounted = counts.seen + counts.explained
   const implausible: { rule: 'refs' | 'tags'; why: string } | null =
@@ -117,13 +120,13 @@ export const judgeCounts = (counts: Expectation): Guard => {
 
 const worse: Record<CellState['kind'], number> = { complete: 0, partial: 1, denied: 2 }
 
-/** A provider that says "complete" without a page has been answered nothing. */
+/** A cell that is reported as complete without any page was not really listed. */
 const plausible = (report: CoverageReport): CellState =>
   report.state.kind === 'complete' && !(report.pages >= 1)
     ? { kind: 'partial', why: 'reported complete although no page was read' }
     : report.state
 
-/** Closes a listing. Of several reports about one cell the worst counts; a cell nobody reported is partial. */
+/** Finishes a listing. The worst report of a cell counts, and a cell without a report is partial. */
 export const sealInventory = (listing: ListingReport): Inventory => {
   const cells = new Map<string, Cell>()
   for (const report of listing.coverage) {
@@ -155,7 +158,7 @@ export const sealInventory = (listing: ListingReport): Inventory => {
     pages: list.reduce((sum, cell) => sum + cell.pages, 0),
     resources: list.reduce((sum, cell) => sum + cell.resources, 0),
   }
-  // The brands exist for the types alone, and the index is kept beside: a certificate can be written from the value as it is.
+  // The brands exist only as types and the index is stored separately, so the value can be written to a sweep report as it is.
   const value = Object.freeze(inventory) as Inventory
   indexes.set(value, cells)
   return value
@@ -166,10 +169,10 @@ const indexes = new WeakMap<Inventory, ReadonlyMap<string, Cell>>()
 export const cellOf = (inventory: Inventory, location: string, kind: string): Cell | undefined =>
   indexes.get(inventory)?.get(cellKey(location, kind))
 
-/** May anything be concluded from what this inventory does not show? */
+/** Whether this inventory can prove absence at all. */
 export const provesAbsence = (inventory: Inventory): boolean => inventory.guard.kind !== 'tripped'
 
-/** Null: nothing may be concluded from what is not seen there (I5). */
+/** Null if the cell cannot prove absence (I5). */
 export const completeCell = (inventory: Inventory, location: string, kind: string): CompleteCell | null => {
   if (cellOf(inventory, location, kind)?.state.kind !== 'complete' || !provesAbsence(inventory)) return null
   return { location, kind, startedAt: inventory.startedAt, endedAt: inventory.endedAt } as CompleteCell
@@ -179,8 +182,8 @@ export const cellsNot = (inventory: Inventory, kind: CellState['kind']): Cell[] 
   inventory.cells.filter((cell) => cell.state.kind !== kind)
 
 /**
- * Not one page of any cell arrived, and none may not be listed: that is a listing that failed, not one with gaps (orphans R22, R79, case orphan 10).
- * @returns why, in the words of the first cell; null: something was listed
+ * A listing in which no page arrived and no cell was denied has failed; it is not merely incomplete.
+ * @returns the first cell's reason; null if the listing did not fail
  */
 export const nothingListed = (inventory: Inventory): string | null => {
   const [first] = inventory.cells
@@ -189,8 +192,8 @@ export const nothingListed = (inventory: Inventory): string | null => {
 }
 
 /**
- * Does this inventory count for quarantines in a location? The owner's kind must be complete and nothing there partial, so that groups are whole
- * (leases R55: nothing of a region whose inventory failed advances). A kind that may not be listed at all stops only itself (orphans R102).
+ * Whether this inventory advances the quarantines in a location. The owner kind must be complete and no cell there partial, so that groups
+ * are whole. A denied kind blocks only itself.
  */
 export const countsFor = (inventory: Inventory, location: string, ownerKind: string): boolean =>
   completeCell(inventory, location, ownerKind) !== null &&

@@ -1,6 +1,6 @@
 /**
- * The plan of a sweep and its limits on number and share (I8). A plan within them is begun, new kinds of deletion one at a time first (canary); one
- * beyond them is not begun at all and waits for a person who approves it by its hash (cases C3, C7 of what a bad day looks like).
+ * A sweep's plan, and its limits on count and share (I8). A plan within the limits starts, with a single canary for each new kind of
+ * deletion. A plan beyond them does not start at all until an operator approves it by its hash.
  */
 import { compare } from './group.ts'
 
@@ -8,14 +8,14 @@ export interface PlanEntry {
   /** `provider/location/native-id` of the group's leader. */
   target: string
   provider: string
-  /** Of the group's leader. */
+  /** The kind of the group's leader. */
   kind: string
   /** The orphan's reason code. */
   rule: string
   fingerprint: string
-  /** What its provider says of each member, such as `running`; missing: an older version wrote it down, and nobody compares it. */
+  /** Each member's provider state, such as `running`. Missing in plans of older versions, and then not compared. */
   states?: string
-  /** It was begun before and dropped, and nothing of it has changed since: it stands behind the others of its kind and rule. */
+  /** Its earlier removal was dropped and it has not changed since, so it queues behind the others of its kind and rule. */
   dropped?: true
 }
 
@@ -26,16 +26,15 @@ export interface LimitPolicy {
   /** This many deletions in a sweep pass whatever their share. Default: 1. */
   shareExempt?: number
 }
-/** decisions, Defaults. */
 export const defaultLimits: LimitPolicy = { perSweep: 10, sharePercent: 5, perDay: 100 }
 
 /** Unless the user has set a share, a sweep may delete this many orphans whatever their share. Prune has no such exemption. */
 export const defaultShareExempt = 10
 
-/** How far trust in one (provider, kind, rule) has grown. */
+/** The canary state of one (provider, kind, rule). */
 export interface Canary {
   stage: 0 | 1 | 2
-  /** Removals that were begun and are neither proved nor failed yet. */
+  /** Started removals that are neither verified nor failed yet. */
   inFlight: number
 }
 export const freshCanary: Canary = { stage: 0, inFlight: 0 }
@@ -43,7 +42,7 @@ const allowances = { 0: 1, 1: 3, 2: Number.POSITIVE_INFINITY } as const
 
 export const canaryKey = (entry: Pick<PlanEntry, 'provider' | 'kind' | 'rule'>): string => `${entry.provider}/${entry.kind}/${entry.rule}`
 
-/** What a batch teaches: proof moves one stage on, a failure back to the first, and what is not proved yet changes nothing. */
+/** A verified batch advances one stage, and a failure resets to the first. An unfinished batch changes nothing. */
 export const canaryAfter = (before: Canary, batch: { gone: number; failed: number; inFlight: number }): Canary => {
   const inFlight = batch.inFlight
   if (batch.failed > 0) return { stage: 0, inFlight }
@@ -51,20 +50,20 @@ export const canaryAfter = (before: Canary, batch: { gone: number; failed: numbe
   return { stage: grown ? ((before.stage + 1) as 1 | 2) : before.stage, inFlight }
 }
 
-/** One removal that a sweep began, as its row tells it. */
+/** A removal that a sweep started. */
 export interface Begun extends Pick<PlanEntry, 'provider' | 'kind' | 'rule'> {
-  /** ms; those of one plan began together. */
+  /** In ms. The removals of one plan have the same value. */
   openedAt: number
   gone: boolean
-  /** It waits for somebody, or was dropped: nothing is learnt from it, and nothing waits for it. */
+  /** It waits for an operator or was dropped, so it neither advances the canary nor blocks it. */
   stopped: boolean
-  /** Did any of its tries fail, also when a later one went well? */
+  /** Whether any try failed, even if a later one succeeded. */
   failed: boolean
 }
 
 /**
- * How far each (provider, kind, rule) is trusted, from what was begun so far. One that failed is no longer in flight: it teaches caution, and holds nothing
- * else back (orphans R72).
+ * Derives the canary state of each (provider, kind, rule) from the removals so far. A failed removal resets the stage, but no longer counts
+ * as in flight, so it blocks no other.
  */
 export const canariesOf = (begun: readonly Begun[]): Map<string, Canary> => {
   const canaries = new Map<string, Canary>()
@@ -84,7 +83,7 @@ export const canariesOf = (begun: readonly Begun[]): Map<string, Canary> => {
 }
 
 export interface PlanContext {
-  /** Groups of ours that exist in the scope, the plan's included. */
+  /** The managed groups in the scope, including those in the plan. */
   oursInScope: number
   /** Removals that sweeps began in the scope in the last 24 h. */
   begunInLastDay: number
@@ -101,7 +100,7 @@ export type PlanDecision<E extends PlanEntry = PlanEntry> =
 const inOrder = <E extends PlanEntry>(entries: readonly E[]): E[] =>
   entries.toSorted((a, b) => compare(a.target, b.target) || compare(a.fingerprint, b.fingerprint))
 
-/** What was looked through: a machine that is stopped since, or started, is not that any more, though its quarantine goes on (case C7). */
+/** Whether the entry is still what was reviewed. A machine that was stopped or started since is not, although its quarantine continues. */
 export const isAsShown = (shown: PlanEntry, now: PlanEntry): boolean =>
   shown.fingerprint === now.fingerprint && shown.rule === now.rule && (shown.states === undefined || shown.states === now.states)
 
@@ -114,14 +113,14 @@ const shownOf = ({ target, provider, kind, rule, fingerprint, states }: PlanEntr
   ...(states === undefined ? [] : [states]),
 ]
 
-/** The id stands for exactly these targets as they were shown, in whatever order they were found. */
+/** The id identifies exactly these targets as they were shown, in any order. */
 export const planId = (entries: readonly PlanEntry[], hash: (text: string) => string): string =>
   `pl_${hash(JSON.stringify(inOrder(entries).map(shownOf)))}`
 
-/** As people type it: enough of the hash to name one. */
+/** A prefix that is short enough to type and long enough to be unique. */
 export const shortPlanId = (id: string): string => id.slice(0, 15)
 
-/** Of more than this nobody can say that they have looked through it: it can't be approved, and is not written down. */
+/** A larger plan cannot be reviewed, so it cannot be approved and is not stored. */
 export const mostApprovable = 2000
 
 /** Never less than 1, or a small scope could never be cleaned at all. */
@@ -154,8 +153,8 @@ const beyond = (
 }
 
 /**
- * What of a plan within the limits begins now: by (provider, kind, rule) first 1, then 3, then the rest. What was dropped last time, and would be again, takes
- * no place from one that was not tried yet.
+ * Selects the entries that start now: per (provider, kind, rule) first 1, then 3, then the rest. Previously dropped entries come last, so
+ * that they take no slot from an untried one.
  */
 const staged = <E extends PlanEntry>(entries: readonly E[], canaries: ReadonlyMap<string, Canary>): { now: E[]; later: E[] } => {
   const left = new Map<string, number>()

@@ -1,6 +1,6 @@
 /**
- * decisions 2: a box that vanished. A bound ref is called missing only when two complete inventories, `visibilitySeconds` apart, did not show it and an
- * exact read did not find it. Whatever is partial, denied, implausible or lagging does nothing (I5, case J5).
+ * Detects a box that vanished. A bound ref is missing only if two complete inventories, `visibilitySeconds` apart, lack it and a lookup by
+ * id does not find it. A partial, denied, implausible or lagging listing proves nothing (I5).
  */
 import { isActive, type Fact, type InstanceEvidence } from './evidence.ts'
 import type { CompleteCell } from './inventory.ts'
@@ -12,11 +12,11 @@ export interface BoundResource {
   location: string
   nativeId: string
   immutableId: string
-  /** ms; when the attempt was bound, or later. */
+  /** When the attempt was bound, or later, in ms. */
   boundAt: number
 }
 
-/** Complete inventories in a row that did not show it. */
+/** Consecutive complete inventories that lacked the resource. */
 export interface Absence {
   firstAt: number
   lastAt: number
@@ -28,13 +28,13 @@ export interface AbsencePolicy {
   marginMs: number
 }
 
-/** What an exact read by the recorded identity answered; null: none was made since the last listing. */
+/** The result of a lookup by the recorded identity; null if there was none since the last listing. */
 export type ExactRead = 'present' | 'absent' | 'replaced' | 'unknown' | null
 
 /**
- * One more inventory. Seen ends the absence, from whatever cell; not seen counts only by a complete cell of that location and kind, and only when the
- * resource had long been visible before the listing began.
- * @param cell null: that cell proves no absence
+ * Applies one more inventory. A sighting in any cell ends the absence. An absence counts only in a complete cell of that location and kind,
+ * and only if the resource should have been visible well before the listing began.
+ * @param cell null if the cell cannot prove absence
  */
 export const advanceAbsence = (
   before: Absence | null,
@@ -53,7 +53,7 @@ export const advanceAbsence = (
 
 export type MissingDecision =
   | { kind: 'nothing'; why: string }
-  /** Both inventories are there: ask the provider for exactly this resource. */
+  /** Two inventories lacked it, so look it up by id. */
   | { kind: 'read' }
   | { kind: 'missing'; verdict: Verdict & { kind: 'missing' } }
 

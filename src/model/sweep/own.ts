@@ -1,39 +1,39 @@
-/** What this installation knows of itself when it judges what a listing shows, and what tells it that its ledger is older than the world (decisions 6). */
+/** What this installation knows about itself when it classifies a listing, and how it detects that its ledger was rewound. */
 import type { SeenResource } from './seen.ts'
 import type { Group } from './group.ts'
 import type { MacVerdict } from '../mac.ts'
 import type { VerdictReason } from './verdict-reasons.ts'
 
 export interface Own {
-  /** Ids that this database had before it was forked: what bears them is another's. */
+  /** This database's installation ids before forks. Resources with them belong to another installation. */
   former: readonly string[]
-  /** ms: what was issued before belongs to a former one; 0: it was never forked. */
+  /** Refs issued before this time belong to a former installation, in ms; 0 if it was never forked. */
   heldSince: number
-  /** The newest that this database has given. */
+  /** The latest epoch that this database has issued. */
   epoch: number
-  /** ms, the last adoption; null: there was none. */
+  /** When the database was last adopted, in ms; null if never. */
   adoptedAt: number | null
-  /** Since when what is made here carries a keyed tag, in ms; null: the provider has no room for it. */
+  /** Since when created resources have a signed tag, in ms; null if the provider has no room for it. */
   macSince: number | null
   judgeMac(tags: SeenResource['tags'], scope: string): MacVerdict
 }
 
-/** Must it carry a keyed tag, if it was made here? Where its age is not known, nothing is expected of it. */
+/** Whether the resource would have a signed tag if this installation had created it. False if its age is unknown. */
 export const macExpected = (own: Own, seen: SeenResource): boolean =>
   own.macSince !== null && seen.createdAt !== null && seen.createdAt > own.macSince
 
-/** A sign that things were made which this ledger has forgotten. */
+/** Evidence of resources that this installation created and its ledger lacks. */
 export interface Rewind {
   ref: string
   reason: VerdictReason
-  /** From a valid keyed tag; null: none could be proved. */
+  /** From a valid signed tag; null if there is none. */
   epoch: number | null
   createdAt: number | null
 }
 
 /**
- * Does this group say that the ledger is older than the world? Null also for what an adoption has acknowledged: what was made before it is reported and left
- * alone, and only what appears after it says that somebody else still works under this name.
+ * Whether this group shows that the ledger was rewound. Null for a resource that predates an adoption, which is only reported: only a later
+ * one shows that another database still uses this installation's id.
  */
 export const rewindOf = (reason: VerdictReason, group: Group, own: Own): Rewind | null => {
   if (reason !== 'contradiction.unknown-ref-of-ours' && reason !== 'contradiction.newer-epoch') return null

@@ -1,10 +1,10 @@
 /**
- * Is a resource provably ours? Two facts must agree, one of them fixed at its creation (I6; leases R57; orphans R103). The first is its tags; the second
- *  - the immutable id that one of the ref's attempts recorded, or that an earlier removal of it bound, or
- *  - a token fixed at creation that names an attempt of this scope and location. For the owner's kind only while the attempt knows no other identity: what
- *    came back under the same token with another id was not made by that attempt, or
- *  - for an internal resource attached to an owner resource that is itself proved: a creation inside that attempt's time or, if the
- *    service reports no creation time, the owner's cascade to it.
+ * Verifies ownership. Two facts must agree, one of them immutable (I6). The first is the resource's tags. The second is one of:
+ * - the immutable id that one of the ref's attempts recorded, or that an earlier removal bound;
+ * - an immutable token that names an attempt in this scope and location. For the owner kind, this counts only while the attempt has
+ * recorded no identity, since a resource with the same token and another id was not created by that attempt;
+ * - for an internal resource attached to a verified owner resource: a creation time within that attempt or, if the service reports none,
+ * the owner's cascade to it.
  */
 import { isItself } from '../removal/member-key.ts'
 import { isResourceOf, type AttemptEvidence, type RefEvidence, type SweepPolicy } from './evidence.ts'
@@ -23,7 +23,7 @@ export type Ownership = { kind: 'proved'; proof: Proof } | { kind: 'unproved'; r
 
 const unproved = (member: SeenResource, reason: ReasonOf<'contradiction'>): Ownership => ({ kind: 'unproved', reason, member })
 
-/** Does the keyed tag speak against it? A tag that was written and is gone does, as one that was altered. */
+/** Whether the signed tag is invalid or has an unknown key. `lacksMac` checks for one that was written and is now missing. */
 const macProblem = (member: SeenResource, policy: SweepPolicy): ReasonOf<'contradiction'> | null => {
   const { kind } = policy.own.judgeMac(member.tags, member.resource.scope)
   return kind === 'wrong' || kind === 'unknown-key' ? 'contradiction.wrong-mac' : null
@@ -49,7 +49,7 @@ const boundBefore = (member: SeenResource, evidence: RefEvidence): AttemptEviden
   return removal && evidence.attempts.find((attempt) => attempt.id === removal.attemptId)
 }
 
-/** Judges one resource by itself. */
+/** Verifies one resource on its own. */
 export const proveMember = (member: SeenResource, evidence: RefEvidence, policy: SweepPolicy): Ownership => {
   const forged = macProblem(member, policy)
   if (forged !== null) return unproved(member, forged)
@@ -83,18 +83,18 @@ const madeWith = (member: SeenResource, group: Group, owner: Proof, evidence: Re
     return unproved(member, 'contradiction.tags-only')
   if (lacksMac(member, attempt)) return unproved(member, 'contradiction.no-mac')
   const end = Math.min(attempt.deadlineAt, attempt.endedAt ?? Infinity)
-  // The margin covers the difference between the provider's clock and ours.
+  // The margin covers the skew between the provider's clock and the database's.
   const inside = created === null || (created >= attempt.openedAt - policy.marginMs && created <= end + policy.marginMs)
   return inside ? agreed(member, attempt, 'made-with-its-owner', policy.installation) : unproved(member, 'contradiction.tags-only')
 }
 
-/** All members' proofs, or the first that has none: one unproved member is enough to leave a group alone. */
+/** Every member's proof, or the first unverified member, which protects the whole group. */
 export const proveGroup = (group: Group, evidence: RefEvidence, policy: SweepPolicy): Proof[] | (Ownership & { kind: 'unproved' }) => {
   const proofs: Proof[] = []
   let owner: Proof | null = null
   for (const member of group.members) {
     let ownership = proveMember(member, evidence, policy)
-    // Only what has no fact of its own may lean on its owner; a fact that disagrees stays a contradiction.
+    // Only a member without its own immutable attribute may rely on its owner. A conflicting attribute stays a contradiction.
     if (ownership.kind === 'unproved' && ownership.reason === 'contradiction.tags-only' && owner !== null && member !== group.owner)
       ownership = madeWith(member, group, owner, evidence, policy)
     if (ownership.kind === 'unproved') return ownership
@@ -104,7 +104,7 @@ export const proveGroup = (group: Group, evidence: RefEvidence, policy: SweepPol
   return proofs
 }
 
-/** What each proof says, after the tags that agree with it. */
+/** The description of each kind of proof. */
 export const proofTexts: Record<Proof['by'], string> = {
   'recorded-id': 'its tags, and the immutable id recorded at creation',
   'fixed-token': 'its tags, and the immutable token of the create attempt',

@@ -1,17 +1,17 @@
-/** What a large listing lets go of without a judgement of its own. */
+/** The fast path for large listings: resources that need no classification. */
 import { boundAttempt, isActive, isResourceOf, type RefEvidence, type SweepPolicy } from './evidence.ts'
 import type { SeenResource } from './seen.ts'
 import { claimedEpoch } from '../mac.ts'
 
 /**
- * The cheap question for a page of a large listing: may this resource be let go of at once, because an active instance is bound to it (or to what it is
- * attached to) and nothing about it asks for a closer look? False says nothing: `judge` decides then.
+ * A cheap check whether the resource can be skipped, because an active instance is bound to it or to what it is attached to, and nothing
+ * about it is suspicious. False proves nothing: the resource then gets a full verdict.
  */
 export const isPlainlyTracked = (seen: SeenResource, evidence: RefEvidence, policy: SweepPolicy): boolean => {
   const { instance, ledger } = evidence
   if (ledger?.project !== policy.project || instance === null || !isActive(instance)) return false
   if (seen.labels === null || seen.existence !== 'exists' || evidence.lease?.retained === true) return false
-  // Unproved, and so looked at closely.
+  // An unverified tag claims a newer epoch, which needs full classification.
   if ((claimedEpoch(seen.tags.mac) ?? 0) > policy.own.epoch) return false
   const bound = boundAttempt(evidence)
   if (!bound || bound.immutableId === null) return false

@@ -1,36 +1,36 @@
 /**
- * Plans that a person approved: exactly what was shown is begun, whatever the limits say; what changed since is dropped from it, and nothing is ever
- * added (I8). What no inventory that counts has shown yet waits for the next one.
+ * Approved plans start exactly the entries that were shown, regardless of the limits. Changed entries are dropped, and none is ever added
+ * (I8). An entry that no complete inventory has covered yet waits for the next one.
  */
 import { isAsShown, planRemovals, type LimitPolicy, type PlanContext, type PlanDecision, type PlanEntry } from './limits.ts'
 
 export const planStates = ['waiting', 'approved', 'begun', 'dropped'] as const
 export type PlanState = (typeof planStates)[number]
 
-/** An approval that nothing could be done with for so long is none any more. */
+/** An approval that could not be used within this time expires. */
 export const approvalMs = 86_400_000
-/** A plan that nobody approved is forgotten then: so much changes meanwhile that nothing of it would stand. */
+/** An unapproved plan is deleted after this time, when it is too stale to be useful. */
 export const planMs = 7 * 86_400_000
 
 /** The project of prune's plans. No project can have this name, so only tokens over every project see them. */
 export const noProject = '-'
-/** As events and the audit name it. */
+/** The plan's project in events and the audit log. */
 export const projectOf = ({ project }: { project: string }): string | null => (project === noProject ? null : project)
 
 export interface ApprovedPlan {
   id: string
   approvedAt: number
-  /** What of it was neither begun nor dropped yet. */
+  /** The entries that are neither started nor dropped yet. */
   pending: readonly PlanEntry[]
 }
 
 export interface Granted<E extends PlanEntry = PlanEntry> {
   id: string
-  /** Begins now. */
+  /** The entries that start now. */
   begin: readonly E[]
-  /** Changed, went, or is held since: not taken back by this approval. */
+  /** Entries that changed, disappeared or got a hold since. This approval does not delete them. */
   dropped: readonly PlanEntry[]
-  /** Not seen by an inventory that counts. */
+  /** Entries that no complete inventory has covered. */
   pending: readonly PlanEntry[]
 }
 
@@ -54,8 +54,8 @@ const granted = <E extends PlanEntry>(
 }
 
 /**
- * What begins now: of approved plans what still stands, and of the rest what the limits let pass.
- * @param counts did this inventory show where that entry is, wholly
+ * Selects what starts now: the unchanged entries of approved plans, and the rest as far as the limits allow.
+ * @param counts whether this inventory completely covered the entry's location
  */
 export const planWith = <E extends PlanEntry>(
   eligible: readonly E[],
@@ -68,7 +68,7 @@ export const planWith = <E extends PlanEntry>(
   const left = new Map(eligible.map((entry) => [entry.target, entry]))
   const all = approved.map((plan) => {
     const one = granted(plan, left, counts, now)
-    // What a person looked through and is not that any more begins by no other way in the same breath.
+    // An entry that changed after its review must not start through the limits in the same sweep.
     for (const entry of [...one.begin, ...one.dropped]) left.delete(entry.target)
     return one
   })

@@ -1,7 +1,7 @@
 /**
- * The time that an orphan must stand unchanged before it may be taken back (leases R58, R59, R67; case I4). It is eligible once the same fingerprint has
- * stood in two complete inventories, the last of them at or after first sighting + grace. Any change, and its reversal, starts afresh; an incomplete
- * inventory neither counts nor resets.
+ * The quarantine: an orphan must stay unchanged for the grace period before it may be deleted. It is eligible once two complete inventories
+ * show the same fingerprint, the last at or after its first sighting plus the grace period. Any change restarts the quarantine, even a
+ * change back. An incomplete inventory neither counts nor resets it.
  */
 import { stableText, type Group } from './group.ts'
 
@@ -14,22 +14,22 @@ export interface Quarantine {
   timesSeen: number
 }
 
-/** What one inventory shows of it. `complete`: the cells of its location count (see `countsFor`). */
+/** What one inventory shows of the group. `complete`: the inventory counts for its location (see `countsFor`). */
 export type Sighting =
   | { kind: 'orphan'; fingerprint: string; at: number; complete: boolean }
-  /** It was judged to be something else. */
+  /** It was classified as something other than an orphan. */
   | { kind: 'other'; at: number; complete: boolean }
   | { kind: 'absent'; at: number; complete: boolean }
 
 export type Advance =
   | { kind: 'appeared' | 'changed' | 'again'; quarantine: Quarantine }
-  /** Nothing moves: the inventory was incomplete, or is one that was counted already. */
+  /** Nothing changes, because the inventory was incomplete or was already counted. */
   | { kind: 'uncounted'; quarantine: Quarantine | null }
   | { kind: 'ended' }
 
 /**
- * The text whose hash is the fingerprint: members with their ids, names, tags, labels, locations and edges. What is volatile (the provider's state, our
- * own rows) is not in it.
+ * The text that is hashed into the fingerprint: the members with their ids, names, tags, labels, locations and attachments. It omits
+ * volatile data, such as the provider's state and the database's rows.
  */
 export const fingerprintText = (provider: string, group: Group): string =>
   JSON.stringify([provider, group.members.map(stableText).toSorted()])
@@ -44,10 +44,10 @@ export const advance = (before: Quarantine | null, sighting: Sighting): Advance 
   return { kind: 'again', quarantine: { ...before, lastSeenAt: sighting.at, timesSeen: before.timesSeen + 1 } }
 }
 
-/** How many complete inventories must agree, whatever the grace. */
+/** How many complete inventories must agree, whatever the grace period. */
 export const inventoriesNeeded = 2
 
-/** ms: a complete inventory that begins then, or later, may end the quarantine. */
+/** A complete inventory that begins at or after this time can end the quarantine, in ms. */
 export const eligibleAt = (quarantine: Quarantine, graceMs: number): number => quarantine.firstSeenAt + graceMs
 
 /** @param graceMs 0 is allowed: two complete inventories still have to agree */

@@ -1,38 +1,38 @@
 /**
- * The guard on tags, from history: what had readable tags at the last plausible listing of a cell, and has none that can be read now (case I2). "Tags
- * unreadable" is not "untagged": a reader that lost its permission, or its way, must not make things look like nobody's, nor like nobody wished to keep them.
- * It may say so, or it may show no tag at all where there were some.
+ * The tag part of the inventory sanity check. It counts resources whose tags were readable in a cell's last plausible listing and are not
+ * now. Unreadable is not the same as untagged: a lost permission must not make resources look unowned or unprotected. A provider may report
+ * the failure, or just show no tags.
  */
 
-/** Of one cell. */
+/** The tags in one cell of the current listing. */
 export interface TagsNow {
   readable: number
-  /** Immutable ids of what has unreadable tags. */
+  /** The immutable ids of resources with unreadable tags. */
   unreadable: readonly string[]
-  /** Immutable ids of what shows not one label; missing: nothing does. */
+  /** The immutable ids of resources without any label; missing if there are none. */
   bare?: readonly string[]
 }
-/** Of the same cell, at the last complete listing whose counts were plausible. */
+/** The same cell in the last complete listing that passed the sanity check. */
 export interface TagsThen {
   readable: number
-  /** The bare ones too. */
+  /** Includes the resources without labels. */
   unreadable: ReadonlySet<string>
 }
 
-/** More are not remembered from one listing to the next: those beyond count as newly unreadable. */
+/** At most this many ids are remembered between listings. The rest count as newly unreadable. */
 export const mostRemembered = 1000
 
-/** Not one label: whoever listed it before with some can't read them any more. */
+/** Whether there are no labels at all. If the resource had some before, they have become unreadable. */
 export const isBare = (labels: Readonly<Record<string, string>> | null): boolean => {
   for (const _ in labels) return false
   return labels !== null
 }
 
-/** @param then null: this cell was never listed before; then what is there now is all there is to compare with, and what is bare may always have been */
+/** @param then null if the cell was never listed before; resources without labels may then never have had any */
 export const tagShape = (now: TagsNow, then: TagsThen | null): { hadTags: number; unreadable: number } => {
   const bare = now.bare ?? []
   if (then === null) return { hadTags: now.readable + bare.length + now.unreadable.length, unreadable: now.unreadable.length }
-  // What never had readable tags has lost none.
+  // A resource whose tags were never readable has lost none.
   const isNew = (id: string): boolean => !then.unreadable.has(id)
   const lost = Math.min(then.readable, now.unreadable.filter(isNew).length + bare.filter(isNew).length)
   return { hadTags: Math.min(then.readable, now.readable + lost), unreadable: lost }

@@ -1,4 +1,4 @@
-/** What a verdict is, and what each step towards one looks at; see `verdict.ts`. */
+/** The verdict types, and the input of each classification step. See `verdict.ts`. */
 import type { Fact, FactSource, LedgerEvidence, RefEvidence, SweepClock, SweepPolicy } from './evidence.ts'
 import type { Group } from './group.ts'
 import type { Inventory } from './inventory.ts'
@@ -9,7 +9,7 @@ interface VerdictOf<K extends VerdictKind> {
   kind: K
   reason: ReasonOf<K>
   facts: readonly Fact[]
-  /** ms: when it may change by itself at the earliest; null: not by time alone. */
+  /** The earliest time at which it may change by itself, in ms; null if time alone does not change it. */
   until: number | null
 }
 export type OrphanVerdict = VerdictOf<'orphan'> & { proofs: readonly Proof[] }
@@ -21,7 +21,7 @@ export const conclude = (reason: Other, facts: readonly Fact[], until: number | 
 
 export const fact = (source: FactSource, at: number | null, text: string): Fact => ({ fact: text, source, at })
 
-/** Everything a step of the judgement looks at. */
+/** The input of a classification step. */
 export interface Case {
   group: Group
   evidence: RefEvidence
@@ -32,6 +32,9 @@ export interface Case {
   listed: Fact
 }
 
-/** Groups that are proved ours, and no more: what a copy of our tags adds raises no limit (I8). What hides its labels may not have been proved. */
+/**
+ * Whether the group's ownership is verified, so that clones with copied tags cannot raise a limit (I8). A group with unreadable labels may
+ * not have been verified.
+ */
 export const isProvedOurs = ({ kind, reason }: Pick<Verdict, 'kind' | 'reason'>): boolean =>
   kind === 'tracked' || kind === 'orphan' || (kind === 'protected' && reason !== 'protected.labels-unreadable')

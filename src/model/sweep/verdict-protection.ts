@@ -1,4 +1,7 @@
-/** Who, or what, protects what is provably ours: a hold, a label, and the shape that its provider lets be taken back; see `verdict.ts`. */
+/**
+ * What protects a managed group from deletion: a hold, a label, or a shape that its provider does not allow to be deleted. See
+ * `verdict.ts`.
+ */
 import type { Fact, RefEvidence, RemovalEvidence } from './evidence.ts'
 import type { SeenResource } from './seen.ts'
 import { expiryLabel } from '../expiry-label.ts'
@@ -22,8 +25,8 @@ const holdOn = ({ group, evidence, ledger, policy }: Case): HoldFacts | undefine
       })
 
 /**
- * Is it exactly what its provider lets be taken back (leases R64, R66)? What an earlier removal of the same attempt proved gone is not missing: that one is
- * gone on with (orphans R91).
+ * Whether the group has exactly a shape that its provider allows to be deleted. Members whose deletion an earlier removal of the same
+ * attempt verified do not count as missing, so that removal can be resumed.
  */
 export const shapeOfGroup = (
   group: Group,
@@ -38,21 +41,21 @@ export const shapeOfGroup = (
     reportOnly: seen.reportOnly,
     seen,
   }))
-  // Without a topology the owner goes first, and alone: what was made with it is found by later sweeps (orphans R24, R70).
+  // Without a topology, only the owner is deleted. Later sweeps find what was created with it.
   if (topology === undefined) return { kind: 'exact', members: group.owner ? members.filter((one) => one.seen === group.owner) : members }
   const attempt = evidence?.attempts.find((one) => one.token === group.token)
   const gone = goneBefore((evidence?.removals ?? []).filter((removal) => removal.attemptId === attempt?.id))
   return shapeOf(topology, members, { entrance: 'found', gone, recorded: attempt?.companions })
 }
 
-/** orphans R91: the newest removal of what this attempt made, where a person ended it without proof. */
+/** The attempt's latest removal that an operator closed without verification. */
 const closedRemoval = ({ group, evidence }: Case): RemovalEvidence | undefined => {
   const mine = evidence.attempts.find((attempt) => attempt.token === group.token)
   const closed = evidence.removals.filter((removal) => removal.attemptId === mine?.id && removal.closed != null)
   return closed.toSorted((a, b) => (a.closed?.at ?? 0) - (b.closed?.at ?? 0)).at(-1)
 }
 
-/** Why its provider lets nobody take it back in this shape. */
+/** Why the provider does not allow deleting the group in this shape. */
 const whyNotInThisShape = (one: Case): { reason: Other; fact: string } | null => {
   const { group, evidence, policy } = one
   for (const { reportOnly, resource } of group.members)
@@ -64,7 +67,7 @@ const whyNotInThisShape = (one: Case): { reason: Other; fact: string } | null =>
   return shape.kind === 'exact' ? null : { reason: 'protected.report-only', fact: shape.why }
 }
 
-/** Where a person closed its removal, that is why nothing takes it back; who did, and what to end by hand, is told with it. */
+/** If an operator closed the group's removal, the verdict reports that, with who closed it and what to delete manually. */
 const judgeShape = (one: Case): Verdict | null => {
   const { group, clock, listed } = one
   const why = whyNotInThisShape(one)
@@ -82,7 +85,7 @@ const judgeShape = (one: Case): Verdict | null => {
   ])
 }
 
-/** leases R89: of any removal of what this attempt made, whatever became of that. */
+/** An unreadable record of any of the attempt's removals protects the group, whatever that removal's state. */
 const judgeRecords = ({ group, evidence, listed }: Case): Verdict | null => {
   const mine = evidence.attempts.find((attempt) => attempt.token === group.token)
   const broken = evidence.removals.find((removal) => removal.attemptId === mine?.id && removal.unreadable != null)
@@ -90,7 +93,7 @@ const judgeRecords = ({ group, evidence, listed }: Case): Verdict | null => {
   return conclude('protected.removal-unreadable', [listed, fact('removal', evidence.readAt, `removal ${broken.id}: ${broken.unreadable}`)])
 }
 
-/** Is it wanted until later, by a label on any of its members (case H6)? */
+/** An expiry label on any member protects the group until that time. */
 const judgeExpiry = ({ group, clock, listed }: Case): Verdict | null => {
   for (const { labels, createdAt, resource } of group.members) {
     const word = labels === null ? null : expiryLabel(labels, { createdAt, now: clock.now })
@@ -103,7 +106,7 @@ const judgeExpiry = ({ group, clock, listed }: Case): Verdict | null => {
   return null
 }
 
-/** Who protects it: one member is enough for the group (leases R68). */
+/** The group's protection, if any. One protected member protects the whole group. */
 export const judgeProtection = (one: Case): Verdict | null => {
   const { group, clock, listed } = one
   const hold = holdOn(one)
@@ -118,7 +121,7 @@ export const judgeProtection = (one: Case): Verdict | null => {
   }
   const expiry = judgeExpiry(one)
   if (expiry !== null) return expiry
-  // On a fleet's box nothing of a lease is written: what its holder said is in our own records alone.
+  // A fleet's box has no lease labels, so its lease's keep setting exists only in the database.
   const { lease, readAt } = one.evidence
   if (lease?.keep != null) return conclude('protected.keep', [listed, fact('lease', readAt, `its lease ${lease.id} has "${lease.keep}"`)])
   return judgeRecords(one) ?? judgeShape(one)

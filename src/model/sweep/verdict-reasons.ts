@@ -1,4 +1,4 @@
-/** Every reason for a verdict: one registry of stable codes, from which outcome, findings, `explain` and the docs are made. */
+/** The registry of stable verdict reason codes. Sweep outcomes, findings, `explain` and the docs are derived from it. */
 import type { Level } from '../codes.ts'
 
 export type VerdictKind =
@@ -16,9 +16,9 @@ export type VerdictKind =
 interface Reason {
   level: Level
   text: string
-  /** Must it be looked at again soon, or is it dealt with once it is recorded (orphans R76, R77)? */
+  /** False if the group must be checked again soon, which keeps the sweep from being clean. */
   settled: boolean
-  /** Does a person learn of it, as a durable finding? */
+  /** Whether it is reported as a durable finding. */
   finding: boolean
   /** What would change this verdict. */
   change: string

@@ -1,8 +1,8 @@
 /**
- * The verdict on one group: a pure function of inventory, evidence, clock and policy. Nothing but `orphan` may ever be taken back, and whatever can't be
- * told is protected. Precedence, first match wins: what names nobody or somebody else; what an active instance is bound to; what is under way; what
- * this listing can't show; what changed around it; what isn't provably ours; what somebody protects; only then an orphan (orphans R50-R66).
- * Each group is judged by itself, so the order of a listing decides nothing (case B7).
+ * Classifies one group, as a pure function of inventory, evidence, clock and policy. Only an `orphan` may ever be deleted, and anything
+ * uncertain is protected. The first match wins: unmanaged, bound to an active instance, operation in progress, not covered by the listing,
+ * recently changed, ownership not verified, protected, and only then orphan. Each group is classified on its own, so the listing's order
+ * does not matter.
  */
 import {
   boundAttempt,
@@ -42,9 +42,9 @@ const shown = (group: Group, clock: SweepClock): Fact => {
 }
 
 /**
- * A ref that nobody here issued, under no other installation's tag. Proved to be of this installation, it says that our ledger has forgotten it: by a valid keyed
- * tag; where it can carry none, or one by a key that is not here (rotated since a backup was taken), by the fact fixed at creation. A bare one is
- * ignored (orphans R50, decisions 6).
+ * Classifies a ref that this database never issued, without another installation's tag. If the resource is verifiably this installation's,
+ * the ledger was rewound. A valid signed tag verifies that. So does the immutable token, if no signed tag is expected or its key is unknown
+ * (rotated since the backup). A ref without such evidence is unmanaged.
  */
 const unknownRefReason = (group: Group, { own }: SweepPolicy): Other => {
   const macs = group.members.map((member) => own.judgeMac(member.tags, member.resource.scope).kind)
@@ -57,7 +57,7 @@ const unknownRefReason = (group: Group, { own }: SweepPolicy): Other => {
   return group.members.some((member) => macExpected(own, member)) ? 'contradiction.no-mac' : 'contradiction.unknown-ref-of-ours'
 }
 
-/** Whom it belongs to, as far as that is not us or not known (orphans R48, R50; cases B1, B4; decisions 6, 9). */
+/** The verdict if the group belongs to another installation or project, or its owner is unknown. */
 const judgeStranger = (group: Group, evidence: RefEvidence | null, clock: SweepClock, policy: SweepPolicy): Verdict | null => {
   const listed = shown(group, clock)
   if (group.ref === null) return conclude('protected.labels-unreadable', [listed])
@@ -88,7 +88,7 @@ const judgeStranger = (group: Group, evidence: RefEvidence | null, clock: SweepC
   ])
 }
 
-/** It was made by us after the newest start that this database knows of (decisions 6). */
+/** Detects a resource that this installation created after the latest start that this database records. */
 const judgeEpoch = (group: Group, clock: SweepClock, { own }: SweepPolicy): Verdict | null => {
   for (const member of group.members) {
     const mac = own.judgeMac(member.tags, member.resource.scope)
@@ -119,18 +119,18 @@ const holderOf = (evidence: RefEvidence): 'held.live-lease' | 'held.retained' | 
   return evidence.lease.retained ? 'held.retained' : null
 }
 
-/** Is what the instance is bound to being taken back? */
+/** Whether the instance's bound resource is being deleted. */
 const isEnding = ({ instance, removals }: RefEvidence, bound: AttemptEvidence): boolean =>
   instance?.state === 'terminating' && instance.gaveUpAt === null && removals.some((one) => one.open && one.attemptId === bound.id)
 
-/** Is the group what the bound attempt recorded, or what is left of it without its owner resource? */
+/** Whether the group is the one that the bound attempt recorded, or its remains without the owner resource. */
 const isBoundGroup = (group: Group, bound: AttemptEvidence): boolean =>
   group.owner !== null
     ? isResourceOf(bound, group.owner)
     : group.token === bound.token ||
       (bound.nativeId !== null && group.location === bound.location && group.outside.includes(bound.nativeId))
 
-/** orphans R56, R58, leases R37: what an active instance has. Null: the group is something else (R57). */
+/** Classifies a group that an active instance uses. Null if the instance uses a different one. */
 const judgeActive = (one: Case, instance: InstanceEvidence): Verdict | null => {
   const { group, evidence, listed } = one
   const bound = boundAttempt(evidence)
@@ -144,19 +144,20 @@ const judgeActive = (one: Case, instance: InstanceEvidence): Verdict | null => {
   if (!isBoundGroup(group, bound)) return null
   if (bound.nativeId !== null && group.location === bound.location && group.outside.includes(bound.nativeId))
     return conclude('tracked.attached', facts)
-  // R57 would call it an orphan. It is a part of what somebody holds, so it stays until its owner resource is proved missing and its instance ended (I10).
+  // The group is part of a box that is in use, so it is no orphan until its owner resource is verified missing and its instance has ended
+  // (I10).
   return group.members.every((member) => proveMember(member, evidence, one.policy).kind === 'proved')
     ? conclude('missing.owner', facts)
     : null
 }
 
-/** Nobody is at work on what is stopped half way, and it may stay so for ever: what is left of it is told. */
+/** A blocked removal may stay half done indefinitely, so its progress is reported. */
 const heldFacts = ({ id, stoppedBy, bound, progress = [] }: RemovalEvidence, readAt: number): Fact[] => [
   fact('removal', readAt, `removal ${id} started and is now blocked by ${stoppedBy}`),
   ...(progress.length === 0 ? [] : [fact('removal', readAt, `${progress.length} of its ${bound.length} members are verified gone`)]),
 ]
 
-/** orphans R52-R54, R87: somebody is at work. */
+/** The verdict if a create or a removal is in progress. */
 const judgeUnderWay = (one: Case): Verdict | null => {
   const { group, evidence, clock, policy, listed } = one
   const { instance } = evidence
@@ -187,7 +188,7 @@ interface Change {
   at: number
 }
 
-/** What counts as a change of the owner, newest last. Heartbeats and reads are none. */
+/** The changes to the group's owner, newest last. Heartbeats and reads do not count. */
 const changesOf = (one: Case): Change[] => {
   const { group, evidence, ledger } = one
   const { instance } = evidence
@@ -196,7 +197,7 @@ const changesOf = (one: Case): Change[] => {
     if (at !== null && at !== undefined) changes.push({ what, source, at })
   }
   add('its instance ended', 'ledger', ledger.ownerClosedAt)
-  // A row that was deleted by hand left no time of its end: its issue is all that is known (orphans U4).
+  // A manually deleted row leaves no end time, so only the ref's issue time is known.
   if (instance === null && ledger.ownerClosedAt === null) add('its ref was issued', 'ledger', ledger.issuedAt)
   add('its instance changed', 'instance', instance?.changedAt)
   add('its instance was terminated', 'instance', instance?.terminatedAt)
@@ -209,7 +210,7 @@ const changesOf = (one: Case): Change[] => {
   return changes.toSorted((a, b) => a.at - b.at)
 }
 
-/** orphans R62-R66, case A5: a change at or after listing − margin can be newer than what the listing shows. */
+/** A change at or after the listing's start minus the margin may be newer than what the listing shows. */
 const judgeMargin = (one: Case): Verdict | null => {
   const { clock, policy, evidence } = one
   const newest = changesOf(one).at(-1)
@@ -226,7 +227,7 @@ const orphanReason = (instance: InstanceEvidence | null, bound: AttemptEvidence 
   return bound !== undefined && bound.scope !== policy.scope ? 'orphan.lives-elsewhere' : 'orphan.not-the-bound-one'
 }
 
-/** What stands against calling it an orphan, in order; the last word is ownership and protection. */
+/** Checks every reason not to call the group an orphan, in order, ending with ownership and protection. */
 const judgeCandidate = (one: Case): Verdict => {
   const { group, evidence, ledger, inventory, clock, policy, listed } = one
   const { instance } = evidence
@@ -234,9 +235,9 @@ const judgeCandidate = (one: Case): Verdict => {
   const state = instance
     ? describeInstance(instance, evidence.readAt)
     : fact('ledger', evidence.readAt, `its owner ${ledger.ownerName} (${ledger.ownerId}) is gone`)
-  // What an active instance has was answered above; here a lease outranks an instance that says it has ended (I10).
+  // Active instances were handled earlier. Here, a lease takes precedence over an instance that has ended (I10).
   const holder = instance && isActive(instance) ? null : holderOf(evidence)
-  // A lease whose clock ran out is live by its row until its removal succeeds: where that keeps failing nothing contradicts anything.
+  // An expired lease stays live in its row until its removal succeeds, so a failing removal is not a contradiction.
   if (holder === 'held.live-lease' && bound && isBoundGroup(group, bound) && isEnding(evidence, bound))
     return conclude('inFlight.terminating', [
       listed,
@@ -248,7 +249,7 @@ const judgeCandidate = (one: Case): Verdict => {
   const underWay = judgeUnderWay(one)
   if (underWay) return underWay
   if (group.inconsistent) return conclude('unseen.inconsistent', [listed])
-  // orphans R57a: a disk whose machine's page failed is a live disk.
+  // A disk may belong to a live machine whose page of the listing failed.
   if (group.owner === null && completeCell(inventory, group.location, policy.ownerKind) === null)
     return conclude('unseen.owner-kind', [
       listed,
@@ -281,8 +282,8 @@ const judgeCandidate = (one: Case): Verdict => {
 }
 
 /**
- * orphans R50-R66. Counts as a removal's ground only as `orphan`, and then only after quarantine, plan and a fresh read.
- * @param evidence null where the ref is not one that can be looked up
+ * Only `orphan` can lead to a removal, and only after the quarantine, a plan and a fresh read.
+ * @param evidence null if the ref cannot be looked up
  */
 export const judge = (
   group: Group,
@@ -310,5 +311,5 @@ export const judge = (
   return judgeCandidate(one)
 }
 
-/** Must it be looked at again soon (orphans R77)? */
+/** False if the group must be checked again soon. */
 export const isSettled = (verdict: Verdict): boolean => reasonOf(verdict.reason).settled

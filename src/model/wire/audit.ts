@@ -1,16 +1,19 @@
-/** What the HTTP API answers of the audit, its chain and receipts; see `index.ts`. */
+/** API types for the audit log, its hash chain and receipts. See `index.ts`. */
 import type { RemovalState } from '../removal/state.ts'
 
-/** intent: about to be asked for; outcome: what the provider answered; proof: absence was proved; operator: what a person did to a safety switch. */
+/**
+ * intent: a call is about to be made; outcome: the provider's response; proof: a deletion was verified; operator: an operator changed a
+ * safety control.
+ */
 export type AuditKind = 'intent' | 'outcome' | 'proof' | 'operator'
 export const auditKinds: readonly AuditKind[] = ['intent', 'outcome', 'proof', 'operator']
 export interface AuditRecordView {
   id: string
-  /** Its place in the chain; null: not sealed yet. */
+  /** Its position in the chain; null if it is not sealed yet. */
   seq: number | null
   at: string
   kind: AuditKind
-  /** Of an outcome: the intent that it answers. */
+  /** For an outcome: its intent. */
   intentID: string | null
   removalID: string | null
   project: string | null
@@ -18,10 +21,10 @@ export interface AuditRecordView {
   ref: string | null
   actor: string
   body: Record<string, unknown>
-  /** Hex SHA-256 over the hash before it and this record. */
+  /** The hex SHA-256 of the previous hash and this record. */
   hash: string | null
 }
-/** A place in the chain, and the hash that stands there. */
+/** A position in the chain, with its hash. */
 export interface AuditPointView {
   seq: number
   hash: string
@@ -38,12 +41,12 @@ export type AuditProblem =
   | 'unsealed'
 export interface AuditProblemView {
   what: AuditProblem
-  /** Where it breaks first; null: the chain itself is whole. */
+  /** The first broken position; null if the chain itself is intact. */
   seq: number | null
   recordID: string | null
   message: string
 }
-/** An intent without outcome: what became of that call was never learned. */
+/** An intent without an outcome: the result of that call is unknown. */
 export interface AuditDanglingView {
   seq: number
   recordID: string
@@ -53,33 +56,36 @@ export interface AuditDanglingView {
   removalState: RemovalState | null
 }
 export interface AuditVerificationView {
-  /** Nothing is wrong as far as was looked. */
+  /** No problem was found in the checked range. */
   ok: boolean
   /** The end of the chain was reached. */
   complete: boolean
-  /** Verified from here, whose hash was taken as given, up to there. */
+  /** The start of the verified range, whose hash is taken as given. */
   from: AuditPointView
   to: AuditPointView
-  /** Where the chain ends, as its own row remembers it. */
+  /** The stored chain head. */
   head: AuditPointView
   sealedAt: string | null
-  /** Records that were looked at. */
+  /** How many records were checked. */
   checked: number
   problem: AuditProblemView | null
   /** The first 100. */
   dangling: AuditDanglingView[]
   danglingCount: number
-  /** Not in the chain yet. `count` ends at 10 000. */
+  /** Records that are not in the chain yet. `count` is capped at 10 000. */
   unsealed: { count: number; oldestAt: string | null }
 }
-/** One audit record in a receipt, and whether the chain holds there. */
+/** One audit record in a receipt, with the state of the chain at that record. */
 export interface ReceiptRecordView {
   id: string
   kind: AuditKind
   at: string
   seq: number | null
   hash: string | null
-  /** verified: its hash follows from the record before it and its own text; broken: it does not; cut: the record before it is missing; unsealed: it is not chained yet. */
+  /**
+   * verified: its hash matches the previous record and its own text; broken: it does not; cut: the previous record is missing; unsealed: it
+   * is not in the chain yet.
+   */
   chain: 'verified' | 'broken' | 'cut' | 'unsealed'
 }
 export interface ReceiptResourceView {
@@ -88,7 +94,7 @@ export interface ReceiptResourceView {
   nativeID: string
   immutableID: string
 }
-/** What a sweep stood on when it ordered a removal. */
+/** The evidence on which a sweep ordered a removal. */
 export interface ReceiptFoundView {
   reason: string
   reasonText: string
@@ -97,16 +103,16 @@ export interface ReceiptFoundView {
   firstSeenAt: string
   lastSeenAt: string
   timesSeen: number
-  /** The sweep whose certificate names it. */
+  /** The sweep whose report names it. */
   sweepID: string
   listedAt: string
-  /** The cells that it was seen in: location, kind, state. */
+  /** The cells that it was listed in. */
   coverage: { location: string; kind: string; state: string; resources: number }[]
-  /** Of that certificate, where it is still kept. */
+  /** From that sweep report, if it is still kept. */
   certificate: { outcome: string | null; guard: string | null } | null
   planID: string | null
   planSize: number | null
-  /** Who let that plan begin, and who made it; null: it was within the limits and needed nobody, or that was not recorded. */
+  /** Who approved the plan and who made it. Null if it needed no approval, or this was not recorded. */
   planApproval: { approvedBy: string; approvedAt: string; reason: string | null; madeBy: string } | null
   proofs: { resource: string; attemptID: string; by: string; text: string }[]
   facts: { fact: string; source: string; at: string | null }[]
@@ -115,13 +121,13 @@ export interface ReceiptCallView {
   at: string
   resource: ReceiptResourceView
   fence: number | null
-  /** What the read just before showed. */
+  /** What the read just before the call showed. */
   readState: string | null
   readTags: { ref: string | null; installation: string | null; attempt: string | null } | null
-  /** What it stood on, where the removal was gone on with on another ground since; null: the removal's own. */
+  /** The call's own cause, if the removal was later resumed for a different one; otherwise null. */
   earlierGround: { cause: string; orderedBy: string; found: ReceiptFoundView | null } | null
   intent: ReceiptRecordView
-  /** null: never learned. */
+  /** Null if the result is unknown. */
   answer: { at: string; kind: string; detail: string | null; requestID: string | null; record: ReceiptRecordView } | null
 }
 export interface ReceiptProofView {
@@ -131,8 +137,9 @@ export interface ReceiptProofView {
   record: ReceiptRecordView
 }
 /**
- * deleted: a call was taken on, and absence is proved; gone: calls were made, none is known to have been taken on, and absence is proved; already-absent: proved
- * absent, and nothing was called; called: calls were made, and nothing is proved; not-called: nothing was called; unknown: records of it are missing from the audit.
+ * deleted: a call was accepted, and absence is verified; gone: calls were made, none is known to have been accepted, and absence is
+ * verified; already-absent: absence is verified without any call; called: calls were made, and nothing is verified; not-called: no call was
+ * made; unknown: some of its audit records are missing.
  */
 export type ReceiptVerdict = 'deleted' | 'gone' | 'already-absent' | 'called' | 'not-called' | 'unknown'
 export interface ReceiptRemovalView {
@@ -153,7 +160,7 @@ export interface ReceiptRemovalView {
   attemptNumber: number | null
   cause: string
   causeText: string
-  /** null: a version that did not record it opened it. */
+  /** Null if it was opened by a version that did not record this. */
   orderedBy: string | null
   orderedAt: string
   resources: ReceiptResourceView[]
@@ -161,9 +168,9 @@ export interface ReceiptRemovalView {
   calls: ReceiptCallView[]
   proofs: ReceiptProofView[]
   goneAt: string | null
-  /** What is not settled yet, or was never recorded. */
+  /** What is still unresolved, or was never recorded. */
   open: string[]
-  /** Records that must have been there and are not. */
+  /** Required records that are missing. */
   missing: string[]
   /** Members that are gone without a confirmed delete call, each with what is known about the cause. */
   absences: string[]
@@ -173,9 +180,9 @@ export interface ReceiptView {
   subject: string
   project: string | null
   at: string
-  /** Every record that must be there is there, and the chain holds at each that is sealed. */
+  /** Every required record exists, and every sealed one is verified. */
   whole: boolean
-  /** One sentence over all of them. */
+  /** One sentence that summarizes all removals. */
   summary: string
   /** Newest first. Empty: no removal was ever ordered. */
   removals: ReceiptRemovalView[]

@@ -1,21 +1,21 @@
-/** What the API says of fleets. */
+/** API types for fleets. */
 import type { MachineSpec } from '../machine.ts'
 
 export interface FleetView {
   name: string
   project: string
   backend: string
-  /** held: by the churn breaker, until a person says otherwise; draining: deleted, and not all of it is gone. */
+  /** held: stopped by the churn breaker until it is resumed or scaled; draining: deleted, with boxes remaining. */
   state: 'running' | 'paused' | 'held' | 'draining'
-  /** How many are to be ready. */
+  /** The desired number of ready boxes. */
   size: number
   ready: number
-  /** Under way, being wiped, or not looked at lately. */
+  /** Boxes that are being created or wiped, or were not checked recently. */
   coming: number
-  /** Those that leases have, or that a release retained. */
+  /** Boxes that are leased, or were retained on release. */
   taken: number
   ending: number
-  /** Neither given out nor counted: a stop of this database, a hold, or a contradiction. */
+  /** Boxes that are neither leased nor counted, because of a database stop, a hold or a contradiction. */
   setAside: number
   setAsideWhy: string | null
   ttlSeconds: number

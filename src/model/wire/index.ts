@@ -1,6 +1,6 @@
 /**
- * What the HTTP API answers and `--json` prints. Times are ISO 8601 UTC with milliseconds; absent, null and empty differ:
- * a field that does not apply yet is null, never left out, unless marked optional.
+ * The types of API responses and `--json` output. Times are ISO 8601 UTC with milliseconds. Absent, null and empty differ: a field that
+ * does not apply yet is null, and only an optional field is ever omitted.
  */
 import type { MachineSpec } from '../machine.ts'
 import type { RemovalState } from '../removal/state.ts'
@@ -15,13 +15,17 @@ export type * from './notifications.ts'
 export type * from './status.ts'
 export type * from './sweeps.ts'
 
-/** `provisioning` is live (leases R4); the last three are terminal (I9). */
+/** `provisioning` counts as live. The last three states are terminal (I9). */
 export type LeaseState = 'provisioning' | 'active' | 'released' | 'expired' | 'failed'
 export const leaseStates: readonly LeaseState[] = ['provisioning', 'active', 'released', 'expired', 'failed']
 export type InstanceState = 'pending' | 'provisioning' | 'idle' | 'busy' | 'terminating' | 'terminated'
 
 export interface CleanupView {
-  /** none: nothing ordered; failed: the last try failed and `retryAt` is set; held: a hold or a freeze stops it; gave-up: it is no longer tried; closed: a person ended it; wiping: its box is to go back to its fleet; returned: it did, and nothing of its holder is left in it. */
+  /**
+   * none: no removal was ordered; failed: the last try failed and `retryAt` is set; held: blocked by a hold or a freeze; gave-up: retries
+   * are exhausted; closed: closed by an operator; wiping: the box is being wiped for its fleet; returned: the wipe is verified and the box
+   * is back in its fleet.
+   */
   state: 'none' | RemovalState | 'failed' | 'held' | 'wiping' | 'returned'
   removalID: string | null
   reason: string | null
@@ -32,16 +36,21 @@ export interface CleanupView {
   startedAt: string | null
   claimExpiresAt: string | null
   goneAt: string | null
-  /** From the third failure in a row on (leases R47). */
+  /** True from the third consecutive failure. */
   stuck: boolean
   heldBy: string | null
-  /** Who ended it without proof: a person, or `system` where another removal goes on; null: it was not closed. */
+  /** Who closed it without verification: an operator, or `system` if another removal took over. Null if it was not closed. */
   closedBy: string | null
-  /** Of one that was closed, by name what nobody has proved gone; empty: nobody knows what. Null: nothing of it is left, or it is not closed. */
+  /**
+   * For a closed removal, the resources whose deletion is not verified; empty if they are unknown. Null if nothing remains or it is not
+   * closed.
+   */
   mayBeLeft: string[] | null
-  /** Of one that has ended: what a sweep found under its ref since, and what still stands. */
+  /** For an ended removal, the resources that a sweep has since found under its ref and that still exist. */
   foundAgain: string[]
-  /** The installation that a fork of this database left it to: nothing of it is to be ended on the word of this one. Null: it is this one's. */
+  /**
+   * The installation that owns it after a fork of this database, so that this one must not delete it. Null if this installation owns it.
+   */
   leftTo: string | null
 }
 
@@ -82,16 +91,16 @@ export interface LeaseView {
   price: Price | null
   /** What a provisioning lease is waiting for, such as an image pull. */
   progress?: string
-  /** The fleet that it was asked of. */
+  /** The fleet that it was requested from. */
   fleet: string | null
   /** Present if the lease or its fleet chose a machine. */
   machine?: MachineSpec
   cleanup: CleanupView
-  /** Its making, or its removal, waits for the account's rate budget until then; there only while it does. */
+  /** Present only while its create or removal waits for the account's rate limit, until this time. */
   waitsUntil?: string
-  /** Which of the filters that were asked can not be answered for it; there only in a list that was filtered, while it says something. */
+  /** The requested filters that cannot be evaluated for it. Present only in a filtered list, and only if there are any. */
   unknown?: string[]
-  // The flat names of leases 2.1, read from the same removal row; present only while they say something (leases R41).
+  // Flat copies of the fields of `cleanup`, each present only while it has a value.
   cleanupAttempts?: number
   cleanupError?: string
   cleanupFailedAt?: string
@@ -102,9 +111,9 @@ export interface LeaseView {
 
 export interface AccessAnswer {
   access: Access
-  /** Of a fleet's box, which was made before its lease: what a command is to find set besides. */
+  /** For a fleet's box, which was created before its lease: extra values for a command's environment. */
   holder?: { leaseID: string; leaseToken: string }
-  /** Of a box with a setup script: the folder in the box where its `log` is and, once it has ended, its exit `status`. */
+  /** For a box with a setup script: the folder in the box with its `log` and, once it has ended, its exit `status`. */
   setupFolder?: string
 }
 
@@ -112,7 +121,7 @@ export interface LeaseAnswer {
   lease: LeaseView
   /** Only in the response to a create. It can read, renew and release this lease, and nothing else. */
   leaseToken?: string
-  /** Caps that were applied and the like; absent when there is nothing to say. */
+  /** Warnings, such as caps that were applied; absent if there are none. */
   warnings?: string[]
 }
 
@@ -133,16 +142,16 @@ export interface InstanceView {
   scope: string | null
   location: string | null
   leaseID: string | null
-  /** The fleet that it is of; null: it was made for one lease alone. */
+  /** Its fleet; null if it was created for a single lease. */
   fleet: string | null
   cloudID: string | null
   cloudImmutableID: string | null
   createdAt: string
   changedAt: string
   terminatedAt: string | null
-  /** When taking it back was given up; it stays `terminating` until its absence is proved (orphans R91). */
+  /** When its removal exhausted its retries. It stays `terminating` until its absence is verified. */
   gaveUpAt: string | null
-  /** Why the newest removal of it has not succeeded; null: there is none, or nothing failed. */
+  /** Why its latest removal has not succeeded; null if there is none or nothing failed. */
   removalError: string | null
   attempts: AttemptView[]
   /** As on a lease. */
@@ -166,7 +175,7 @@ export interface EventTarget {
 }
 export interface EventView {
   id: string
-  /** Position in the feed: `GET /v1/events?after=<seq>` goes on from here. */
+  /** Position in the feed: `GET /v1/events?after=<seq>` continues from here. */
   seq: number
   at: string
   code: string
@@ -221,17 +230,17 @@ export interface HoldView {
   /** null: until removed. */
   until: string | null
   removedAt: string | null
-  /** Only in the answer to adding one on what nobody has seen yet. */
+  /** Only in the response to adding a hold on a target that has not been seen yet. */
   warning?: string
 }
-/** How far an orphan is from the time at which it may be taken back. */
+/** An orphan's progress towards being eligible for deletion. */
 export interface QuarantineView {
-  /** Since when the same fingerprint stands. */
+  /** Since when its fingerprint has been unchanged. */
   since: string
   /** Complete inventories that showed it unchanged, and when the last of them began. */
   timesSeen: number
   lastSeenAt: string
-  /** From then on a complete inventory may end the quarantine. */
+  /** From this time, a complete inventory can end the quarantine. */
   eligibleAt: string
 }
 export interface FindingView {
@@ -241,10 +250,10 @@ export interface FindingView {
   project: string | null
   backend: string | null
   ref: string | null
-  /** The reason code of the verdict that a sweep found it by. */
+  /** The reason code of the sweep verdict behind it. */
   reason: string | null
   quarantine: QuarantineView | null
-  /** Of an orphaned machine; otherwise, or if unknown, null. */
+  /** The price of an orphaned machine; null for other findings or if unknown. */
   price: Price | null
   target: EventTarget
   message: string
@@ -277,7 +286,7 @@ export interface AuditRow {
   cloudState: string | null
   message: string | null
 }
-/** How the CLI reaches into a box by itself; no byte of a command passes through the coordinator. */
+/** How the CLI connects to a box directly. No command data passes through the coordinator. */
 export type Access =
   | {
       kind: 'namespace'
@@ -299,9 +308,9 @@ export type Access =
       tls?: { ca: string; cert: string; key: string }
       /** The id of the container. */
       container: string
-      /** Where commands begin. */
+      /** The working directory of commands. */
       folder: string
-      /** Whom they run as; missing: root. */
+      /** The user that commands run as; root if missing. */
       user?: string
     }
   | {
@@ -325,7 +334,7 @@ export type Access =
       expiresAt?: string
       folder: string
     }
-  /** No command can run in it, and why. */
+  /** Commands cannot run in this box. */
   | { kind: 'none'; why: string }
 export interface DoctorCheck {
   name: string

@@ -1,7 +1,7 @@
-/** What the HTTP API answers of the installation itself; see `index.ts`. */
+/** API types for the installation. See `index.ts`. */
 import type { StopCode } from '../stop.ts'
 
-/** Why no removal begins, until a person says which database is the true one. */
+/** A stop blocks removals until an admin confirms which database is authoritative. */
 export interface StopView {
   /** `*`: in every scope. */
   scope: string
@@ -9,26 +9,26 @@ export interface StopView {
   why: string
   since: string
 }
-/** A key of the keyed tag. Its secret is never shown. */
+/** A tag signing key. Its secret is never shown. */
 export interface KeyView {
   id: string
   createdAt: string
-  /** It makes no new tags since then, and verifies on. null: it is the current one. */
+  /** Since then it only verifies existing tags. Null for the current key. */
   retiredAt: string | null
 }
 export interface InstallationView {
   installation: string
-  /** Counted up at each start and adoption. */
+  /** Incremented at each start and adoption. */
   epoch: number
   createdAt: string
   adoptedAt: string | null
   /** Ids that this database had before it was forked. */
   former: string[]
-  /** After a fork: what was made before belongs to a former one. null: it was never forked. */
+  /** Resources created before this time belong to a former installation. Null if it was never forked. */
   heldSince: string | null
-  /** Where it lived when it was last found right; null: no start has looked yet. */
+  /** The database's last accepted location; null if no start has recorded one yet. */
   place: string | null
-  /** Where it is now. */
+  /** Its current location. */
   found: string
   stops: StopView[]
   keys: KeyView[]

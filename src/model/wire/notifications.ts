@@ -5,7 +5,7 @@ export interface NotificationTargetView {
   type: 'webhook' | 'slack' | 'sentry'
   events: string[]
   projects: string[] | null
-  /** In a row, for the oldest undelivered event. */
+  /** Consecutive failures for the oldest undelivered event. */
   failures: number
   error: string | null
   deliveredAt: string | null

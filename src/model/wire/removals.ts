@@ -1,4 +1,4 @@
-/** What the HTTP API answers of removals; see `index.ts`. */
+/** API types for removals. See `index.ts`. */
 import type { RemovalState } from '../removal/state.ts'
 
 export interface RemovalMemberView {
@@ -6,7 +6,10 @@ export interface RemovalMemberView {
   kind: string
   nativeID: string
   immutableID: string
-  /** gone: proved; missing: an exact read does not find it, and nothing of ours explains that; left: the rest. */
+  /**
+   * gone: deletion verified; missing: a lookup by id does not find it, and no action of this installation explains that; left: anything
+   * else.
+   */
   state: 'left' | 'gone' | 'missing'
 }
 export interface RemovalView {
@@ -22,28 +25,28 @@ export interface RemovalView {
   ref: string
   instanceID: string
   leaseID: string | null
-  /** Of its lease. */
+  /** The owner of its lease. */
   owner: string | null
   cause: string
   openedAt: string
   ageSeconds: number
   failures: number
-  /** Why it stands still, or its last failure. */
+  /** Why it is not progressing, or its last failure. */
   reason: string | null
   retryAt: string | null
   heldBy: string | null
-  /** It waits for its account's rate budget until then. */
+  /** It waits for its account's rate limit until then. */
   waitsUntil: string | null
-  /** It goes no further without a person, failed three times in a row, or was accepted an hour ago and is not proved gone. */
+  /** It needs manual review, has failed three times in a row, or was accepted an hour ago and is not verified. */
   stuck: boolean
   nextStep: string
-  /** In the order in which they go; empty: nothing is bound yet. */
+  /** In deletion order; empty if none is bound yet. */
   members: RemovalMemberView[]
-  /** What a person names who acknowledges an absence or closes it: it stands for exactly what is shown here. */
+  /** Identifies exactly the state shown here. An operator passes it to acknowledge an absence or close the removal. */
   fingerprint: string
-  /** By name what is not proved gone, as far as anybody knows; empty: nothing, or nobody knows what. */
+  /** The resources whose deletion is not verified; empty if there are none or they are unknown. */
   left: string[]
-  /** When its provider was last asked what is left; null: it is what the records say. */
+  /** When `left` was last read from the provider; null if it comes from the records. */
   leftSeenAt: string | null
   /** What is missing without an explanation, each as `kind native-id`. */
   missing: string[]

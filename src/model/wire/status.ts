@@ -1,4 +1,4 @@
-/** What the coordinator says of itself. */
+/** API types for the coordinator's status. */
 import type { StopView } from './installation.ts'
 import type { RemovalState } from '../removal/state.ts'
 
@@ -12,7 +12,7 @@ export interface CircuitView {
   openUntil: string | null
   error: string
 }
-/** How many calls an account gets now; only what something limits. */
+/** An account's current rate limit. Unlimited buckets are not shown. */
 export interface BudgetView {
   provider: string
   scope: string
@@ -20,28 +20,28 @@ export interface BudgetView {
   operation: 'all' | 'create' | 'read' | 'delete'
   /** null: nothing but `blockedUntil` limits it. */
   callsPerSecond: number | null
-  /** Calls saved up; below 0: made on credit. */
+  /** Available calls; negative if calls were borrowed. */
   left: number
-  /** No call before. */
+  /** No call is allowed before this time. */
   blockedUntil: string | null
   throttledAt: string | null
-  /** Throttled answers since its rate was last free. */
+  /** Throttled responses since its rate was last unlimited. */
   throttles: number
 }
-/** How the sweeps of a provider run here (orphans R75a). */
+/** A provider's sweep settings. */
 export interface SweepModeView {
   provider: string
   mode: 'report' | 'delete' | 'off'
-  /** `default`, or the variable that says so. */
+  /** `default`, or the variable that sets the mode. */
   origin: string
   intervalSeconds: number
   graceSeconds: number
-  /** false: it can not be swept at all. */
+  /** False if the provider cannot be swept at all. */
   canList: boolean
   /** How many backends it has; draining ones are not counted. */
   backends: number
 }
-/** A removal that fails or was given up. */
+/** A removal that is failing or has exhausted its retries. */
 export interface TroubleView {
   removalID: string
   name: string
@@ -49,10 +49,10 @@ export interface TroubleView {
   backend: string
   leaseID: string | null
   state: RemovalState
-  /** In a row. */
+  /** Consecutive failures. */
   failures: number
   error: string | null
-  /** null: nothing tries it by itself. */
+  /** Null if it is not retried automatically. */
   retryAt: string | null
 }
 /** A process that works on this database. */
@@ -62,13 +62,13 @@ export interface ReplicaView {
   pid: number
   version: string
   startedAt: string
-  /** Its last word. */
+  /** Its last heartbeat. */
   aliveAt: string
-  /** Its wall clock minus the database's clock, at its last word. */
+  /** Its wall clock minus the database's clock, at its last heartbeat. */
   clockSkewMs: number
   self: boolean
   locks: number
-  /** Of the pipelines that it holds rows of. */
+  /** Its row locks, by pipeline. */
   locksOf: { pipeline: 'provision' | 'expire' | 'remove' | 'sweep' | 'fleet'; count: number; oldestRenewedAt: string }[]
 }
 export interface ReviewItemView {
@@ -101,20 +101,20 @@ export interface StatusView {
   clockSkewMs: number
   expiryPaused: string | null
   freezes: FreezeView[]
-  /** Where no removal begins because this database may be a copy. */
+  /** The scopes in which removals are stopped because this database may be a copy. */
   stops: StopView[]
-  /** Accounts whose listings fail: from the third failure in a row on they are left alone for a while. */
+  /** Accounts whose listings fail. From the third consecutive failure, their sweeps pause for a while. */
   circuits: CircuitView[]
   /** Accounts whose rate a setting or their provider limits. */
   budgets: BudgetView[]
   /** How many creates, removals and sweeps wait for them. */
   waiting: { creates: number; removals: number; sweeps: number }
   sweeps: SweepModeView[]
-  /** Removals that fail or were given up, newest failure first, 20 at most. */
+  /** Removals that are failing or have exhausted their retries, newest failure first, at most 20. */
   troubles: TroubleView[]
-  /** Open ones. */
+  /** Counts of open findings. */
   findingsByCode: Record<string, number>
-  /** Which of these codes only a person makes better. */
+  /** Which of these codes need manual review. */
   forPerson: string[]
   review: ReviewQueueView
   replicas: ReplicaView[]
@@ -132,7 +132,7 @@ export interface FreezeView {
 /** What metrics show of cleanup. An age is 0 if there is nothing. */
 export interface CleanupHealth {
   oldestOrphanSeconds: number
-  /** Of the removals that are neither finished nor held. */
+  /** Among the removals that are neither finished nor blocked. */
   oldestRemovalSeconds: number
   /** Of each backend's latest sweep. */
   coverage: { labels: Record<'project' | 'backend' | 'location' | 'kind', string>; isComplete: boolean; listedAt: number }[]

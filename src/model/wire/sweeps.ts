@@ -1,4 +1,4 @@
-/** What the HTTP API answers of sweeps, plans and explanations; see `index.ts`. */
+/** API types for sweeps, plans and explanations. See `index.ts`. */
 import type { PlanState } from '../sweep/plans.ts'
 
 export interface SweepCellView {
@@ -9,25 +9,28 @@ export interface SweepCellView {
   why: string | null
   pages: number
   resources: number
-  /** Up to when it was provably seen; null: it never was. A denied cell keeps what it had. */
+  /** The time up to which the cell is verifiably covered; null if it never was. A denied cell keeps its earlier value. */
   cleanAt: string | null
-  /** The hash of its last page: SHA-256 of the hash before (empty at first) and each immutable id behind a newline. Null: no page came. */
+  /**
+   * The hash of its last page: SHA-256 of the previous hash (empty at first) and each immutable id after a newline. Null if no page
+   * arrived.
+   */
   pageChain: string | null
-  /** What a probe of its permission was answered right before the listing; null: there was none. */
+  /** The result of the permission probe just before the listing; null if there was none. */
   probe: 'allowed' | 'denied' | null
 }
 export interface SweepPlanView {
-  /** begin: within the limits; wait: beyond them, nothing is begun. */
+  /** begin: within the limits; wait: beyond them, so nothing starts. */
   kind: 'begin' | 'wait'
   id: string | null
-  /** What it takes back, as `provider/location/native-id`. */
+  /** The targets to delete, as `provider/location/native-id`. */
   removals: string[]
   /** How many more wait. */
   waiting: number
   why: string | null
   whatToDo: string | null
 }
-/** One group that a plan would take back, with what proves that it may. */
+/** A group that a plan would delete, with the evidence. */
 export interface PlannedRemoval {
   /** `provider/location/native-id` of the group's leader. */
   target: string
@@ -35,7 +38,7 @@ export interface PlannedRemoval {
   kind: string
   rule: string
   fingerprint: string
-  /** What its provider said of each member then; missing: an older version wrote it down. */
+  /** Each member's provider state at the time; missing in plans of older versions. */
   states?: string
   name: string
   ref: string
@@ -46,25 +49,25 @@ export interface PlannedRemoval {
   proof: string[]
 }
 export interface PlanView {
-  /** `pl_` and the SHA-256 of what it takes back. */
+  /** `pl_` and the SHA-256 of its entries. */
   id: string
   project: string
   backend: string
   provider: string
   scope: string
   state: PlanState
-  /** Which limit it is beyond; null: a person asked for it. */
+  /** The limit that it exceeds; null if an operator requested the plan. */
   why: string | null
   removals: PlannedRemoval[]
-  /** Targets that were neither begun nor dropped yet. */
+  /** Targets that are neither started nor dropped yet. */
   pending: string[]
-  /** Targets that changed, or were held, before they could begin. */
+  /** Targets that changed or got a hold before they could start. */
   dropped: string[]
-  /** Those of them that a hold stopped, and which. */
+  /** The dropped targets that a hold blocked, with that hold. */
   held: { target: string; by: string }[]
-  /** Of one just approved: what stops its removals for now. */
+  /** For a plan that was just approved: what currently blocks its removals. */
   warning?: string
-  /** Groups of ours in the account when it was made. */
+  /** The managed groups in the account when the plan was made. */
   oursInScope: number
   madeBy: string
   madeAt: string
@@ -76,7 +79,7 @@ export interface PlanView {
 }
 export interface HeldBackView {
   what: string
-  /** null: not by time alone. */
+  /** Null if the block does not expire. */
   until: string | null
 }
 export interface SweepOrphanView {
@@ -90,9 +93,9 @@ export interface SweepOrphanView {
   eligibleAt: string | null
   heldBack: HeldBackView[]
 }
-/** One sweep of one backend, with its certificate. */
+/** One sweep of one backend, with its report. */
 export interface SweepView {
-  /** null: none has ended yet, or it is a dry run, of which nothing is kept. */
+  /** Null if no sweep has ended yet, or for a dry run, which is not stored. */
   id: string | null
   project: string
   backend: string
@@ -100,7 +103,7 @@ export interface SweepView {
   provider: string | null
   scope: string | null
   mode: 'report' | 'delete' | 'off'
-  /** pending: asked for, and not ended yet. */
+  /** pending: requested and not finished yet. */
   state: 'ended' | 'pending' | 'dry-run'
   /** Why it listed. */
   reasons: string[]
@@ -110,36 +113,36 @@ export interface SweepView {
   /** Why it is not clean. */
   why: string[]
   error: string | null
-  /** `passed`, or why the counts are implausible. */
+  /** `passed`, or why the inventory sanity check failed. */
   guard: string | null
   /** The coverage matrix: absence is concluded from complete cells only. */
   cells: SweepCellView[]
   counts: { listed: number; expected: number; seen: number; groups: number; oursInScope: number }
-  /** How many groups were judged so, by reason code; what is plainly tracked is not among them. */
+  /** The number of groups for each reason code, without the plainly tracked ones. */
   verdicts: Record<string, number>
-  /** null: nothing was to be taken back, or the mode only reports. */
+  /** Null if there was nothing to delete, or in report mode. */
   plan: SweepPlanView | null
-  /** The open orphans and what holds each back; null where an earlier sweep is read. */
+  /** The open orphans and what blocks each; null for an earlier sweep. */
   orphans: SweepOrphanView[] | null
 }
 export interface ExplanationNodeView {
   fact: string
-  /** Who says so. */
+  /** The source of the fact. */
   source: string
-  /** Since when, or when that was known; null: it has no time of its own. */
+  /** When the fact began or was observed; null if it has no timestamp. */
   at: string | null
   children: ExplanationNodeView[]
 }
 export interface ExplanationView {
   key: string
-  /** What the key turned out to name. */
+  /** The type of object that the key names. */
   type: string
   subject: string
   project: string | null
   verdict: string
   /** The reason code of a sweep's verdict. */
   reason: string | null
-  /** When this was put together, by the database's clock. */
+  /** When this explanation was generated, by the database's clock. */
   at: string
   tree: ExplanationNodeView
   heldBack: HeldBackView[]

@@ -1,4 +1,4 @@
-/** What a release is about to claim: every object that it declares, by its kind and name (prune 7.1). */
+/** The claims that a release is about to write: one for each declared object, by kind and name. */
 import type { Claim } from '../../model/prune/claims.ts'
 import { swarmKinds } from '../../model/prune/names.ts'
 import { claimId } from '../../model/prune/swarm/stamp.ts'

@@ -1,6 +1,6 @@
 /**
- * What is on a Swarm, by one listing of each kind: for all releases of a pass, so that a pass without changes makes no more calls for more objects
- * (services, networks, configs, secrets, tasks: five).
+ * Lists each kind once for all releases of a reconciliation. One without changes therefore takes five calls (services, networks, configs,
+ * secrets, tasks), however many objects there are.
  */
 import type { EngineClient } from '../../lib/docker/client.ts'
 import { byRelease, type ByRelease } from '../../model/prune/diff/by-release.ts'
@@ -25,9 +25,9 @@ import { type SwarmRecords, readRecords } from '../records/read.ts'
 export interface Observation {
   objects: Observed
   tasks: Seen<SeenTask>
-  /** Both, taken apart by release. */
+  /** The objects and tasks, indexed by release. */
   releases: ByRelease
-  /** As they were listed: the records are among them. */
+  /** The raw listing, which includes the records. */
   configs: ListOutcome<SwarmObject<FileSpec>>
   /** The Engine API version of the connection, such as `1.41`; null: unknown. */
   apiVersion: string | null
@@ -52,7 +52,7 @@ export const seenService = (one: SwarmService): SeenObject => ({
 
 const seenTask = ({ spec, labels: _, ...rest }: SwarmTask): SeenTask => ({ ...rest, spec: jsonOf(spec) })
 
-/** The services and their tasks only: what a wait looks at. */
+/** Lists only the services and their tasks, which is all that a health wait needs. */
 export const observeServices = async (
   swarm: Swarm,
   signal: AbortSignal,
@@ -115,7 +115,7 @@ export const observe = async (swarm: Swarm, signal: AbortSignal): Promise<Observ
   return { objects, tasks, releases: byRelease(objects, tasks, unlisted), configs, apiVersion }
 }
 
-/** All records of the Swarm, without a call. Unknown where the configs could not be listed: nothing follows from it then. */
+/** Parses the Swarm's records from the listing, without a call. Unknown if the configs could not be listed. */
 export const recordsIn = (
   { configs }: Observation,
   clusterId: string,
@@ -125,7 +125,7 @@ export const recordsIn = (
     ? { kind: 'read', records: readRecords(configs.objects, clusterId, own) }
     : { kind: 'unknown', error: configs.why }
 
-/** What has a name: what the names of a release are held against (prune R80). */
+/** The names of the live objects, against which a release's names are checked. */
 export const presentIn = (objects: Observed): NamedObject[] => {
   const names = <T>(kind: NamedObject['kind'], list: Seen<T>, nameOf: (one: T) => string): NamedObject[] =>
     list.ok ? list.list.map((one) => ({ kind, name: nameOf(one) })) : []

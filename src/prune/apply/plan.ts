@@ -1,4 +1,4 @@
-/** One release beside what was observed: what an apply would do, and how the release stands on each axis. It writes nothing and makes no call. */
+/** Compares one release with the observed state: what an apply would do, and its sync, drift and health. It makes no calls. */
 import type { ReleasePlan } from '../../model/prune/diff/plan.ts'
 import { driftOf, noDrift, type Drift } from '../../model/prune/drift.ts'
 import { healthOf, type ReleaseHealth } from '../../model/prune/health.ts'
@@ -13,19 +13,19 @@ import { whyRefused } from './why-refused.ts'
 
 export type { PlanInput }
 
-/** What is declared beside what the newest revision says: git against the Swarm's records. `unknown`: the records could not be read. */
+/** Compares the declaration in git with the newest revision on the Swarm. `unknown`: the records could not be read. */
 export type Sync = 'synced' | 'out-of-sync' | 'unknown'
 
 export interface PlannedRelease {
   release: string
   /** The configs and secrets that have versioned names on this Swarm. */
   versioned: Versionable[]
-  /** Null: it is not on record yet. */
+  /** Null if the release has no records yet. */
   uid: ReleaseUid | null
-  /** The newest revision that was committed; null: none was. */
+  /** The newest committed revision; null if there is none. */
   revision: number | null
   plan: ReleasePlan
-  /** What `approved` of an apply is compared with. */
+  /** The hash that an apply's `approved` is compared with. */
   hash: string
   sync: Sync
   drift: Drift
@@ -34,9 +34,9 @@ export interface PlannedRelease {
   broken: boolean
   /** Why an apply would be refused before any change; empty: it would not. */
   refusals: string[]
-  /** Declared as it is on record, and its current revision carries no stamp (prune R11): told, and nothing is written for it. */
+  /** The declaration matches the records, but the current revision has no stamp. This is only reported. */
   unclaimed: boolean
-  /** What a person should know: doubts of its records, and what could not be compared. */
+  /** Doubts about its records, and what could not be compared. */
   notes: string[]
 }
 

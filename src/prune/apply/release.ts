@@ -1,6 +1,6 @@
 /**
- * One release onto a Swarm: a fresh look, a fresh plan, the records' intent, then networks, configs, secrets and services. Nothing is ever deleted here,
- * nothing that is not ours is changed, and every refusal comes before the first change (prune 2.3, 2.4).
+ * Applies one release to a Swarm: a fresh read, a fresh plan, the intent record, then networks, configs, secrets and services. It never
+ * deletes and never changes an unmanaged object, and every refusal comes before the first change.
  */
 import { adopts, needsApproval } from '../../model/prune/adoption.ts'
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
@@ -18,32 +18,32 @@ import { isWriting, writeObjects, type ReleaseNotes } from './write-objects.ts'
 
 export interface ApplyInput {
   application: string
-  /** Of git, that it was rendered from. */
+  /** The git commit that it was rendered from. */
   commit?: string
-  /** The wave that it is deployed in: prune goes the other way (prune R43). */
+  /** The wave that it is deployed in. Prune uses the reverse order. */
   wave?: number | undefined
-  /** Rendered without a stamp (`stamp: null`): it is put on here, once the release has its uid. */
+  /** Rendered without ownership labels (`stamp: null`). They are added here, once the release has its uid. */
   objects: ReleaseObjects
-  /** Revisions kept; 0: all. */
+  /** How many revisions to keep; 0 keeps all. */
   historyMax: number
   /** What to do when the Swarm differs from a declaration that is already recorded. `repair` converges and also redeploys broken services. */
   drift: 'repair' | 'converge' | 'leave'
   /** Registry credentials. If absent, no registry is consulted and tags are not resolved. */
   logins?: Logins | undefined
-  /** Only exactly this plan, by its hash; null: whatever the fresh plan says. */
+  /** Applies only the plan with this hash. Null applies whatever the fresh plan is. */
   approved: string | null
 }
 
 export type ReleaseOutcome =
   | ({ kind: 'deployed'; uid: ReleaseUid; revision: number; trimmed: readonly number[]; warning: string | null } & ReleaseNotes)
   | ({ kind: 'unchanged'; uid: ReleaseUid; revision: number } & ReleaseNotes)
-  /** Nothing was written. Each a sentence. */
+  /** Nothing was written. Each reason is one sentence. */
   | { kind: 'refused'; why: readonly string[] }
   /** The fresh plan is not the one that was approved: nothing was written. */
   | { kind: 'changed'; hash: string }
-  /** The intent stands, and the next run goes on from it. */
+  /** The intent is recorded, and the next run resumes from it. */
   | ({ kind: 'failed'; uid: ReleaseUid; revision: number; error: string } & ReleaseNotes)
-  /** `lost`: the lease or a race; `unknown`: no answer. What was begun, the next run goes on with. */
+  /** `lost`: the controller lease or a race was lost. `unknown`: there was no response. The next run resumes whatever was started. */
   | Exclude<WriteFailure, { kind: 'refused' }>
 
 const leaseLost = { kind: 'lost', why: 'the controller lease on the Swarm was lost' } as const

@@ -1,4 +1,4 @@
-/** The barrier between waves: waits until what a wave wrote is healthy, and says so if it will not be (prune 2.4). */
+/** The barrier between waves: waits until a wave's services are healthy, or reports that they will not be. */
 import { nameIn, type Seen, type SeenObject, type SeenTask } from '../../model/prune/diff/observed.ts'
 import { rolledBackText, wasRolledBack } from '../../model/prune/diff/compare.ts'
 import { healthOf, type ReleaseHealth } from '../../model/prune/health.ts'
@@ -6,7 +6,7 @@ import type { Swarm } from '../../providers/swarm/index.ts'
 import { observeServices } from './observe.ts'
 
 export interface Waiting {
-  /** ms of a clock that only goes forward (I4). */
+  /** A monotonic clock, in ms (I4). */
   monotonic(): number
   /** Resolves after that many ms, or at once when the signal fires. */
   pause(ms: number): Promise<void>
@@ -15,21 +15,24 @@ export interface Waiting {
 
 export interface Settling {
   release: string
-  /** The services that it declares, as they are called on the Swarm. */
+  /** The Swarm names of the services that it declares. */
   services: readonly string[]
 }
 
 export type Settled =
   | { kind: 'healthy' }
-  /** What is left is not healthy in time; what could not be read is in it as `unknown`. */
+  /** These releases did not become healthy in time. Those that could not be read have health `unknown`. */
   | { kind: 'timed-out'; releases: { release: string; health: ReleaseHealth }[] }
-  /** The Swarm rolled services back or stopped their update: waiting longer changes nothing. */
+  /** The Swarm rolled services back or paused their update, so waiting longer cannot help. */
   | { kind: 'failed'; releases: { release: string; services: string[]; why: string }[] }
   | { kind: 'cancelled' }
 
 const lookEveryMs = 1000
 
-/** Two listings for each look, whatever the number of releases; healthy only if two looks in a row say so, because a Swarm begins an update a moment late. */
+/**
+ * Each poll takes two listings, however many releases there are. Two consecutive polls must be healthy, because a Swarm starts an update
+ * with a short delay.
+ */
 export const settle = async (swarm: Swarm, waiting: Waiting, releases: readonly Settling[], timeoutMs: number): Promise<Settled> => {
   const end = waiting.monotonic() + timeoutMs
   let before = false
@@ -41,7 +44,7 @@ export const settle = async (swarm: Swarm, waiting: Waiting, releases: readonly 
     const left = unhealthyIn(releases, services, tasks)
     if (left.length === 0 && before) return { kind: 'healthy' }
     before = left.length === 0
-    // A last look is allowed for what was well at the one before.
+    // If this poll was healthy, allow the confirming one even after the deadline.
     if (waiting.monotonic() >= end && !before) return { kind: 'timed-out', releases: left }
     await waiting.pause(lookEveryMs)
   }

@@ -1,4 +1,4 @@
-/** A release and all that is known of it at one moment: what is declared, what is on record, what is there. Plans and applies both begin with it. */
+/** A release's declared, recorded and live state at one moment. Both plans and applies start from it. */
 import type { HeldClaim } from '../../model/prune/claims.ts'
 import { standing } from '../../model/prune/claims.ts'
 import { planRelease, type OnRecord, type ReleasePlan } from '../../model/prune/diff/plan.ts'
@@ -23,11 +23,11 @@ export interface PlanInput {
   clusterId: string
   controllerId: string
   application: string
-  /** Rendered without a stamp (`stamp: null`): it is put on here, by the uid on record. */
+  /** Rendered without ownership labels (`stamp: null`). They are added here, from the recorded uid. */
   objects: ReleaseObjects
   /** Null: they could not be read. */
   records: SwarmRecords | null
-  /** Makes the keyed digests. */
+  /** Computes the keyed digests. */
   signer: Signer
 }
 
@@ -35,15 +35,15 @@ export interface Situation {
   /** The declared objects, with the names that their configs and secrets have on this Swarm. */
   objects: ReleaseObjects
   owner: string
-  /** The same text is the same declaration. */
+  /** Equal declarations have equal texts. */
   manifest: string
-  /** Null: it is not on record, or that can't be told. */
+  /** Null if the release has no records, or they are unreadable or ambiguous. */
   records: ReleaseRecords | null
   current: RevisionRecord | null
   newest: RevisionRecord | null
-  /** What the newest revision declares; null: there is none, or it was written in another form. */
+  /** The newest revision's manifest; null if there is none or it has another format. */
   recorded: Manifest | null
-  /** Whether the digests of the newest revision were made with our key. */
+  /** Whether the newest revision's digests were made with this controller's key. */
   sameKey: boolean
   observed: Observed
   /** As shown and approved. It omits `pull` repairs, because only the registry can tell whether they would help. */
@@ -52,18 +52,18 @@ export interface Situation {
   diff: ReleasePlan
   repairs: Repairs
   hash: string
-  /** Whether a service was pushed already with exactly what is wanted of it. */
+  /** Whether exactly the declared spec was already applied to the service. */
   wasPushed: OnRecord['wasPushed']
   networkName: OnRecord['networkName']
 }
 
-/** Records under a release's name; a head that a crash left with nothing behind it beside others is none. */
+/** The record groups with a release's name. If there are several, empty heads left by a crash are ignored. */
 export const groupOf = (records: SwarmRecords | null, release: string, context: { signer: Signer }): ReleaseRecords[] => {
   const all = records?.releases.filter((one) => one.release.toLowerCase() === release.toLowerCase()) ?? []
   return all.length < 2 ? all : all.filter((one) => !isEmpty(context, one))
 }
 
-/** The one that a deploy would go on from; of several under one name none is taken. */
+/** The records that a deploy continues from; null if several groups have the name. */
 const recordsOf = (input: PlanInput): ReleaseRecords | null => {
   const [one, ...more] = groupOf(input.records, input.objects.release, input)
   return one?.release === input.objects.release && more.length === 0 ? one : null
@@ -78,7 +78,7 @@ const volumesOn = (one: ReleaseRecords | null): Map<string, 'made' | 'begun'> =>
   return new Map(live.map(({ id, name }) => [name, committed.has(id) || folded.has(id) ? 'made' : 'begun']))
 }
 
-/** The claims of a revision's own declaration that still stand. */
+/** The active claims that the revision itself declares. */
 export const declaredBy = (revision: RevisionRecord): HeldClaim[] =>
   standing({ number: revision.number, claims: revision.body.claims, carried: [], objects: revision.objects })
 
@@ -145,9 +145,9 @@ const situationWith = (objects: ReleaseObjects, observation: Observation, input:
   }
 }
 
-/** On record as it is declared, to the last object: a crash may have left the id of one that was made anew to be written down. */
+/** Whether the declaration is fully recorded. `without-ids`: a crash left the id of a recreated object unrecorded. */
 export const isRecorded = ({ records, newest, owner, manifest }: Situation): 'whole' | 'without-ids' | 'no' => {
-  // Prune has begun to take it apart (case prune 14).
+  // Prune has started to delete the release.
   if ((records?.head?.state.state ?? 'active') !== 'active') return 'no'
   if (newest?.state !== 'committed' || newest.body.owner !== owner || newest.body.manifest !== manifest) return 'no'
   return declaredBy(newest).some((claim) => claim.kind !== 'volume' && claim.object === null) ? 'without-ids' : 'whole'
@@ -162,7 +162,7 @@ export const goneClaims = ({ records, plan }: Situation): Set<string> => {
   return new Set(live.filter(isGone).map((claim) => claim.id))
 }
 
-/** All names that the release has or uses, of what a manager lists. */
+/** All names that the release declares or uses, for the kinds that a manager lists. */
 const namesOf = (objects: ReleaseObjects): Record<keyof Observed, string[]> => ({
   services: objects.services.map((one) => one.Name),
   networks: [...objects.networks.map((one) => one.Name), ...objects.external.networks],

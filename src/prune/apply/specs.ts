@@ -1,15 +1,15 @@
-/** From the objects of a release to what an Engine takes: names of networks, configs and secrets become ids, contents become text. */
+/** Converts a release's objects to Engine requests: names of networks, configs and secrets become ids, and contents become base64. */
 import type { ConfigReference, FileObjectSpec, NetworkSpec, SecretReference, ServiceSpec } from '../../model/prune/swarm/types.ts'
 import type { FileSpec, NamedSpec } from '../../providers/swarm/index.ts'
 
-/** Of each kind the Swarm's ids by names: of what was made, and of what is external. */
+/** The Swarm's ids by name, for both created and external objects. */
 export interface Ids {
   network: Map<string, string>
   config: Map<string, string>
   secret: Map<string, string>
 }
 
-/** The Engine is asked to refuse a second one of the name: else it makes two. */
+/** Without `CheckDuplicate`, the Engine would create a second network with the same name. */
 export const networkSpec = (one: NetworkSpec): NamedSpec => ({ ...one, CheckDuplicate: true })
 
 export const fileSpec = ({ Data: data, ...rest }: FileObjectSpec): FileSpec => ({
@@ -17,7 +17,7 @@ export const fileSpec = ({ Data: data, ...rest }: FileObjectSpec): FileSpec => (
   ...(rest.Driver === undefined && { Data: Buffer.from(data.reveal()).toString('base64') }),
 })
 
-/** What has no id here is a network that every node has by itself. */
+/** A network without an id here is predefined on every node. */
 export const serviceSpec = (one: ServiceSpec, ids: Ids): NamedSpec => {
   const { ContainerSpec: container } = one.TaskTemplate
   const secrets = (container.Secrets ?? []).map((each: SecretReference) => ({ ...each, SecretID: ids.secret.get(each.SecretName) ?? '' }))

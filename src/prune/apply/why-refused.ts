@@ -1,4 +1,4 @@
-/** All that can be known to stand against an apply before it begins: names, records, and what the plan found. */
+/** Validates an apply before it starts: the names, the records and the plan. */
 import { controllerOf, parseStamp } from '../../model/prune/owner.ts'
 import { refusalsOf } from '../../model/prune/refusals.ts'
 import { nameProblems } from '../../model/prune/twins.ts'

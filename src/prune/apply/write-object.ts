@@ -1,6 +1,6 @@
 /**
- * One object made or changed, each as exactly the one that the plan saw. An answer that did not come, or that names another's work, is looked up before
- * anything follows from it; so each may be repeated after a crash. Nothing that is not ours is ever changed.
+ * Creates or updates one object, exactly as the plan saw it. After a lost response or a name conflict, the object is looked up before
+ * anything is concluded, so each step can be repeated after a crash. Unmanaged objects are never changed.
  */
 import { labelsFor } from '../../model/prune/adoption.ts'
 import { serviceChanges, wasRolledBack } from '../../model/prune/diff/compare.ts'
@@ -23,7 +23,7 @@ import type { RecordsContext } from '../records/write.ts'
 import type { Images } from './images.ts'
 import { seenObject, seenService } from './observe.ts'
 
-/** `lost`: the lease of the controller, and nothing was written. */
+/** `lost`: the controller lease was lost, and nothing was written. */
 export type ObjectOutcome =
   | { kind: 'done'; id: string; did: 'created' | 'updated' | null; notes: string[] }
   | { kind: 'rolled-back'; id: string; notes: string[] }
@@ -44,7 +44,7 @@ const warned = ({ kind, name }: Target, warnings: readonly string[]): string[] =
 
 const places = { service: 'services', network: 'networks', config: 'configs', secret: 'secrets' } as const
 
-/** What is there under the name, if it is what this release makes. */
+/** Looks up the object by name, and checks that this release created it. */
 const lookUp = async ({
   context,
   uid,
@@ -131,14 +131,14 @@ const updateText = (outcome: UpdateOutcome): string => {
 }
 
 export interface ServiceUpdate {
-  /** With the ids of what it uses. */
+  /** With the ids of the objects that it uses. */
   spec: NamedSpec
   images: Images
   /** If set, the service is updated even if its spec matches or was rolled back. */
   repair: Repair | undefined
   networkName: (id: string) => string
   wasPushed: (seen: SeenObject) => boolean
-  /** How often it is read again where somebody else was faster (prune 2.4); 0 where exactly one plan was approved. */
+  /** How many retries follow a concurrent change; 0 if an exact plan was approved. */
   tries: number
 }
 

@@ -1,4 +1,4 @@
-/** All objects of a release, in the order in which one needs another: networks, configs, secrets, then the services that use them. */
+/** Writes a release's objects in dependency order: networks, configs, secrets, then the services that use them. */
 import { adoptedVolume, adopts } from '../../model/prune/adoption.ts'
 import type { ListedKind, PlanEntry, PlannedKind } from '../../model/prune/diff/plan.ts'
 import { nameIn, type Seen, type SeenObject } from '../../model/prune/diff/observed.ts'
@@ -12,7 +12,7 @@ import type { Situation } from './situation.ts'
 import { fileSpec, networkSpec, serviceSpec, type Ids } from './specs.ts'
 import { makeObject, relabelObject, updateService, type ObjectOutcome, type Target } from './write-object.ts'
 
-/** Whether an apply would write for it. Volumes are a node's to make. */
+/** Whether an apply would write the entry. Volumes are created by the nodes. */
 export const isWriting = ({ kind, action }: PlanEntry): boolean => kind !== 'volume' && ['create', 'update', 'adopt'].includes(action)
 
 export interface Writing {
@@ -20,15 +20,15 @@ export interface Writing {
   uid: string
   situation: Situation
   images: Images
-  /** False: nothing is made or changed, and what is there as it should be is only named. */
+  /** If false, nothing is created or changed, and only the ids of existing objects are recorded. */
   writing: boolean
-  /** Whether exactly this plan was approved: then what changed since is not written over. */
+  /** Whether this exact plan was approved. If so, later changes are not overwritten. */
   exactly: boolean
-  /** Filled while it goes. */
+  /** Filled in during the apply. */
   told: ReleaseNotes
 }
 
-/** prune 2.4: how often a service is read again where somebody else was faster. */
+/** How often a service update is retried after a concurrent change. */
 const tries = 3
 
 export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 'lost' }> => {
@@ -97,7 +97,7 @@ const updateOf = ({ situation, images, exactly }: Writing, name: string, spec: N
   tries: exactly ? 0 : tries,
 })
 
-/** Of all that was observed under names that the release uses, its own and others'. */
+/** The ids of all observed objects with names that the release uses, including external ones. */
 const idsOf = ({ observed }: Situation): Ids => {
   const ids = <T>(seen: Seen<T>, pair: (one: T) => [string, string]): Map<string, string> => new Map(seen.ok ? seen.list.map(pair) : [])
   const file = (one: SeenObject): [string, string] => [nameIn(one.Spec), one.ID]
@@ -108,7 +108,7 @@ const idsOf = ({ observed }: Situation): Ids => {
   }
 }
 
-/** What happened besides: told, and no failure. */
+/** Details of an apply that are reported but are not failures. */
 export interface ReleaseNotes {
   wrote: Written[]
   /** Services that the Swarm rolled back from what is declared: reported, and not written again until their declaration changes. */

@@ -1,4 +1,4 @@
-/** A person moves the releases of another controller id to this one, after its id was changed or it was given up (prune R75). */
+/** Moves the releases of another controller id to this one, after that id was renamed or retired. */
 import type { Actor } from '../../engine/actor.ts'
 import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -16,9 +16,9 @@ import { mayChangeControllers } from './identity.ts'
 
 export interface Adoption {
   from: string
-  /** A person's word that it runs nowhere: two controllers would deploy one release in turn. */
+  /** The admin's confirmation that the other controller is stopped. Otherwise both would keep redeploying the same release. */
   originalIsStopped: true
-  /** Why; kept in the audit. */
+  /** Stored in the audit log. */
   reason: string
 }
 
@@ -29,15 +29,15 @@ export interface Adopted {
 
 const headController = (one: ReleaseRecords): string | null => controllerOf(parseStamp(one.head?.state.stamp)?.owner ?? '')
 
-/** What keeps a release from being moved: all but the other's key, and a move that was begun already. */
+/** Why a release cannot be moved. The other controller's key and an already started move are expected, and do not count. */
 const whyNot = (one: ReleaseRecords): string | null => {
   const doubt = one.doubts.find(({ code }) => code !== 'foreign-key' && code !== 'handover')
   return doubt?.why ?? (newestOf(one.revisions) === null ? `${one.release} has no revision` : null)
 }
 
 /**
- * For each release a new revision with the same content, signed by this controller, and then the head: killed in between, the same word again goes on. No
- * object is touched.
+ * For each release, writes a new revision with the same content, signed by this controller, and then updates the head. If this is
+ * interrupted, the same command resumes it. No deployed object is modified.
  * @throws LeaseholdError bad_request, not_found, forbidden
  */
 export const adoptFromController = async (
@@ -95,7 +95,7 @@ const moveRelease = async (context: RecordsContext, one: ReleaseRecords, from: s
   const intent = { owner, manifest, commit, wave, claims: source.body.claims.filter(({ id }) => Object.hasOwn(source.objects, id)) }
   const begun: Write<typeof newest> = saysSame(newest, intent) ? { kind: 'done', value: newest } : await beginRevision(context, one, intent)
   if (begun.kind !== 'done') return begun
-  // A first deploy that was only begun stays an intent, so that the next apply makes what is missing.
+  // An unfinished first deploy stays an intent, so that the next apply creates what is missing.
   const unfinished = source.state === 'intent'
   const committed: Write<typeof newest> =
     unfinished || begun.value.state === 'committed' ? begun : await commitRevision(context, begun.value, new Map())

@@ -1,4 +1,4 @@
-/** A person claims a release that is declared, and whose revisions lost their stamps (prune R11). */
+/** Lets an admin claim a declared release whose revisions lost their stamps. */
 import type { Actor } from '../../engine/actor.ts'
 import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -14,19 +14,19 @@ import { mayChangeControllers } from './identity.ts'
 export interface ReleaseClaim {
   application: string
   release: string
-  /** Of the records as the status shows them: all 64 digits. */
+  /** The fingerprint of the records that the status shows, with all 64 digits. */
   fingerprint: string
-  /** Why; kept in the audit. */
+  /** Stored in the audit log. */
   reason: string
 }
 
 export interface Claimed {
   uid: string
-  /** The numbers of those that carry their stamp again. */
+  /** The numbers of the revisions whose stamps were restored. */
   revisions: number[]
 }
 
-/** What a claim of it would stamp, and what stands for that. */
+/** The revisions that a claim would stamp, and their fingerprint. */
 export const unstampedOf = (clusterId: string, application: string, one: ReleaseRecords) => {
   const revisions = one.revisions.filter((each) => !each.stamped)
   return {
@@ -50,8 +50,9 @@ const foundIn = ({ clusterId, releases }: SwarmRecords, { application, release }
 }
 
 /**
- * Each revision gets the stamp back that it was signed with; neither its content nor any object is touched. Killed in between, the status shows the rest.
- * @param declared by the application's last plan; null: it has none
+ * Restores the stamp that each revision was signed with. Neither its content nor any deployed object is modified. If this is interrupted,
+ * the status shows the remaining revisions.
+ * @param declared the releases in the application's last plan; null if it has none
  * @throws LeaseholdError forbidden, bad_request, not_ready, records_changed
  */
 export const claimRelease = async (
@@ -81,7 +82,7 @@ export const claimRelease = async (
       { action: 'release-claim', application, release, clusterId, uid, revisions, fingerprint, reason },
     ),
   )
-  // Oldest first: until the current one has its stamp, the release is nobody's.
+  // Oldest first, so that the release stays unowned until the current revision has its stamp.
   for (const revision of found.revisions) {
     const stamped = await restampRevision(context, revision)
     if (stamped.kind === 'lost') throw new LeaseholdError('records_changed', `${stamped.why}: check "leasehold prune status" again`)

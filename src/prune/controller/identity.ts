@@ -1,4 +1,7 @@
-/** Who this installation is as a controller: its id is the instance, and its key is made once, in the database that its replicas share (decisions 10). */
+/**
+ * This installation's identity as a controller. The instance uid is the installation id, and the signing key is created once, in the
+ * database that all replicas share.
+ */
 import { requireGlobalAdmin, type Actor } from '../../engine/actor.ts'
 import { controllerIdProblem, controllerNameProblem } from '../../model/prune/owner.ts'
 import { addControllerKey, listControllerKeys, signingKey } from '../../store/prune/controllers.ts'
@@ -14,8 +17,8 @@ export interface Identity {
 }
 
 /**
- * The first one to ask makes the key; everybody then signs with the same.
- * @throws for an id that no Swarm could keep (prune R3, R79)
+ * The first caller creates the key, and all replicas then sign with it.
+ * @throws for a controller id that a Swarm could not store
  */
 export const identityOf = async (store: Store, controllerId: string): Promise<Identity> => {
   const problem = controllerIdProblem(controllerId) ?? controllerNameProblem(controllerId)
@@ -39,7 +42,7 @@ export const identityOf = async (store: Store, controllerId: string): Promise<Id
   return { controllerId, instanceUid: row.instance_uid, signer }
 }
 
-/** Whose word counts as our own: our keys, and those that a person took over. */
+/** The trusted keys: this installation's own, and those that an admin adopted or reclaimed. */
 export const ownKeys = async (session: Session, instanceUid: string): Promise<KnownKey[]> =>
   (await listControllerKeys(session))
     .filter((row) => row.instance_uid === instanceUid || row.pinned_by !== null)

@@ -1,4 +1,4 @@
-/** A person gives a controller id to this installation, because the key that registered it is lost (prune 7.3). */
+/** Reassigns a controller id to this installation when the key that registered it is lost. */
 import type { Actor } from '../../engine/actor.ts'
 import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -21,8 +21,8 @@ export interface ControllerWord {
 }
 
 /**
- * A new epoch begins, and what the lost key signed counts as this installation's own from now on. The instance must be named as it is shown: nobody takes
- * an id by mistake.
+ * Starts a new epoch, and from then on trusts the records that the lost key signed. The caller must name the current instance exactly, so
+ * that an id is not taken by mistake.
  * @throws LeaseholdError not_found, bad_request, already_exists, removal_changed
  */
 export const reclaimController = async (

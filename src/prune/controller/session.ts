@@ -1,6 +1,6 @@
 /**
- * A controller on one Swarm: registered there, recognised after a restart, and at work in one process at a time. Every tick asks the database's lock, then
- * the Swarm, and renews, waits, or says who has the id (prune R73, R74, 7.3; cases B3, prune 15).
+ * A controller's session on one Swarm: it registers there, is recognized after a restart, and is active in one process at a time. Every
+ * tick takes the database's lock, then reads the Swarm, and renews the lease, stands by, or reports who owns the id.
  */
 import { type Asking, type Observation, leaseStep, leaseTtlMs, mayDelete, observe } from '../../model/prune/controller-lease.ts'
 import { type Registration, type SeenRegistration, type Standing, judgeRegistration, rivalText } from '../../model/prune/controller.ts'
@@ -22,30 +22,30 @@ export interface ControllerOptions {
   appSet: AppSetSource
   /** Names this process in the database's lock. */
   replicaId: string
-  /** Of this process alone, random. */
+  /** Random, and unique to this process. */
   nonce: string
-  /** ms of a clock that only goes forward; never the store's, never the wall's (I4). */
+  /** A monotonic clock in ms; never the store's clock or the wall clock (I4). */
   monotonic: () => number
   ttlMs?: number
   signal: AbortSignal
 }
 
 export interface ControllerSession {
-  /** As the last tick found it. */
+  /** The result of the last tick. */
   standing(): Standing
-  /** Registers, renews, observes; every 15 s while sweeping, every 60 s otherwise, and right before each batch of deletions. */
+  /** Registers, renews or observes. Call it every 15 s during a sweep, every 60 s otherwise, and just before each batch of deletions. */
   tick(): Promise<Standing>
-  /** Whether something may be written or deleted now: half of the lease's life is left. */
+  /** Whether a write or deletion may start now: half of the lease's TTL remains. */
   stands(): boolean
-  /** ms of the monotonic clock: when the last renewal was sent; null: the lease is not held. */
+  /** When the last renewal was sent, in ms of the monotonic clock; null if this process does not own the lease. */
   renewedMs(): number | null
-  /** The app set that it runs is the one it is known by from now on: after a person saw what departs with the old one. */
+  /** Registers the current app set from now on. Call it after an operator has reviewed what departs with the old one. */
   confirmAppSet(): void
-  /** At a clean end. */
+  /** Call on a clean shutdown. */
   close(): Promise<void>
 }
 
-/** What a Swarm says of the id. A name in another case is another controller's all the same: the Swarm has room for one of both. */
+/** Reads the id's registration. Swarm names are case-insensitive, so this also finds another controller's id that differs only in case. */
 export const lookUp = async (
   swarm: Swarm,
   clusterId: string,
@@ -83,7 +83,7 @@ export const createController = (options: ControllerOptions): ControllerSession 
     const createdAt = await store.now()
     const body: ControllerBody = { controllerId, instanceUid, publicKey: signer.publicKey, clusterId, appSet: options.appSet, createdAt }
     const labels = registrationLabels({ epoch: 1, holder: nonce, beat: 1, appSet: options.appSet, reclaims: [] })
-    // Of any number at once exactly one is made (docker facts 3.5); who it was is read afterwards.
+    // Exactly one of several concurrent creates succeeds. The next read shows whose it was.
     await swarm.configs.create(
       { Name: recordName.controller(controllerId), Labels: labels, Data: encode('controller', body, signer).base64 },
       { signal },
@@ -91,10 +91,13 @@ export const createController = (options: ControllerOptions): ControllerSession 
     return true
   }
 
-  /** Takes or renews the lease as the version that was read. @returns null: it was not, and nothing of ours was written */
+  /**
+   * Takes or renews the lease, conditional on the version that was read.
+   * @returns null if that failed
+   */
   const write = async (row: ControllerLeaseRow, from: Registration, epoch: number, appSetChanged: boolean): Promise<Standing | null> => {
     const beat = from.beat + 1
-    // First here and then there: whatever is there was written down by the process that wrote it.
+    // Record in the database first, so that every heartbeat on the Swarm is known to its writer's database.
     if (!(await store.write((tx) => recordHeartbeat(tx, row, nonce, beat)))) return null
     const appSet = appSetChanged && !confirmed ? from.appSet : options.appSet
     const sentMs = monotonic()

@@ -1,4 +1,7 @@
-/** The files of one commit, read from git's objects: nothing is checked out, so no link, filter or attribute of the repository acts on this machine. */
+/**
+ * The files of one commit, read from git's objects. Nothing is checked out, so the repository's symlinks, filters and attributes have no
+ * effect on this machine.
+ */
 import { folderOf, joinPath } from '../../model/prune/repository-path.ts'
 import { mostFileBytes, textOf, type FileResult, type FileTree } from '../file-tree.ts'
 import type { GitOutcome } from './run.ts'
@@ -13,7 +16,7 @@ const mostLinks = 20
 const link = '120000'
 const submodule = '160000'
 
-/** Of `git ls-tree -r -l -z`. Null: it can't be understood. */
+/** Parses the output of `git ls-tree -r -l -z`. Null if it is malformed. */
 export const parseTree = (listing: string): Map<string, TreeEntry> | null => {
   const entries = new Map<string, TreeEntry>()
   for (const line of listing.split('\0')) {
@@ -28,7 +31,7 @@ export const parseTree = (listing: string): Map<string, TreeEntry> | null => {
 
 const refuse = (message: string): FileResult => ({ ok: false, message })
 
-/** `blob` gives the content of an object. Links are followed within the commit, and refused where they lead out. */
+/** `blob` reads an object's content. Symlinks are followed within the commit, and rejected if they lead outside. */
 export const commitTree = (
   name: string,
   entries: ReadonlyMap<string, TreeEntry>,

@@ -1,4 +1,4 @@
-/** A repository that files are taken from: fetched to a cache, one commit deep, and read at exactly that commit. */
+/** A source repository: fetched into a cache with depth 1, and read at exactly that commit. */
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { sha256 } from '../../lib/sha256.ts'
@@ -10,7 +10,7 @@ import { runGit, type GitCall, type GitCredential, type GitLimits, type GitOutco
 export interface RepositoryOptions {
   /** An HTTPS or SSH URL, or an absolute path. */
   url: string
-  /** A folder of ours; each repository gets one in it. */
+  /** The cache folder, with a subfolder for each repository. */
   cache: string
   credential: GitCredential | null
   /** The pinned host keys of SSH remotes. */
@@ -22,13 +22,13 @@ export interface RepositoryOptions {
 export type FetchResult = { ok: true; commit: string; tree: FileTree; fetched: boolean } | { ok: false; message: string }
 
 export interface Repository {
-  /** The files at a branch, a tag or a commit, as that stands now. Fetches only what the cache does not have. */
+  /** The current files of a branch, tag or commit. Fetches only what the cache lacks. */
   fetch(revision: string, signal?: AbortSignal): Promise<FetchResult>
 }
 
 export const defaultLimits: GitLimits = { timeoutMs: 120_000, mostBytes: 256 * 1024 * 1024 }
 
-/** More packs than this, and the cache is made anew: nothing else throws old commits away. */
+/** With more packs than this, the cache is recreated. Nothing else discards old commits. */
 const mostPacks = 50
 const wholeId = /^[0-9a-f]{40}(?:[0-9a-f]{24})?$/
 
@@ -139,7 +139,7 @@ export const openRepository = (options: RepositoryOptions): Repository => {
   let last: Promise<unknown> = Promise.resolve()
   return {
     fetch: (revision, signal) => {
-      // One at a time: git locks its own files, and a second one would only fail.
+      // One fetch at a time: git locks its files, so a concurrent one would fail.
       const result = last.then(() => fetchNow(revision, signal))
       last = result.catch(() => undefined)
       return result

@@ -1,15 +1,15 @@
 /**
- * Runs git as a stranger would: nothing of this machine's or user's configuration, no hooks, no helpers, no prompts, one protocol, bounds on time and
- * size. The repositories are other people's, and so is whatever they make git say.
+ * Runs git in isolation: no system or user configuration, hooks, helpers or prompts, one protocol, and limits on time and size.
+ * Repositories are untrusted, and so is any output that they cause.
  */
 import { spawn } from 'node:child_process'
 import { redact } from '../../lib/redact.ts'
 import { explainSsh, sshEnvironment, type SshAccess } from './ssh.ts'
 
 export interface GitLimits {
-  /** Of one call. */
+  /** For one call. */
   timeoutMs: number
-  /** Of one file that git writes: what is fetched comes as one. */
+  /** The size limit for any file that git writes. A fetch arrives as one pack file. */
   mostBytes: number
 }
 
@@ -24,13 +24,13 @@ export interface GitCall {
   /** The bare repository. */
   folder: string
   args: readonly string[]
-  /** The only way out that is allowed; null: none. */
+  /** The only allowed transport; null allows none. */
   protocol: 'https' | 'ssh' | 'file' | null
   limits: GitLimits
-  /** With the address that it is for: it is sent nowhere else. */
+  /** The credential is sent only to this URL. */
   credential?: { url: string; value: HttpsCredential }
   ssh?: SshAccess
-  /** Of this process; of it only PATH, proxies and certificates are passed on. */
+  /** This process's environment. Only PATH, proxies and certificates are passed on. */
   environment: Readonly<Record<string, string | undefined>>
   signal?: AbortSignal
 }
@@ -97,7 +97,7 @@ export const runGit = (call: GitCall): Promise<GitOutcome> =>
   new Promise((resolve) => {
     const { limits, args, credential } = call
     const blocks = String(Math.ceil(limits.mostBytes / 512))
-    // The limit on a file's size is the shell's to set, and git's children inherit it; without the signal, git says what it met.
+    // The shell sets the file size limit, and git's children inherit it. With SIGXFSZ ignored, git reports the error itself.
     const child = spawn(
       '/bin/sh',
       ['-c', 'trap "" XFSZ; ulimit -f "$1" && shift && exec git "$@"', 'sh', blocks, ...settings(call.protocol), ...args],
@@ -105,7 +105,7 @@ export const runGit = (call: GitCall): Promise<GitOutcome> =>
         cwd: '/',
         env: environmentOf(call),
         stdio: ['ignore', 'pipe', 'pipe'],
-        // A group of its own: what git starts for https ends with it.
+        // Its own process group, so that git's HTTPS helpers are killed with it.
         detached: true,
       },
     )
@@ -118,7 +118,7 @@ export const runGit = (call: GitCall): Promise<GitOutcome> =>
       try {
         if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL')
       } catch {
-        // It has ended by itself meanwhile.
+        // It has already exited.
       }
     }
     const timer = setTimeout(() => end(`git timed out after ${limits.timeoutMs / 1000} s`), limits.timeoutMs)

@@ -1,4 +1,4 @@
-/** At the start: every Swarm on which this controller has releases is in the settings, or a person abandons it (prune 7.2). */
+/** Checks at startup that every Swarm with releases of this controller is either configured or explicitly abandoned. */
 import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { resolveAbout, systemActor } from '../../engine/record.ts'
 import { standingOfSwarm, strandedText, type OwnedSwarm } from '../../model/prune/dropped-swarms.ts'
@@ -11,7 +11,7 @@ import type { LoopContext } from './context.ts'
 import { PruneSettingsError } from './options.ts'
 import type { Swarms } from './swarm-place.ts'
 
-/** Its removals stay open: should the Swarm return, they alone can scale up again what they scaled down. */
+/** Its removals stay open: if the Swarm returns, only they can restore the services that they scaled down. */
 const abandon = async (tx: Tx, controllerId: string, one: OwnedSwarm): Promise<void> => {
   const place = { controllerId, clusterId: one.clusterId }
   const removals = (await openPruneRemovals(tx, place)).map(({ id }) => id)
@@ -24,9 +24,9 @@ const abandon = async (tx: Tx, controllerId: string, one: OwnedSwarm): Promise<v
 }
 
 /**
- * Asks the Swarms only if one may be missing: it may just have another name now.
- * @param abandoned cluster ids, or names as the settings had them
- * @throws PruneSettingsError and then nothing is abandoned
+ * Contacts the Swarms only if one seems to be missing, since it may just have been renamed.
+ * @param abandoned cluster ids, or former names in the settings
+ * @throws PruneSettingsError before anything is abandoned
  */
 export const requireOwnedSwarms = async (
   { store, controllerId, log }: LoopContext,

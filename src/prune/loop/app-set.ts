@@ -1,4 +1,4 @@
-/** The app set of an installation: read again and again, kept as it was where a newer one does not load, and shown as it stands (prune 2.1). */
+/** Reloads the installation's app set, keeps the last good one when a load fails, and reports its status. */
 import { event } from '../../engine/record.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import type { AppSet } from '../../model/prune/app-set.ts'
@@ -16,14 +16,14 @@ import type { Sources } from './sources.ts'
 export const placeOf = (location: AppSetLocation, sources: Sources): AppSetPlace =>
   location.mode === 'git' ? { ...location, repository: sources.repository(location.url), name: location.url } : location
 
-/** What the controller registers with: the same place is the same app set, whatever is in it (prune 7.3). */
+/** The source that the controller registers. An app set is identified by its location, not its content. */
 export const sourceOf = (location: AppSetLocation): AppSetSource => ({
   fingerprint: sha256(JSON.stringify(Object.entries(location).toSorted(([a], [b]) => (a < b ? -1 : 1)))),
   source: locationText(location),
 })
 
 export interface AppSetKeeper {
-  /** @returns the set that stands; null: none ever loaded */
+  /** @returns the app set in use; null if none has ever loaded */
   refresh(now: number, holder: Holder): Promise<AppSet | null>
   view(): AppSetView
 }
@@ -35,7 +35,7 @@ export const createAppSetKeeper = (location: AppSetLocation, sources: Sources, c
   const source = locationText(location)
   const about = { project: null, targets: [{ type: 'controller', id: controllerId, name: controllerId }] }
 
-  /** Said once for each thing to say. */
+  /** Emits an event only when the app set or its errors change. */
   const tell = async ({ good, faults, stale, changed }: Standing<LoadedAppSet>, holder: Holder): Promise<void> => {
     const why = faults.map(faultLine).join('; ')
     if (why === said && !changed) return

@@ -1,4 +1,4 @@
-/** What every part of the loop works with. */
+/** The options and context that all parts of the loop share. */
 import type { Log } from '../../engine/context.ts'
 import type { EngineCalls } from '../../providers/swarm/index.ts'
 import type { Store } from '../../store/store.ts'
@@ -8,9 +8,9 @@ import type { GitLimits } from '../git/run.ts'
 import type { LimitPolicy } from '../../model/sweep/limits.ts'
 
 export interface LoopTime {
-  /** ms of a clock that only goes forward; never the store's, never the wall's (I4). */
+  /** A monotonic clock in ms; never the store's clock or the wall clock (I4). */
   monotonic(): number
-  /** Resolves after that many ms, or at once when the signal ends. */
+  /** Resolves after that many ms, or at once when the signal aborts. */
   pause(ms: number, signal: AbortSignal): Promise<void>
 }
 
@@ -21,17 +21,17 @@ export interface LoopOptions {
   replicaId: string
   controllerId: string
   appSet: AppSetLocation
-  /** ms between two readings of the app set. */
+  /** How often the app set is read. */
   intervalMs: number
-  /** By name; `''`: the one that is meant where none is named. */
+  /** By name; `''` for the default Swarm. */
   swarms: ReadonlyMap<string, EngineCalls>
-  /** Swarms that may leave the settings with releases on them, by cluster id or former name. Missing: none. */
+  /** Swarms that may be removed from the settings while they have releases, by cluster id or former name. */
   abandon?: readonly string[]
   /** Missing: volumes are reached on the manager's own node only. */
   reach?: ReachOptions
-  /** A folder of this process alone. */
+  /** A folder that only this process uses. */
   cache: string
-  /** The text of the file of credentials; null: there is none. */
+  /** The content of the credentials file; null if there is none. */
   credentials: string | null
   /** The pinned host keys of SSH remotes. */
   knownHostsFile?: string | undefined
@@ -55,7 +55,7 @@ export interface LoopContext extends Pick<LoopOptions, 'logins'> {
   controllerId: string
   identity: Identity
   time: LoopTime
-  /** Ends with the process. */
+  /** Aborts when the process stops. */
   signal: AbortSignal
 }
 
@@ -73,12 +73,12 @@ export interface Pruning {
 export interface ReachOptions {
   /** Any image with Node.js; null: no job is run. */
   image: string | null
-  /** By names that are for people only: each Engine is asked which node it is. */
+  /** The names are only for display: each Engine is asked for its node id. */
   engines: ReadonlyMap<string, EngineCalls>
 }
 
 export type AppSetLocation =
-  /** One file, mounted or written by hand; it must be readable at the start. */
+  /** One mounted or manually written file. It must be readable at startup. */
   | { mode: 'file'; path: string }
   /** A folder that another process publishes to. */
   | { mode: 'folder'; folder: string; path: string }

@@ -1,4 +1,4 @@
-/** What a person may say of controller ids, and of whose a release is, on one Swarm of this installation (prune 7.3, R75). */
+/** Admin commands that change who owns a controller id or a release on one Swarm. */
 import type { Actor } from '../../engine/actor.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { adoptFromController, type Adopted } from '../controller/adopt.ts'
@@ -14,8 +14,8 @@ import type { SwarmPlace, Swarms } from './swarm-place.ts'
 
 export interface ControllerWords {
   /**
-   * Takes this installation's controller id from the instance that holds it.
-   * @param swarm as the settings call it
+   * Takes this installation's controller id over from the instance that owns it.
+   * @param swarm its name in the settings
    * @throws LeaseholdError forbidden, not_found, not_ready, bad_request, already_exists, removal_changed
    */
   reclaim(
@@ -23,12 +23,12 @@ export interface ControllerWords {
     word: { instance: string; swarm: string; reason: string },
   ): Promise<{ swarm: string; clusterId: string; epoch: number }>
   /**
-   * Moves the releases of another controller id to this one; by the process that works.
+   * Moves the releases of another controller id to this one. Only the active process can do this.
    * @throws LeaseholdError forbidden, not_found, not_ready, bad_request
    */
   adopt(actor: Actor, word: { from: string; swarm: string; reason: string }): Promise<{ swarm: string; clusterId: string } & Adopted>
   /**
-   * Gives the revisions of a declared release their stamps back; by the process that works (prune R11).
+   * Restores the stamps of a declared release's revisions. Only the active process can do this.
    * @throws LeaseholdError forbidden, not_found, not_ready, bad_request, records_changed
    */
   claim(actor: Actor, word: ReleaseClaim): Promise<{ swarm: string; clusterId: string } & Claimed>
@@ -70,7 +70,7 @@ export const createControllerWords = (context: LoopContext, swarms: Swarms, hold
       const { swarm } = JSON.parse(row.spec) as Application
       const place = await placeOf(actor, swarm)
       const records = await writing(place, 'claimed')
-      // What was declared on another Swarm says nothing of this one (prune R76).
+      // A declaration for another Swarm does not count on this one.
       const from = row.declared_from === null ? null : (JSON.parse(row.declared_from) as DeclaredFrom)
       const declared = row.declared === null || from?.clusterId !== place.clusterId ? null : (JSON.parse(row.declared) as string[])
       const claimed = await claimRelease(store, records, actor, word, declared)

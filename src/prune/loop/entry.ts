@@ -1,4 +1,4 @@
-/** One application as it runs in this process: what it is, what is known of it, and what is under way. */
+/** The in-memory state of one application: its spec, its status and its work in progress. */
 import type { Application } from '../../model/prune/app-set.ts'
 import type { Drift, Health, Sync } from '../../model/prune/application.ts'
 import { specHash } from '../../model/prune/application.ts'
@@ -8,26 +8,26 @@ import type { ApplicationRow, ApplicationStatus } from '../../store/prune/applic
 import type { Rendered } from './render.ts'
 import type { ReleasePlanView, ReleaseView } from './service.ts'
 
-/** What the newest plan said; kept as JSON. */
+/** The latest plan, stored as JSON. */
 export interface StoredPlan {
   releases: readonly ReleasePlanView[]
   orphaned: readonly string[]
   refused: readonly string[]
 }
 
-/** The rest of what is shown; kept as JSON. */
+/** The rest of the status, stored as JSON. */
 export interface StoredBody {
   releases: readonly ReleaseView[]
   error: string | null
   faults: readonly Fault[]
   waitsForPerson: boolean
-  /** What the revision is now; null: the newest pass could not find it out. */
+  /** The commit that its revision resolves to; null if the latest reconciliation could not resolve it. */
   resolved: string | null
 }
 
 export interface Shown extends StoredBody {
   clusterId: string | null
-  /** Of the plan that is shown. */
+  /** The commit of the displayed plan. */
   commit: string | null
   sync: Sync
   health: Health
@@ -47,20 +47,20 @@ export interface Entry {
   state: 'waiting' | 'active' | 'draining'
   shown: Shown
   rendered: Rendered | null
-  /** ms of the store's clock: when the next pass is due. */
+  /** When the next reconciliation is due, in ms of the store's clock. */
   dueAt: number
   running: Promise<void> | null
-  /** JSON of what somebody asked for, as it stands in the row; null: nothing. */
+  /** The pending sync request, as the JSON in its row; null if there is none. */
   request: string | null
-  /** The last request that a pass could not carry out yet: it does not wake the application again. */
+  /** The last request that had to be deferred. It does not wake the application again. */
   heldRequest: string | null
-  /** The commit whose apply waits for what it dropped to be gone (`pruneFirst`); null: none does. */
+  /** The commit whose apply waits for dropped objects to be deleted (`pruneFirst`); null if there is none. */
   prunesFirstAt: string | null
-  /** What a sweep found its revision to be (null: it could not), where no pass has seen that yet. */
+  /** A commit that a sweep resolved (null if that failed) and that no reconciliation has seen yet. */
   newer: { commit: string | null } | null
-  /** Ends its work: it left the app set, or this process does not work any more. */
+  /** Aborts its work when it leaves the app set or this process is no longer active. */
   abort: AbortController
-  /** Ends a wait of its work: something newer is wanted. */
+  /** Interrupts its waits when newer work supersedes them. */
   hurry: AbortController
 }
 
@@ -86,7 +86,7 @@ const nothing: Shown = {
 
 const parsed = <T>(text: string | null): T | null => (text === null ? null : (JSON.parse(text) as T))
 
-/** What another process, or this one before, wrote down of it. */
+/** Restores the status that another process, or an earlier run, stored. */
 const shownOf = (row: ApplicationRow): Shown => ({
   ...(JSON.parse(row.body) as StoredBody),
   clusterId: row.cluster_id,
@@ -103,16 +103,16 @@ const shownOf = (row: ApplicationRow): Shown => ({
   failures: row.failures,
 })
 
-/** @param now ms of the store: it is due at once */
+/** @param now in ms of the store's clock; the entry is due at once */
 export const createEntry = (application: Application, row: ApplicationRow | undefined, now: number): Entry => {
   const hash = specHash(application)
-  // What is known of it stays shown until its first pass here has ended; with another spec it begins without failures.
+  // The stored status is shown until the first reconciliation here ends. A changed spec resets the failure count.
   const before = row === undefined ? nothing : shownOf(row)
   return {
     application,
     specHash: hash,
     state: row === undefined || row.state === 'waiting' ? 'waiting' : 'active',
-    // What its revision was for another process says nothing of now (prune R30).
+    // A commit that another process resolved may be outdated.
     shown: { ...before, resolved: null, failures: row?.spec_hash === hash ? before.failures : 0 },
     rendered: null,
     dueAt: now,
@@ -126,7 +126,7 @@ export const createEntry = (application: Application, row: ApplicationRow | unde
   }
 }
 
-/** As it is written to its row. */
+/** The status as it is stored in its row. */
 export const statusOf = ({ application, specHash: hash, state, shown, dueAt, running }: Entry): ApplicationStatus => {
   const { releases, error, faults, waitsForPerson, resolved } = shown
   const body: StoredBody = { releases, error, faults, waitsForPerson, resolved }
@@ -152,11 +152,11 @@ export const statusOf = ({ application, specHash: hash, state, shown, dueAt, run
   }
 }
 
-/** @param clusterId of the Swarm that it goes to, as that says now; null: it does not answer */
+/** @param clusterId the id that its destination Swarm now reports; null if that is unreachable */
 export const judgedOf = ({ application, specHash: hash, state, shown }: Entry, clusterId: string | null): Judged => ({
   application: application.name,
   state,
-  // One that the app set sends elsewhere does not go where it went.
+  // The last known Swarm applies only while the app set entry is unchanged.
   clusterId: clusterId ?? (shown.declaredFrom?.specHash === hash ? shown.clusterId : null),
   specHash: hash,
   resolved: shown.resolved,

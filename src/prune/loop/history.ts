@@ -1,10 +1,10 @@
-/** The revisions of an application's releases, as they are on record on its Swarm. */
+/** The revisions of an application's releases, from the records on its Swarm. */
 import { currentOf } from '../../model/prune/history.ts'
 import { applicationOf } from '../../model/prune/owner.ts'
 import type { SwarmRecords } from '../records/read.ts'
 import type { HistoryView, RevisionView } from './service.ts'
 
-/** Every release that it ever wrote a revision of, with all revisions: whose each was stands beside it (prune R8). */
+/** All revisions, each with its owner, of every release for which the application ever wrote one. */
 export const historyOf = (records: SwarmRecords, controllerId: string, application: string): HistoryView => {
   const own = records.releases.filter((one) => one.revisions.some(({ body }) => applicationOf(body.owner, controllerId) === application))
   const revisions = own.flatMap((one) => {

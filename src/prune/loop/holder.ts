@@ -1,25 +1,30 @@
-/** Which process works for a controller id: the one that has the lock of its app set in the database. All status is written under it. */
+/**
+ * Leader election for a controller id: the active process is the one with the app set's lock in the database. All status is written under
+ * that lock.
+ */
 import { type Holding, leaveAppSet, renewAppSet, takeAppSet, whileLocked } from '../../store/prune/applications.ts'
 import type { Tx } from '../../store/store.ts'
 import type { LoopContext } from './context.ts'
 
-/** decisions: a lock of 30 s, renewed while working. */
 const lockMs = 30_000
 const renewMs = 10_000
 
 export interface Holder {
-  /** Whether this process works, as far as it knows without asking. */
+  /** Whether this process is the leader, as far as it knows without a query. */
   holds(): boolean
-  /** Takes or renews, if it is time for it. @returns as `holds` */
+  /**
+   * Acquires or renews the lock when that is due.
+   * @returns whether this process is the leader
+   */
   tick(): Promise<boolean>
-  /** @returns undefined: it does not hold it any more, and nothing was written */
+  /** @returns undefined if the lock was lost, in which case nothing was written */
   write<T>(body: (tx: Tx, holding: Holding) => Promise<T>): Promise<T | undefined>
   leave(): Promise<void>
 }
 
 export const createHolder = ({ store, replicaId, controllerId, time }: LoopContext): Holder => {
   let holding: Holding | null = null
-  /** When the last renewal was sent, by our own clock: a process that stood still does not take itself for the holder. */
+  /** When the last renewal was sent, by the monotonic clock, so that a stalled process does not assume that it is still the leader. */
   let renewedMs = 0
   const holds = (): boolean => holding !== null && time.monotonic() - renewedMs < lockMs
   return {

@@ -1,9 +1,11 @@
 /**
- * The applications of an installation, from its app set to its Swarms: what `serve` runs beside the pipelines of leases, and `prune controller` alone. Creates
- * and changes; what is no longer declared is left to the sweeps of `../sweep`, which it schedules.
+ * Syncs an installation's applications from its app set to its Swarms. `serve` runs this beside the lease pipelines, and `prune controller`
+ * runs it alone. It creates and updates. Undeclared objects are left to the sweeps of `../sweep`, which it schedules.
  *
- * - **pass**: one application fetched, rendered, planned, shown, and perhaps applied. **look**: one listing of a Swarm, shared. **holder**: the process that
- *   works, of all that share the database. **request**: a sync that somebody asked for.
+ * - **reconciliation**: one application is fetched, rendered, planned, reported and possibly applied.
+ * - **snapshot**: one shared listing of a Swarm.
+ * - **leader**: the one active process among those that share the database.
+ * - **request**: a manually requested sync.
  */
 import { faultLine } from '../../model/prune/fault.ts'
 import type { Store } from '../../store/store.ts'
@@ -33,7 +35,10 @@ export interface Prune extends Pick<Loop, 'tick' | 'settled' | 'holds'> {
   controllers: ControllerWords
   volumes: VolumeService
   webhookSecret?: string | undefined
-  /** Then ticks once a second. @throws PruneSettingsError where the app set is a file that can't be read (prune 2.1) */
+  /**
+   * Starts ticking once a second.
+   * @throws PruneSettingsError if the app set is a file that cannot be read
+   */
   start(): Promise<void>
   stop(graceMs?: number): Promise<void>
 }
@@ -105,7 +110,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
   }
 }
 
-/** Standing by beside another process of one's own is no news. */
+/** Starting in standby beside another process of this installation is normal, and emits no event. */
 const tellStanding = async (
   store: Store,
   { name, clusterId, controllerId }: { name: string; clusterId: string; controllerId: string },

@@ -1,4 +1,4 @@
-/** What is on record on one Swarm and declared by nobody there: computed anew from each look, remembered nowhere, and never acted on here (prune R13, R14). */
+/** The recorded releases on one Swarm that are not declared there. They are derived from each snapshot, and only reported here. */
 import { namespacesOn } from './namespaces.ts'
 import { controllerOf, parseStamp } from '../../model/prune/owner.ts'
 import { standingOfRelease, type Desired } from '../../model/prune/places.ts'

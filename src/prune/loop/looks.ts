@@ -1,24 +1,24 @@
 /**
- * Looks at one Swarm, shared: all applications of a Swarm that are planned at about the same time are planned by one listing of each kind, and its records are
- * verified once. No write stands on a shared look: an apply looks for itself.
+ * Shared snapshots of one Swarm. Applications that are planned at about the same time share one listing of each kind, and its records are
+ * verified once. An apply never relies on a shared snapshot: it takes its own.
  */
 import type { Swarm } from '../../providers/swarm/index.ts'
 import { observe, recordsIn, type Observation } from '../apply/observe.ts'
 import type { KnownKey } from '../records/keys.ts'
 
 export interface Look {
-  /** ms of the monotonic clock. */
+  /** In ms of the monotonic clock. */
   begunMs: number
   observation: Observation
   records: ReturnType<typeof recordsIn>
 }
 
 export interface Looks {
-  /** One that was begun no longer than that ago; 0: one that begins now. */
+  /** A snapshot that began at most this long ago; 0 takes a new one. */
   within(ms: number): Promise<Look>
-  /** One that was begun after that moment of the monotonic clock: for a person, who asks about what is there now. */
+  /** A snapshot that began after this monotonic time, for a request that needs the current state. */
   after(ms: number): Promise<Look>
-  /** The last that ended. */
+  /** The latest finished snapshot. */
   last(): Look | null
 }
 
@@ -26,9 +26,9 @@ export interface LooksOptions {
   swarm: Swarm
   clusterId: string
   own(): Promise<readonly KnownKey[]>
-  /** Told of every observation before anybody else sees it. */
+  /** Called with every observation before any caller receives it. */
   seen(observation: Observation): Promise<void>
-  /** Told of every look that no newer one has overtaken. */
+  /** Called with every snapshot that a newer one has not superseded. */
   ended(look: Look): Promise<void>
   monotonic(): number
   signal: AbortSignal

@@ -1,6 +1,6 @@
 /**
- * All applications of an installation (prune 2.1, 2.4). A tick begins what is due and waits for nothing but the database; what it begins runs for itself, so
- * that an application, a repository or a Swarm that hangs keeps nobody else waiting. In one process at a time, by the database's lock.
+ * Schedules all applications of an installation. A tick starts due work and waits only for the database. That work runs independently, so a
+ * hung application, repository or Swarm delays no other. The database's lock keeps the loop active in one process at a time.
  */
 import { event } from '../../engine/record.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -35,10 +35,10 @@ import { createSweeper } from '../sweep/index.ts'
 import type { PruneSweepView } from '../sweep/view-types.ts'
 
 const leftoversMs = 60_000
-/** How often what is shown of the whole is written although nothing of it changed but times. */
+/** How often the overall status is written when only its timestamps changed. */
 const shownMs = 60_000
 
-/** What is kept of the whole, as JSON. */
+/** The overall status, stored as JSON. */
 export interface StoredAppSet {
   appSet: AppSetView
   swarms: readonly SwarmView[]
@@ -48,11 +48,11 @@ export interface StoredAppSet {
 }
 
 export interface Loop {
-  /** Begins what is due; never throws. */
+  /** Starts the work that is due. Never throws. */
   tick(): Promise<void>
-  /** When nothing that was begun is under way any more. */
+  /** Resolves when no work is in progress. */
   settled(): Promise<void>
-  /** Something was asked for: whether or not it is time. */
+  /** Ticks at once, because something was requested. */
   wake(): void
   holds(): boolean
   stop(graceMs: number): Promise<void>
@@ -74,9 +74,9 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
   const entries = new Map<string, Entry>()
   const underway = new Set<Promise<void>>()
   let appSet: AppSet | null = null
-  /** The app set that the entries were last brought in line with. */
+  /** The app set that the entries were last synced with. */
   let followed: AppSet | null = null
-  /** Why the newest reading of the app set broke off; null: it did not. */
+  /** Why the latest app set load threw; null if it did not. */
   let broken: string | null = null
   let loading: Promise<void> | null = null
   let looking: Promise<void> | null = null
@@ -111,7 +111,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     declarations: () =>
       declarationsOf({ entries, swarms, appSet, followed, unloaded: broken ?? keeper.view().faults.map(faultLine).join('; ') }),
     async refresh(clusterId, moved) {
-      // One that is under way may have read the app set long ago.
+      // A load in progress may have read the app set long ago.
       await loading
       await beginLoad(await store.now())
       await resolveAgain({ entries, swarms }, sources, clusterId, context)
@@ -124,7 +124,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
   })
   const passContext: PassContext = { loop: context, holder, sources, swarms, declared, sweeper }
 
-  /** The gate and what is declared, from one look at all of them (prune R22). */
+  /** The gate and the declarations, from one snapshot of all applications. */
   const judged = (): Judgement => judge([...entries.values()].map((entry) => judgedOf(entry, clusterOf(swarms, entry))))
 
   const drain = (entry: Entry): void => {
@@ -140,23 +140,26 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
         return true
       })
       if (gone !== true) return
-      // By what it is, and not by its name: another one may not have been there meanwhile.
+      // Compare by identity, so that a different entry with the same name is never deleted.
       if (entries.get(name) === entry) entries.delete(name)
-      // One of its name that came meanwhile begins now.
+      // Start an application with the same name that was added meanwhile.
       await follow()
     }
     void background(`failed to stop reconciling application ${name}`, left())
   }
 
   let following: Promise<void> = Promise.resolve()
-  /** One after the other: two that decide on the same begin an application twice. */
+  /** Serialized, because two concurrent runs would start an application twice. */
   const follow = (): Promise<void> => {
     const turn = following.then(() => followOnce())
     following = turn.catch(() => {})
     return turn
   }
 
-  /** The difference is to what runs, not to the file before: what failed to begin is tried again (prune 2.1). Removals first. */
+  /**
+   * Compares the app set with the running entries, not with the previous file, so that a failed start is retried. Removed applications come
+   * first.
+   */
   const followOnce = async (): Promise<void> => {
     if (appSet === null || !holder.holds()) return
     const now = await store.now()
@@ -183,7 +186,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       if (application === undefined || entry.state === 'draining') continue
       const hash = specHash(application)
       if (hash === entry.specHash) continue
-      // Another one than before: no failures behind it, and at once (prune 2.4).
+      // A changed application has its failures reset and is reconciled at once.
       entry.application = application
       entry.specHash = hash
       entry.shown = { ...entry.shown, failures: 0 }
@@ -214,7 +217,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
 
   const lookAround = async (): Promise<void> => {
     const { faults } = keeper.view()
-    // What could not be read wants nothing, and looks like what declares nothing (prune R18, R20).
+    // An unreadable app set would look like one that declares nothing.
     const doubt = faults.length === 0 ? null : 'the current app set failed to load'
     leftovers = await Promise.all(
       swarms.places().map(async ({ name, clusterId, looks }) => {
@@ -277,7 +280,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     pushes = count
   }
 
-  /** Another process works now: whatever is under way here says and writes nothing more. */
+  /** Another process is now active, so the work in progress here must report and write nothing more. */
   const letGo = async (why: string): Promise<void> => {
     for (const entry of entries.values()) entry.abort.abort(new Error(why))
     entries.clear()
@@ -310,7 +313,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     if (now >= loadAt && loading === null) void beginLoad(now)
     await takeRequests()
     beginDue(now)
-    // What is shown as left over keeps up with what the sweeps find, and take away.
+    // Refresh the leftovers whenever the sweeps find or delete something.
     const targets = sweeper
       .views()
       .flatMap(({ items }) => items.map((one) => one.target))
@@ -353,7 +356,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     holds: () => holder.holds(),
     async stop(graceMs) {
       stopped = true
-      // Waits end at once; what is being written is let finish.
+      // Waits end at once, while writes may finish.
       for (const entry of entries.values()) entry.hurry.abort(new Error('the process is shutting down'))
       const grace = Promise.withResolvers<void>()
       const timer = setTimeout(grace.resolve, graceMs)

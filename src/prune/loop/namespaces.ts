@@ -8,7 +8,7 @@ const namespaceOf = (spec: JsonMap): string[] => {
   return typeof name === 'string' && name !== '' ? [name] : []
 }
 
-/** Stacks of which anything is there, by whomever they were made. A kind that could not be listed names none. */
+/** The names of all stacks with a live object, whoever created them. A kind that could not be listed adds none. */
 export const namespacesOn = ({ objects }: Observation): string[] => {
   const { services, networks, configs, secrets } = objects
   const named = [services, configs, secrets].flatMap((seen) => (seen.ok ? seen.list.flatMap((one) => namespaceOf(one.Spec)) : []))

@@ -1,29 +1,29 @@
-/** What a person sets for the applications of an installation. Nothing in a repository changes any of it (prune 2.1). */
+/** The operator's settings for an installation's applications. No repository can change them. */
 import type { EngineAddress } from '../../lib/docker/address.ts'
 import type { Pruning, AppSetLocation } from './context.ts'
 
-/** What a person set can't be worked with: said at the start, before anything is done. */
+/** Invalid settings, reported at startup before anything is done. */
 export class PruneSettingsError extends Error {}
 
 export interface SwarmSetting {
-  /** What `destination.swarm` calls it; `''`: the one that is meant where none is named. */
+  /** Its name in `destination.swarm`; `''` for the default Swarm. */
   name: string
   address: EngineAddress
 }
 
 export interface PruneSettings {
-  /** At most 40 characters; two installations on one Swarm must differ in it (prune R13). */
+  /** At most 40 characters. Two installations on one Swarm need different ids. */
   controllerId: string
   appSet: AppSetLocation
-  /** ms between two readings of the app set; null: 3 min from a repository, 10 s else. */
+  /** How often the app set is read; null: 3 min for a repository, otherwise 10 s. */
   intervalMs: number | null
   /** At least one. */
   swarms: readonly SwarmSetting[]
-  /** Swarms that may leave the settings with releases on them (prune 7.2). */
+  /** Swarms that may be removed from the settings while they have releases. */
   abandon: readonly string[]
   /** For the job that reaches volumes on other nodes; null: none is run. */
   volumeJobImage: string | null
-  /** Engines of single nodes, of any of the Swarms. */
+  /** The Engines of individual nodes, in any of the Swarms. */
   nodeEngines: readonly SwarmSetting[]
   /** Read at startup. */
   credentialsFile: string | null
@@ -37,7 +37,7 @@ export interface PruneSettings {
 export const appSetIntervalMs = ({ intervalMs, appSet }: Pick<PruneSettings, 'intervalMs' | 'appSet'>): number =>
   intervalMs ?? (appSet.mode === 'git' ? 180_000 : 10_000)
 
-/** For people, without credentials. */
+/** For display, without credentials. */
 export const locationText = (location: AppSetLocation): string => {
   switch (location.mode) {
     case 'file':

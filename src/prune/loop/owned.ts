@@ -1,4 +1,4 @@
-/** Keeps account of the Swarms on which this controller has releases, and tells a person when a name no longer leads to one of them (prune 7.2). */
+/** Tracks the Swarms on which this controller has releases, and reports when a name no longer points to one of them. */
 import { reportFinding, resolveAbout } from '../../engine/record.ts'
 import { standingOfSwarm, strandedText } from '../../model/prune/dropped-swarms.ts'
 import { swarmScope } from '../../model/prune/sweep/unit.ts'
@@ -21,13 +21,16 @@ export const recordOwned = async (
     .toSorted()
   const before = (await store.read((session) => ownedSwarms(session, controllerId))).find((one) => one.clusterId === clusterId)
   if (before === undefined ? releases.length === 0 : before.name === name && before.releases.join() === releases.join()) return
-  // Another Swarm behind the address would show none of our records.
+  // A different Swarm at the same address would show none of this controller's records.
   const fewer = before?.releases.some((one) => !releases.includes(one)) === true
   if (fewer && (await confirmSwarm({ swarm, clusterId, signal })).kind !== 'done') return
   await store.write((tx) => saveOwnedSwarm(tx, controllerId, { clusterId, name, releases }))
 }
 
-/** Whenever a name turns out to lead to a Swarm. @param configured as `standingOfSwarm` takes it */
+/**
+ * Call whenever a name resolves to a Swarm.
+ * @param configured cluster ids by name; null if unknown
+ */
 export const reportReplaced = ({ store, controllerId }: LoopContext, configured: ReadonlyMap<string, string | null>): Promise<void> =>
   store.write(async (tx) => {
     for (const one of await ownedSwarms(tx, controllerId)) {

@@ -1,6 +1,6 @@
 /**
- * One pass of one application (prune 2.4): fetched and pinned, rendered whole, planned beside one look at its Swarm, shown; and then, if its policy or a person
- * says so and nothing is unknown, applied wave by wave and planned once more.
+ * One reconciliation of one application: fetch and pin the commit, render all releases, plan against a snapshot of the Swarm, and report.
+ * If its policy or a request asks for a sync and nothing is unknown, it is then applied wave by wave and planned again.
  */
 import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { event, systemActor } from '../../engine/record.ts'
@@ -27,9 +27,9 @@ import { about, changesTold, newlyUnhealthy, synced, syncStarted } from './told.
 import { applyWaves, type WavesOutcome } from './waves.ts'
 import type { Sweeper } from '../sweep/index.ts'
 
-/** A look that was begun so long ago is shared; what is written stands on a look of its own. */
+/** A snapshot up to this age is shared. A write always takes its own. */
 const sharedLookMs = 1000
-/** What stands in the way is likely to be over by then. */
+/** The retry delay for a temporary block. */
 const heldMs = 15_000
 
 export interface PassContext {
@@ -37,12 +37,12 @@ export interface PassContext {
   holder: Holder
   sources: Sources
   swarms: Swarms
-  /** What all applications declared in their last plans. */
+  /** The releases in all applications' last plans. */
   declared(): DeclaredRelease[]
   sweeper: Pick<Sweeper, 'beforeApply'>
 }
 
-/** Another process works now: nothing more is said here. */
+/** Another process is now active, so this one must report nothing more. */
 class HoldLostError extends Error {}
 
 interface End {
@@ -51,9 +51,9 @@ interface End {
   /** Counts as a failure of the application, and is shown as its error. */
   failed: boolean
   faults?: readonly Fault[]
-  /** The request is left waiting. */
+  /** The request stays pending. */
   held?: true
-  /** The next pass is due at once. */
+  /** The next reconciliation is due at once. */
   again?: true
   /** The commit whose apply waits for prune. */
   prunesFirstAt?: string
@@ -86,7 +86,7 @@ const planShown = (specHash: string, planned: PlannedApplication, plannedAt: num
     plan: { releases: planned.parts.map(releasePlanView), orphaned: planned.orphaned, refused: planned.refusals },
     planHash: planned.hash,
     plannedAt,
-    // A plan beside what could not be read is no plan (prune R20): what was declared last goes on counting as long as it may.
+    // A plan against unreadable state does not count. The previous declaration stays in force while it is valid.
     ...(known && {
       declared: planned.parts.map((one) => one.entry.name),
       declaredFrom: { clusterId: planned.clusterId, specHash, commit: planned.commit },
@@ -96,14 +96,14 @@ const planShown = (specHash: string, planned: PlannedApplication, plannedAt: num
 
 const unknown: Pick<Shown, 'sync' | 'health' | 'drift'> = { sync: 'unknown', health: 'unknown', drift: 'unknown' }
 
-/** What is left to say where nothing could be planned. */
+/** The status to show when planning failed. */
 const failedShown = (shown: Shown, planned: PlannedApplication | null, resolved: string | null): Shown => ({
   ...shown,
   ...unknown,
-  // The newest plan that there was still says how what runs is doing.
+  // The last rendered commit still gives the health and drift of what is running.
   ...(planned !== null && { health: planned.health, drift: planned.drift }),
   waitsForPerson: false,
-  // One that could be found out says whether the last plan is still of it (prune R30).
+  // A resolved commit shows whether the last plan is still valid.
   resolved,
 })
 
@@ -186,7 +186,7 @@ const apply = async (
   const { store } = context.loop
   const now = await store.now()
   const obstacles = await store.read((session) => readObstacles(session, now))
-  // Trimming deletes revisions, so what stops removals stops it too (case A4). The deploy goes on: it may be the repair.
+  // Trimming deletes revisions, so whatever blocks removals blocks it too. The deploy continues, since it may be the repair.
   const isHeld = planned.parts.some(
     (one) =>
       obstacleTo({ clusterId: planned.clusterId, release: one.entry.name }, { members: [], volumeNames: [], createdAt: now }, obstacles) !==
@@ -218,7 +218,7 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
   const { loop, swarms, sources } = context
   const { application, specHash } = entry
   const { signal } = entry.abort
-  // What a person asks for is about git and the Swarm as they are then: what was seen before is not the answer.
+  // A requested sync must use the current state of git and the Swarm, not an earlier read.
   const askedMs = request === null ? null : loop.time.monotonic()
   const look = (place: SwarmPlace) => (askedMs === null ? place.looks.within(sharedLookMs) : place.looks.after(askedMs))
   const fail = async (
@@ -253,7 +253,7 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
   entry.rendered = { ...rendered.rendered, releases }
   signal.throwIfAborted()
   const writer = await swarms.writer(place, () => context.holder.holds(), signal)
-  // Its source, its Swarm or its policy may be another by now: the old plan is neither shown nor applied (prune R30).
+  // Its source, Swarm or policy may have changed meanwhile. The old plan is then neither shown nor applied.
   if (entry.specHash !== specHash) return { end: outcomeEnd({ kind: 'hurried', said: [] }), synced: false }
   const decision = decideSync({
     automated: application.syncPolicy.automated,
@@ -302,7 +302,7 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
   }
   entry.prunesFirstAt = null
   const { end, outcome } = await apply(context, entry, place, planned, request, writer)
-  // What is there now, whatever was to be: also after a failure.
+  // Plan again from the live state, also after a failure.
   const confirmed = planApplication(application, rendered.rendered, await place.looks.within(0), around())
   await record(context, entry, { ...entry.shown, ...planShown(specHash, confirmed, await loop.store.now()), waitsForPerson: false })
   if (outcome.kind === 'applied' && confirmed.sync !== 'synced') {
@@ -317,7 +317,10 @@ const unknownText = ({ parts }: PlannedApplication): string => {
   return `the Swarm state could not be read completely: ${[...new Set(why)].join('; ') || 'its records were not returned'}`
 }
 
-/** Whatever it throws is that pass's error and nobody else's (prune 2.1). @returns when the pass has ended and its end is written, or another process works */
+/**
+ * An error affects only this reconciliation.
+ * @returns once its result is recorded, or another process is active
+ */
 export const runPass = async (context: PassContext, entry: Entry): Promise<void> => {
   const { request, newer } = entry
   const asked = request === null ? null : (JSON.parse(request) as RequestView)
@@ -328,7 +331,7 @@ export const runPass = async (context: PassContext, entry: Entry): Promise<void>
         { application: entry.application.name, error: errorText(error) },
         'an application reconciliation failed unexpectedly',
       )
-      // What the pass before found out is not known of this one.
+      // The previous reconciliation's commit may be outdated.
       entry.shown = { ...entry.shown, resolved: null }
       return { end: { outcome: 'failed', text: errorText(error), failed: true }, synced: false }
     })
@@ -336,7 +339,7 @@ export const runPass = async (context: PassContext, entry: Entry): Promise<void>
     if (entry.newer === newer) entry.newer = null
   } catch (error) {
     if (error instanceof HoldLostError || entry.abort.signal.aborted) return
-    // Not even its end could be written: the database does not answer. It is tried again when that does.
+    // The database is unavailable, so not even the result could be recorded. Retry later.
     context.loop.log.error(
       { application: entry.application.name, error: errorText(error) },
       'failed to record the result of a reconciliation',

@@ -1,4 +1,4 @@
-/** What an apply of an application would do, beside one look at its Swarm: no call, no write. */
+/** Plans an application's apply against one snapshot of its Swarm, without any call or write. */
 import { sha256 } from '../../lib/sha256.ts'
 import type { Application } from '../../model/prune/app-set.ts'
 import { driftOfAll, syncOf, type Drift, type Health, type Note, type Sync } from '../../model/prune/application.ts'
@@ -20,7 +20,7 @@ import type { PlanView, ReleasePlanView, ReleaseView } from './service.ts'
 export interface PlannedPart extends RenderedRelease {
   planned: PlannedRelease
   notes: Note[]
-  /** Why nothing of it is written; empty: nothing stands in its way. */
+  /** Why the release must not be applied; empty if it may be. */
   refusals: string[]
 }
 
@@ -34,7 +34,7 @@ export interface PlannedApplication {
   sync: Sync
   health: Health
   drift: Drift
-  /** Something that was deployed is gone or changed: what the Swarm rolled back, and what is only too much, is not put right by writing. */
+  /** A deployed object is missing or changed. Rollbacks and extra objects do not count, because an apply cannot fix them. */
   repairable: boolean
   refusals: string[]
 }
@@ -95,7 +95,7 @@ export const planApplication = (application: Application, rendered: Rendered, lo
     commit: rendered.commit,
     hash: applicationPlanHash([
       ...planned.map(({ release, hash }) => ({ release, hash })),
-      // The order is part of what a person agrees to; the commit is not: another one that changes nothing of it is the same plan.
+      // An approval covers the order but not the commit: a commit that changes nothing gives the same plan.
       { release: '', hash: sha256(JSON.stringify(parts.map(({ entry }) => [entry.name, entry.wave]))) },
     ]),
     parts,

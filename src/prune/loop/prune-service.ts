@@ -1,4 +1,4 @@
-/** What the doors ask for, answered by any replica: from the database, and for plans and history by a look of its own (`service.ts`). */
+/** Implements `service.ts` on any replica: from the database, and for plans and history from its own snapshot of the Swarm. */
 import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { event } from '../../engine/record.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
@@ -38,7 +38,7 @@ export interface ServiceParts {
   keeper: AppSetKeeper
   sources: Sources
   swarms: Swarms
-  /** There may be something to do, if it is this process that works. */
+  /** Wakes the loop, in case this process is the leader. */
   wake(): void
 }
 
@@ -62,7 +62,7 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
 
   const unknownName = async (name: string): Promise<never> => {
     const { appSet } = await status()
-    // That there is none by that name can be said of a set that loaded only.
+    // Only a loaded app set can show that the application does not exist.
     if (appSet.loadedAt === null)
       throw new LeaseholdError(
         'not_ready',

@@ -1,4 +1,4 @@
-/** An application's source as objects of a Swarm: fetched, pinned to one commit, and rendered whole, or not at all (prune 2.4, 2.6). */
+/** Turns an application's source into Swarm objects: fetched, pinned to one commit, and rendered completely or not at all. */
 import type { Application } from '../../model/prune/app-set.ts'
 import type { Fault } from '../../model/prune/fault.ts'
 import { loadReleases } from '../load-app-set.ts'
@@ -7,19 +7,19 @@ import type { Sources } from './sources.ts'
 
 export interface Rendered {
   commit: string
-  /** Of the application that it was rendered for. */
+  /** The spec hash of the application that it was rendered for. */
   specHash: string
-  /** In the order of waves, and in a wave in that of the file. */
+  /** In wave order, and within a wave in file order. */
   releases: readonly RenderedRelease[]
 }
 
-/** `commit`: what the revision is now; null: that could not be found out. */
+/** `commit` is what the revision resolves to; null if that failed. */
 export type RenderedResult =
   | { ok: true; rendered: Rendered }
   | { ok: false; commit: string | null; error: string; faults: readonly Fault[] }
 
 /**
- * @param before of the last pass: the same commit for the same application is the same, and is not rendered again
+ * @param before the last result, which is reused if the commit and the spec are unchanged
  * @param afterMs as for `Sources.fetch`
  */
 export const renderApplication = async (

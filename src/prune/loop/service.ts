@@ -1,8 +1,8 @@
 /**
- * What the doors see of the applications of an installation, and the two things that they may ask for: a plan, made now and read-only, and a sync. Status is
- * read from the database, so that any replica can answer; only the one that holds the controller writes it and works.
+ * What the API and the CLI can read about an installation's applications, and the two things that they can request: a fresh read-only plan,
+ * and a sync. Status is read from the database, so any replica can answer. Only the leader writes it.
  *
- * Times are ms of the store's clock. Nothing in here holds a secret.
+ * Times are in ms of the store's clock. None of these types contains a secret.
  */
 import type { Actor } from '../../engine/actor.ts'
 import type { Drift, Health, LeftReason, Note, RequestOutcome, Sync } from '../../model/prune/application.ts'
@@ -19,41 +19,41 @@ export type { Drift, Health, LeftReason, Note, NoteCode, RequestOutcome, Sync } 
 
 // --- the installation ---------------------------------------------------------------------------------------------
 
-/** Where the app set stands. */
+/** The app set's status. */
 export interface AppSetView {
   mode: 'file' | 'folder' | 'git'
-  /** For people: a path, or repository, revision and path. Without credentials. */
+  /** For display: a path, or repository, revision and path, without credentials. */
   source: string
   /** Null: it was not read from a repository, or never loaded. */
   commit: string | null
-  /** Null: no set ever loaded since the holder began: nothing is known of applications, which is not that there are none. */
+  /** Null if no app set has loaded since the leader started. The applications are then unknown, not absent. */
   loadedAt: number | null
-  /** When it was tried last; null: not yet. */
+  /** The last load attempt; null if there was none. */
   triedAt: number | null
-  /** Of the newest try; empty: it loaded. */
+  /** The errors of the latest load; empty if it succeeded. */
   faults: readonly Fault[]
-  /** An older set runs, because what is in its place now does not load. */
+  /** An older app set is in use, because the current one fails to load. */
   stale: boolean
-  /** A set that loaded and has no application in it: a person must look (prune R18). */
+  /** The app set loaded and has no applications, which needs manual review. */
   empty: boolean
   applications: number
 }
 
 /** One Swarm that the installation may deploy to. */
 export interface SwarmView {
-  /** As the settings call it; `''`: the one that is meant where none is named. */
+  /** Its name in the settings; `''` for the default Swarm. */
   name: string
-  /** As the Swarm itself says; null: it never answered. */
+  /** As the Swarm reports it; null if it was never reached. */
   clusterId: string | null
   nodes: number | null
-  /** Null: it answers, and may be worked with. */
+  /** Null if it is reachable and usable. */
   error: string | null
-  /** Whether this installation may write there, and who else holds the id; null: it was not asked yet. */
+  /** Whether this installation may write there, and who else owns the id; null if it was not contacted yet. */
   standing: Standing | null
   lookedAt: number | null
 }
 
-/** A release of this controller on a Swarm that nobody declares there. `sweeps` says what becomes of it. */
+/** A release of this controller that is not declared for its Swarm. `sweeps` shows what happens to it. */
 export interface LeftView {
   reason: LeftReason
   release: string
@@ -61,28 +61,28 @@ export interface LeftView {
   application: string
 }
 
-/** A release that an application declares, and that is not the application's by its stamp: never claimed by itself (prune R11). */
+/** A declared release whose stamp does not name its application. It is never claimed automatically. */
 export interface UnclaimedView {
   release: string
   application: string
-  /** Of whose stamp its head is; null: nobody's. */
+  /** The controller in its head's stamp; null if there is none. */
   controller: string | null
   /** The numbers of its revisions that carry no stamp. */
   unstamped: readonly number[]
-  /** Stands for exactly these, where a person may claim them; null: there are none. */
+  /** Identifies exactly these revisions for a claim; null if there are none. */
   fingerprint: string | null
 }
 
-/** What stands on one Swarm beside what is declared. */
+/** The releases on one Swarm that differ from the declarations in ownership or existence. */
 export interface LeftoversView {
   swarm: string
   clusterId: string
   lookedAt: number
-  /** Not null: it could not be listed whole, so nothing follows from the rest (prune R24). */
+  /** Why the listing is incomplete, in which case the other fields prove nothing; null if it is complete. */
   unknown: string | null
   left: readonly LeftView[]
   unclaimed: readonly UnclaimedView[]
-  /** Stacks that no record of this controller speaks of: another controller's, or nobody's. */
+  /** Stacks without a record of this controller: another controller's, or unowned. */
   unmanaged: readonly { release: string; controller: string | null }[]
   /** Records that can't be read. */
   poison: readonly { name: string; code: string; why: string }[]
@@ -90,19 +90,19 @@ export interface LeftoversView {
 
 export interface StatusView {
   controllerId: string
-  /** The process that works; null: none does now. */
+  /** The leader; null if there is none. */
   holder: string | null
-  /** Until when it is known to. */
+  /** When the leader's lock expires. */
   holderUntil: number | null
   appSet: AppSetView
   swarms: readonly SwarmView[]
   leftovers: readonly LeftoversView[]
-  /** Who may be about to declare what is left over, and why: nothing of it may be judged before that is known (prune R21, R30). By name. */
+  /** The applications that block pruning because they may be about to declare a leftover release, sorted by name. */
   pruneHeldBy: readonly PruneHold[]
-  /** What prune would do and does, on each Swarm. */
+  /** Prune's status on each Swarm. */
   sweeps: readonly PruneSweepView[]
   applications: readonly ApplicationView[]
-  /** When the holder wrote this last; null: never. */
+  /** When the leader last wrote this; null if never. */
   updatedAt: number | null
 }
 
@@ -120,9 +120,9 @@ export interface ReleaseView {
   /** The services that are not healthy, each with its cause; null: none. */
   healthReason: string | null
   drift: Drift
-  /** How many objects of each. */
+  /** The number of objects for each action. */
   actions: Partial<Record<PlanAction, number>>
-  /** Ours, and not declared any more; candidates, and nothing more (prune R56, R70). */
+  /** Owned objects that are no longer declared. They are only candidates for deletion. */
   orphaned: readonly { kind: SwarmKind; name: string }[]
   notes: readonly Note[]
 }
@@ -131,56 +131,56 @@ export interface RequestView {
   id: string
   by: string
   at: number
-  /** The hash of the plan that was approved; null: whatever the plan is when it is carried out. */
+  /** The hash of the approved plan; null applies whatever the plan is at that time. */
   approve: string | null
 }
 export interface EndedRequestView extends RequestView {
   endedAt: number
   outcome: RequestOutcome
-  /** One line for people. */
+  /** One readable line. */
   text: string
 }
 
 export interface ApplicationView {
   name: string
-  /** `draining`: it left the app set, and its work is being ended. `waiting`: no pass of it has ended yet. */
+  /** `draining`: it left the app set, and its work is being stopped. `waiting`: no reconciliation has finished yet. */
   state: 'waiting' | 'active' | 'draining'
-  /** As the app set calls it. */
+  /** The destination's name in the app set. */
   swarm: string
-  /** Null: the Swarm never answered. */
+  /** Null if the Swarm was never reached. */
   clusterId: string | null
   source: Source
   policy: SyncPolicy
-  /** The commit that the newest pass read; null: none did. */
+  /** The commit that the latest reconciliation read; null if there is none. */
   commit: string | null
   sync: Sync
   health: Health
   drift: Drift
-  /** There is something to write and the policy leaves it to a person. */
+  /** There are changes, and they need a manual sync. */
   waitsForPerson: boolean
-  /** Of the newest pass; null: it came to its end. */
+  /** The latest reconciliation's error; null if it succeeded. */
   error: string | null
   faults: readonly Fault[]
-  /** Passes that failed one after the other. */
+  /** Consecutive failed reconciliations. */
   failures: number
   releases: readonly ReleaseView[]
-  /** Names of the releases of the last plan that was made whole; null: none ever was. */
+  /** The releases in the last successful plan; null if there was none. */
   declared: readonly string[] | null
   planHash: string | null
   plannedAt: number | null
-  /** The end of the last apply that came to its end. */
+  /** When the last successful apply finished. */
   syncedAt: number | null
-  /** When the next pass is due; null: one is under way, or nobody works. */
+  /** When the next reconciliation is due; null if one is running or there is no leader. */
   dueAt: number | null
-  /** Asked for and not ended yet. */
+  /** The pending request. */
   request: RequestView | null
-  /** The last that ended. */
+  /** The last finished request. */
   ended: EndedRequestView | null
   updatedAt: number
 }
 
 export interface ApplicationFilter {
-  /** Its Swarm, by the name in the settings or by the id of the cluster. */
+  /** The Swarm's name in the settings, or its cluster id. */
   swarm?: string
   sync?: Sync
   health?: Health
@@ -205,34 +205,34 @@ export interface ReleasePlanView {
   /** What an apply would do: nothing, write it for the first time, or change it. */
   action: 'unchanged' | 'install' | 'upgrade' | 'refused' | 'unknown'
   entries: readonly PlanEntryView[]
-  /** External networks, configs and secrets that are not there. */
+  /** External networks, configs and secrets that do not exist. */
   missing: readonly { kind: SwarmKind; name: string }[]
   unknown: readonly { kind: SwarmKind; why: string }[]
   notes: readonly Note[]
-  /** For people; ends in a line feed. */
+  /** For display; ends in a line feed. */
   text: string
 }
 
-/** What an apply would do, if it was begun now. */
+/** What an apply would do if it started now. */
 export interface PlanView {
   application: string
   swarm: string
   clusterId: string
   commit: string
-  /** SHA-256 in hex: names exactly this plan, of this commit, on this Swarm as it is. */
+  /** A hex SHA-256 that identifies exactly this plan against the Swarm's current state. */
   hash: string
   madeAt: number
   /** In the order in which they would be applied. */
   releases: readonly ReleasePlanView[]
-  /** Releases of this application that the file names no more: shown, never deleted here. */
+  /** This application's releases that its file no longer names. They are shown here, and only prune deletes them. */
   orphaned: readonly string[]
   /** Whether an apply would write anything. */
   changes: boolean
-  /** Not empty: an apply would be refused, and why. */
+  /** Why an apply would be refused; empty if it would not be. */
   refused: readonly string[]
   text: string
 }
-/** `failed`: it could not be made, and nothing is known. `prune`: what the newest sweep of a Swarm would take away. */
+/** `failed`: no plan could be made. `prune`: what the latest sweep of a Swarm would delete. */
 export type PlanAnswer =
   | { kind: 'prune'; sweep: PruneSweepView }
   | { kind: 'plan'; plan: PlanView }
@@ -240,12 +240,12 @@ export type PlanAnswer =
 
 export interface DiffView {
   application: string
-  /** False: no plan was ever made of it, so nothing is known; `releases` is null then. */
+  /** False if it was never planned, in which case `releases` is null. */
   planned: boolean
   plannedAt: number | null
   commit: string | null
   hash: string | null
-  /** As the last pass saw it. */
+  /** As of the last reconciliation. */
   releases: readonly ReleasePlanView[] | null
   text: string | null
 }
@@ -257,11 +257,11 @@ export interface RevisionView {
   uid: string
   number: number
   state: 'intent' | 'committed'
-  /** Whether it is what runs. */
+  /** Whether it is the current revision. */
   current: boolean
   /** The owner id that it was written under. */
   owner: string
-  /** When it was begun, by the store's clock. */
+  /** When its deploy started, by the store's clock. */
   createdAt: number
   /** The commit that it was read from; null: its record does not say. */
   commit: string | null
@@ -271,7 +271,7 @@ export interface HistoryView {
   clusterId: string
   /** By release, newest first. */
   revisions: readonly RevisionView[]
-  /** Why something of it may be missing. */
+  /** Why the history may be incomplete. */
   doubts: readonly string[]
 }
 
@@ -279,13 +279,13 @@ export interface HistoryView {
 
 export interface ApplyAnswer {
   request: RequestView
-  /** The same was asked for already, and waits. */
+  /** An identical request was already pending. */
   coalesced: boolean
 }
 
 /**
- * Who may ask for what is the doors' business but for `apply`, whose actor is kept.
- * @throws LeaseholdError not_found (no such application), not_ready (its Swarm does not answer, or no app set was ever loaded)
+ * Callers check permissions. `apply` records its actor.
+ * @throws LeaseholdError not_found (no such application), not_ready (its Swarm is unreachable, or no app set has loaded)
  */
 export interface PruneService {
   status(): Promise<StatusView>
@@ -296,12 +296,12 @@ export interface PruneService {
   /** By name. */
   applications(filter?: ApplicationFilter): Promise<ApplicationView[]>
   application(name: string): Promise<ApplicationView>
-  /** Made now by the process that is asked; writes nothing anywhere. Without a name: of all applications. */
+  /** Plans now, in the calling process, and writes nothing. Without a name, plans all applications. */
   plan(name?: string, signal?: AbortSignal): Promise<PlanAnswer[]>
   /**
-   * Asks for a sync, which the holder carries out: poll `application` until `ended.id` is the request's. Where `request` and `ended` are both of other ids, a later
-   * request took its place.
-   * @throws LeaseholdError bad_request (the hash is none)
+   * Requests a sync, which the leader performs. Poll `application` until `ended.id` is the request's. If both `request` and `ended` have
+   * other ids, a later request replaced it.
+   * @throws LeaseholdError bad_request (the hash is malformed)
    */
   apply(name: string, wanted: { approve?: string; actor: Actor }): Promise<ApplyAnswer>
   diff(name: string): Promise<DiffView>

@@ -1,6 +1,6 @@
-/** So many at once, and no more: those that wait begin in the order in which they came. */
+/** A concurrency limit with a first-in, first-out queue. */
 export interface Slots {
-  /** @throws the signal's reason, if that ends before there is room */
+  /** @throws the signal's reason if it aborts before a slot is free */
   run<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T>
 }
 
@@ -32,7 +32,7 @@ export const createSlots = (most: number): Slots => {
       try {
         return await work()
       } finally {
-        // The place is handed on: nobody who comes now gets it before those that wait.
+        // Hand the slot over directly, so that a newcomer cannot jump the queue.
         const next = waiting.shift()
         if (next === undefined) used--
         else next()

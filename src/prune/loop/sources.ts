@@ -1,6 +1,6 @@
 /**
- * The repositories of all applications. Those that ask for one revision of one repository at about the same time are given one answer, so that a hundred
- * applications of one repository, or a server that hangs, cost one call and one place.
+ * The repositories of all applications. Requests for the same revision at about the same time share one fetch, so a hundred applications in
+ * one repository, or a hung server, cost one call and one slot.
  */
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -11,13 +11,13 @@ import type { GitCall, GitLimits } from '../git/run.ts'
 import { sopsDecrypter, type Decrypt } from '../sops.ts'
 import { createSlots, type Slots } from './slots.ts'
 
-/** ms: an answer that was asked for this long ago is still the answer of now. */
+/** A fetch that began within this time is shared. */
 export const togetherMs = 1000
 const fetchesAtOnce = 16
 const rendersAtOnce = 8
 
 export interface SourcesOptions {
-  /** A folder of this process alone. */
+  /** A folder that only this process uses. */
   cache: string
   credentials: readonly CredentialLine[]
   knownHostsFile?: string | undefined
@@ -29,12 +29,12 @@ export interface SourcesOptions {
 
 export interface Sources {
   repository(url: string): Repository
-  /** @param afterMs of the monotonic clock: only an answer that was asked for after it; null: one of the last second will do */
+  /** @param afterMs only a fetch that began after this monotonic time will do; null accepts one from the last second */
   fetch(url: string, revision: string, signal: AbortSignal, afterMs?: number | null): Promise<FetchResult>
-  /** For what reads the files of a commit: each file is a process of git. */
+  /** Limits concurrent renders, since each file read starts a git process. */
   rendering: Slots
   decrypt: Decrypt
-  /** Caches that were in nobody's use at two calls in a row are deleted (prune 2.4). */
+  /** Deletes the caches that were unused at two consecutive calls. */
   reclaim(urls: ReadonlySet<string>): Promise<void>
   stop(): void
 }

@@ -10,40 +10,43 @@ export interface SwarmPlace {
   swarm: Swarm
   clusterId: string
   looks: Looks
-  /** For releases that are written there at once. */
+  /** Limits how many releases are applied there concurrently. */
   slots: Slots
 }
 
 export type FoundSwarm =
   | { kind: 'found'; place: SwarmPlace }
-  /** `asked`: it was asked, or is none. */
+  /** `asked`: it was contacted, or is not configured. */
   | { kind: 'unknown'; why: string; asked: boolean }
 
-/** `soon`: it may well be different in a moment. */
+/** `soon`: the cause is probably temporary. */
 export type Writer = { kind: 'may'; context: RecordsContext } | { kind: 'may-not'; why: string; soon: boolean }
 
 export interface Swarms {
-  /** As it was found last, without a call. */
+  /** The last known result, without a call. */
   found(name: string): FoundSwarm
-  /** All that answer. */
+  /** All reachable Swarms. */
   places(): SwarmPlace[]
-  /** Asks those that are due; each for itself, and nobody is waited for. @param holding whether this process works: else none is worked with */
+  /**
+   * Contacts the Swarms that are due, independently and without waiting.
+   * @param holding whether this process is the leader; otherwise it takes no lease
+   */
   tick(holding: boolean): void
-  /** Asks one now, if it was never found: for a process that only shows. */
+  /** Contacts the Swarm now if it has not been reached, for a process that only reads. */
   find(name: string): Promise<FoundSwarm>
-  /** May be written to, by whom, and as which epoch; with a renewal, if the last one is some time ago. */
+  /** Whether this process may write there, and with which epoch. Renews the lease if the last renewal is not recent. */
   writer(place: SwarmPlace, holds: () => boolean, signal: AbortSignal): Promise<Writer>
   views(): SwarmView[]
-  /** By name, for all in the settings; null: it has not answered yet. */
+  /** By name, for all configured Swarms; null for one that was not reached yet. */
   clusterIds(): ReadonlyMap<string, string | null>
-  /** ms of the monotonic clock: when the lease there was renewed last; null: it is not held. */
+  /** When the lease there was last renewed, in ms of the monotonic clock; null if this process does not own it. */
   renewedMs(place: SwarmPlace): number | null
   /** Records that the Swarm has no releases left from an earlier app set. */
   confirmAppSet(place: SwarmPlace): void
-  /** Something is being written there: the lease is renewed more often meanwhile. */
+  /** Runs a write, and renews the lease more often meanwhile. */
   during<T>(place: SwarmPlace, work: () => Promise<T>): Promise<T>
-  /** When nothing that was begun is under way any more. */
+  /** Resolves when no work is in progress. */
   settled(): Promise<void>
-  /** The leases are given back: another process works now, or none. */
+  /** Releases the leases, because this process is no longer the leader. */
   leave(): Promise<void>
 }

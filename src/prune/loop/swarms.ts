@@ -1,6 +1,6 @@
 /**
- * The Swarms of an installation, each by what it calls itself: the names are only how the settings and the app set speak of them (prune R76, 7.2). One that does
- * not answer is unknown and keeps nobody else waiting; two names for one Swarm are an error of the settings, and neither is worked with.
+ * An installation's Swarms, each identified by its cluster id. Names are only how the settings and the app set refer to them. An
+ * unreachable Swarm is unknown and delays no other. Two names for one Swarm are a settings error, and neither is used.
  */
 import { errorText } from '../../lib/redact.ts'
 import { hex } from '../../lib/ids.ts'
@@ -21,7 +21,7 @@ import type { SwarmPlace, FoundSwarm, Swarms } from './swarm-place.ts'
 
 const answerMs = 30_000
 const writesAtOnce = 4
-/** Renewed before a write that is begun so long after the last time. */
+/** A write renews the lease first if the last renewal is this old. */
 const freshMs = 30_000
 
 interface One {
@@ -41,7 +41,7 @@ interface One {
 export interface SwarmsOptions {
   engines: ReadonlyMap<string, EngineCalls>
   appSet: AppSetSource
-  /** Told when what may be done there changes. */
+  /** Called when the permission to write there changes. */
   changed(name: string, clusterId: string, before: Standing | null, now: Standing): Promise<void>
 }
 
@@ -118,7 +118,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
     one.error = null
     one.nodes = info.nodes
     if (one.place?.clusterId === info.clusterId) return
-    // Another Swarm behind the same name: nothing of the one before is said of it.
+    // The name now points to a different Swarm, so discard the previous one's state.
     await closeSession(one)
     const { clusterId } = info
     const { swarm, name } = one
@@ -131,7 +131,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
       monotonic: () => time.monotonic(),
       signal,
     })
-    // One Swarm at a time, or one that has only changed its name could stay reported. The report comes first, so that a failed one is tried again.
+    // One Swarm at a time, or one that was only renamed could stay reported. The report comes first, so that a failed one is retried.
     const turn = naming.then(async () => {
       await reportReplaced(context, clusterIds().set(name, clusterId))
       one.place = { name, swarm, clusterId, looks, slots: createSlots(writesAtOnce) }
@@ -143,7 +143,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
   const stand = async (one: One): Promise<void> => {
     const { place, swarm } = one
     if (place === null || twins().has(one.name)) return closeSession(one)
-    // What does not answer is not renewed: half a life later nothing is written there by itself.
+    // An unreachable Swarm's lease is not renewed, so writes stop after half its TTL.
     if (one.error !== null) return
     const { clusterId } = place
     one.session ??= createController({
@@ -163,7 +163,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
     if (!same(before, now)) await options.changed(one.name, clusterId, before, now)
   }
 
-  /** One at a time for each Swarm: a lease is not renewed twice at once. */
+  /** One at a time for each Swarm, so that a lease is not renewed concurrently. */
   const begin = (one: One, holding: boolean): Promise<void> => {
     one.askedMs = time.monotonic()
     one.asking ??= (async () => {

@@ -1,4 +1,4 @@
-/** What changed of an application between two of its states, as events: each is said once, when it comes to be, and not while it only stands. */
+/** The events for changes of an application's status. Each is emitted once, on the transition. */
 import { event, type Target } from '../../engine/record.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
 import type { Tx } from '../../store/store.ts'
@@ -7,7 +7,7 @@ import type { ReleaseView } from './service.ts'
 
 export const applicationTarget = (name: string): Target => ({ type: 'application', id: name, name })
 
-/** Of no project: a release is on a Swarm, and no lease. */
+/** Application events belong to no project. */
 export const about = (name: string, actor?: string) => ({
   project: null,
   targets: [applicationTarget(name)],
@@ -16,7 +16,7 @@ export const about = (name: string, actor?: string) => ({
 
 const short = (commit: string | null): string => commit?.slice(0, 12) ?? 'unknown'
 
-/** `web (1 create, 2 update)`, of those that an apply would write. */
+/** `web (1 create, 2 update)`, for the releases that an apply would write. */
 const pending = (releases: readonly ReleaseView[]): string =>
   releases
     .filter((one) => one.sync === 'out-of-sync')
@@ -29,7 +29,7 @@ const pending = (releases: readonly ReleaseView[]): string =>
     })
     .join('; ')
 
-/** What was never deployed is not there, and not ill. */
+/** A release that was never deployed is not unhealthy. */
 const ill = ({ health, revision }: ReleaseView): boolean => revision !== null && (health === 'degraded' || health === 'missing')
 const illIn = (shown: Shown): ReleaseView[] => shown.releases.filter(ill)
 

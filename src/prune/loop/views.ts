@@ -1,4 +1,4 @@
-/** Rows as they are shown. */
+/** Converts stored rows to views. */
 import type { Application } from '../../model/prune/app-set.ts'
 import type { ApplicationRow, AppSetRow } from '../../store/prune/applications.ts'
 import type { StoredBody, StoredPlan } from './entry.ts'
@@ -58,7 +58,7 @@ export const diffView = (row: ApplicationRow): DiffView => {
   }
 }
 
-/** @param never what is said of an app set that nobody has read yet */
+/** @param never the view of an app set that has not been read yet */
 export const statusView = (
   controllerId: string,
   row: AppSetRow | undefined,

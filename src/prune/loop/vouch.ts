@@ -1,4 +1,7 @@
-/** What the loop vouches for to a sweep, which can't tell "declares nothing" from "could not be read" by itself (prune R20, R30). */
+/**
+ * The declarations that the loop gives a sweep, and how it refreshes them. A sweep cannot tell an empty declaration from an unreadable one
+ * by itself.
+ */
 import type { AppSet } from '../../model/prune/app-set.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
 import { known, unread } from '../../model/prune/sweep/facts.ts'
@@ -17,7 +20,7 @@ interface Running {
 interface Loaded {
   appSet: AppSet | null
   followed: AppSet | null
-  /** Why its newest reading failed; empty: it did not. */
+  /** Why the latest app set load failed; empty if it succeeded. */
   unloaded: string
 }
 
@@ -40,14 +43,16 @@ export const declarationsOf = ({ entries, swarms, appSet, followed, unloaded }: 
   }
 }
 
-/** A pass under way sets the time of the next one when it ends, so this comes after it. */
+/** A running reconciliation sets the next due time when it ends, so this waits for it. */
 export const dueAtOnce = (entry: Entry): void => {
   const due = (): void => void (entry.dueAt = Math.min(entry.dueAt, entry.shown.plannedAt ?? 0))
   if (entry.running === null) due()
   else void entry.running.then(due)
 }
 
-/** The last pass may be hours old. An application that is no longer as healthy as it was then is not vouched for, and is planned at once (prune R77). */
+/**
+ * The last reconciliation may be hours old. An application that is no longer healthy stops counting as converged, and is planned at once.
+ */
 export const checkHealth = async (
   { entries, swarms }: Running,
   names: ReadonlySet<string>,
@@ -68,7 +73,9 @@ export const checkHealth = async (
   }
 }
 
-/** An application whose revision has moved on since its last pass, or can't be asked for, holds the sweep and is planned at once. */
+/**
+ * An application whose revision has moved since its last reconciliation, or cannot be resolved, blocks the sweep and is planned at once.
+ */
 export const resolveAgain = async (
   { entries, swarms }: Running,
   sources: Sources,
@@ -85,7 +92,7 @@ export const resolveAgain = async (
       const commit = fetched.ok ? fetched.commit : null
       for (const entry of group) {
         entry.newer = commit === entry.shown.resolved ? null : { commit }
-        // One whose last pass failed keeps its backoff.
+        // An application whose last reconciliation failed keeps its backoff.
         if (entry.newer !== null && entry.shown.resolved !== null) dueAtOnce(entry)
       }
     }),

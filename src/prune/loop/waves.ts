@@ -1,6 +1,6 @@
 /**
- * An application onto its Swarm, wave by wave (prune 2.4): a wave is begun when all before it are written and healthy, and none is after one that failed. What an
- * earlier pass wrote and left unhealthy is waited for too, so that a crash at the barrier does not open it.
+ * Applies an application wave by wave. A wave starts when all earlier ones are written and healthy, and never after a failed one. Releases
+ * that an earlier reconciliation left unhealthy are waited for too, so that a crash at the barrier does not open it.
  */
 import type { SyncPolicy } from '../../model/prune/app-set.ts'
 import { applyRelease, type ApplyInput, type ReleaseOutcome } from '../apply/release.ts'
@@ -15,11 +15,11 @@ export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins'> {
   /** In the order in which they are applied. */
   parts: readonly PlannedPart[]
   policy: Pick<SyncPolicy, 'historyMax' | 'timeoutMs' | 'wait'>
-  /** Exactly what was planned, or nothing. */
+  /** Applies exactly the planned changes, or nothing. */
   exactly: boolean
   slots: Slots
   time: { monotonic(): number; pause(ms: number, signal: AbortSignal): Promise<void> }
-  /** Ends a wait: something newer is wanted. What is being written is finished. */
+  /** Interrupts a wait when newer work supersedes it. Writes in progress finish. */
   hurry: AbortSignal
 }
 
@@ -31,7 +31,7 @@ export type WavesOutcome =
   | { kind: 'changed' }
   | { kind: 'refused'; why: string }
   | { kind: 'failed'; said: string[]; error: string }
-  /** While it waited for a wave, something newer was wanted. */
+  /** Newer work superseded it while it waited for a wave. */
   | { kind: 'hurried'; said: string[] }
 
 const needsWrite = ({ planned }: PlannedPart, drift: WavesInput['drift']): boolean =>
@@ -122,7 +122,7 @@ export const applyWaves = async (context: RecordsContext, input: WavesInput): Pr
     pause: (ms: number) => time.pause(ms, AbortSignal.any([context.signal, input.hurry])),
     signal: AbortSignal.any([context.signal, input.hurry]),
   }
-  /** Healthy, or why not; null: it was not waited to its end. */
+  /** Undefined if the releases are healthy, otherwise why not; null if the wait was interrupted. */
   const barrier = async (behind: readonly PlannedPart[]): Promise<string | null | undefined> => {
     const unsettled = behind.filter((part) => progress.written.includes(part) || part.planned.health.health !== 'healthy')
     const left = unsettled.filter((part) => part.objects.services.length > 0)

@@ -1,6 +1,6 @@
 /**
- * A deploy with its records: names checked, head, intent, the objects, commit, head, history. Killed after any call, the same deploy run again goes on
- * from what is on the Swarm, and at no moment is there an object of the release that no signed revision claims (I1; prune R79).
+ * A deploy with its records, in order: name check, head, intent, objects, commit, head, history. If it is killed after any call, running it
+ * again resumes from the Swarm's state. At no time does the release have an object that no signed revision claims (I1).
  */
 import { letterFirst } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -18,43 +18,43 @@ export interface Applying {
   uid: ReleaseUid
   revision: number
 }
-/** What became of the objects. `made`: claim ids to the Swarm's ids, of all that are there now. */
+/** The result of writing the objects. `made` maps claim ids to the Swarm's ids of all that now exist. */
 export type Applied = { kind: 'applied'; made: ReadonlyMap<string, string> } | { kind: 'failed'; error: string }
 
 export interface DeployInput {
   application: string
   release: string
-  /** What is to be: the same text is the same content. */
+  /** The declaration. Equal texts mean equal content. */
   manifest: string
-  /** Of git, that it was rendered from. */
+  /** The git commit that it was rendered from. */
   commit?: string
-  /** The wave that it is deployed in: prune goes the other way (prune R43). */
+  /** The wave that it is deployed in. Prune uses the reverse order. */
   wave?: number | undefined
-  /** All records of the Swarm as they were read a moment ago; missing: they are read. */
+  /** The Swarm's records, if they were just read. Otherwise they are read here. */
   records?: SwarmRecords
-  /** Of every object, by the uid of the release. */
+  /** The claims for all objects, given the release's uid. */
   claims(uid: ReleaseUid): readonly Claim[]
-  /** What is on the Swarm, of whomever: names that differ in case only are refused (prune R80). */
+  /** All live objects, whoever owns them. Names that differ from theirs only in case are refused. */
   present: readonly NamedObject[]
   historyMax: number
-  /** Claims whose objects were on record and are proved gone: what is made in their stead is then not taken for a stranger's. */
+  /** Claims whose recorded objects are verified gone, so that their replacements are not mistaken for unmanaged objects. */
   gone?: ReadonlySet<string>
-  /** Makes or changes the objects; must do no harm when it is repeated. */
+  /** Creates or updates the objects. It must be idempotent. */
   apply(at: Applying): Promise<Applied>
-  /** Applies again what is recorded already, without a revision of its own: what drifted is put right. */
+  /** Applies the recorded revision again without writing a new one, to correct drift. */
   again?: true
 }
 
 export type Deployed =
   | { kind: 'deployed'; uid: ReleaseUid; revision: number; trimmed: readonly number[]; warning: string | null }
   | { kind: 'unchanged'; uid: ReleaseUid; revision: number }
-  /** Nothing was done to any object; empty names are never in it. */
+  /** No object was changed. */
   | { kind: 'refused'; why: readonly string[] }
-  /** The intent stands, and the next run goes on from it. */
+  /** The intent is recorded, and the next run resumes from it. */
   | { kind: 'failed'; uid: ReleaseUid; revision: number; error: string }
   | WriteFailure
 
-/** One listing, all records. Null where it could not be read whole: nothing follows from it then. */
+/** Reads all records with one listing. The result is `unknown` if the listing is incomplete. */
 export const loadRecords = async (
   context: Pick<RecordsContext, 'swarm' | 'clusterId' | 'own' | 'signal'>,
 ): Promise<{ kind: 'read'; records: SwarmRecords } | { kind: 'unknown'; error: string }> => {
@@ -63,11 +63,11 @@ export const loadRecords = async (
   return { kind: 'read', records: readRecords(listed.objects, context.clusterId, context.own) }
 }
 
-/** Whose it is by its newest revision, and where it has none by its head. */
+/** The owning controller by the newest revision, or by the head if that has no stamp. */
 const controllerBehind = ({ stamp, head }: ReleaseRecords): string | null =>
   controllerOf(parseStamp(stamp ?? head?.state.stamp)?.owner ?? '')
 
-/** A head that a crash left before its first intent, beside another of that name: nothing was made for it, so it may go. */
+/** A head that a crash left before its first intent. No object was created for it, so it can be deleted if another head has its name. */
 export const isEmpty = ({ signer }: Pick<RecordsContext, 'signer'>, one: ReleaseRecords): boolean =>
   one.head !== null && one.highest === 0 && one.folded === null && one.head.key.publicKey === signer.publicKey
 
@@ -77,7 +77,7 @@ export const noHead = ({ release, uid }: ReleaseRecords): string =>
 const sameName = (records: SwarmRecords, release: string): ReleaseRecords[] =>
   records.releases.filter((one) => one.release.toLowerCase() === release.toLowerCase())
 
-/** The records to deploy by, with a head. */
+/** Finds the release's records, or creates its head. */
 const findOrMake = async (
   context: RecordsContext,
   read: SwarmRecords,
@@ -106,7 +106,7 @@ const findOrMake = async (
   const uid = letterFirst(releaseUidLength) as ReleaseUid
   const made = await createHead(context, { uid, release, owner })
   if (made.kind !== 'done') return made
-  // Names of releases are not unique by themselves: who came at the same time is seen now, by both or by the later one.
+  // The Swarm does not enforce unique release names. Reading again shows a concurrent create to at least the later writer.
   const again = await loadRecords(context)
   if (again.kind !== 'read') return again
   const rivals = sameName(again.records, release)
@@ -119,14 +119,14 @@ const findOrMake = async (
     : removed
 }
 
-/** The revision to work under: the current one if it says the same, a begun one gone on with, or a new intent. */
+/** The revision to deploy under: the newest one if it has the same content, whether committed or unfinished, otherwise a new intent. */
 const revisionFor = async (
   context: RecordsContext,
   records: ReleaseRecords,
   intent: Intent,
 ): Promise<Write<{ revision: RevisionRecord; recorded: boolean }>> => {
   const newest = newestOf(records.revisions)
-  // One with a higher number that can't be read may be newer: then a new one is written, above both.
+  // An unreadable revision with a higher number may be newer, so a new one is written above both.
   if (newest !== null && newest.number === records.highest && saysSame(newest, intent))
     return { kind: 'done', value: { revision: newest, recorded: newest.state === 'committed' } }
   const begun = await beginRevision(context, records, intent)
@@ -173,7 +173,7 @@ export const deployRecorded = async (context: RecordsContext, input: DeployInput
   const { uid } = records
   records = replaced(records, revision)
   if (!begun.value.recorded || input.again === true) {
-    // Before anything is made in its stead (I1).
+    // Clear the old ids before any replacement is created (I1).
     const forgotten = await forgetObjects(context, revision, gone)
     if (forgotten.kind !== 'done') return forgotten
     revision = forgotten.value
@@ -190,7 +190,7 @@ export const deployRecorded = async (context: RecordsContext, input: DeployInput
   if (settled.kind !== 'done') return settled
   if (begun.value.recorded && input.again !== true) return { kind: 'unchanged', uid, revision: revision.number }
   const trimmed = await trimHistory(context, { ...records, head: settled.value }, input.historyMax)
-  // What is deployed is deployed: the next one trims (prune R39).
+  // A failed trim does not fail the deploy. The next deploy trims again.
   return trimmed.kind === 'done'
     ? { kind: 'deployed', uid, revision: revision.number, trimmed: trimmed.value, warning: null }
     : { kind: 'deployed', uid, revision: revision.number, trimmed: [], warning: 'why' in trimmed ? trimmed.why : trimmed.error }

@@ -1,6 +1,6 @@
 /**
- * From a record to the bytes of a config and back. The signature covers the type, the key's id and the whole body, as canonical JSON; revisions are
- * packed, because their manifests are long.
+ * Encodes a record as a config's bytes, and decodes it. The signature covers the type, the key id and the whole body, as canonical JSON.
+ * Revisions are compressed, because their manifests are long.
  */
 import { createHash } from 'node:crypto'
 import { gunzipSync, gzipSync } from 'node:zlib'
@@ -19,7 +19,7 @@ export const hashOf = (bytes: Uint8Array): string => createHash('sha256').update
 
 export class RecordTooLargeError extends Error {}
 
-/** @throws RecordTooLargeError for more than an Engine surely takes (docker facts 3.3) */
+/** @throws RecordTooLargeError if the record is larger than every Engine is known to accept */
 export const encode = <T extends keyof Bodies>(type: T, body: Bodies[T], signer: Signer): Encoded => {
   const signature = signer.sign(envelopeText(type, body, signer.keyId))
   const plain = Buffer.from(JSON.stringify({ version: recordVersion, type, key: signer.keyId, signature, body }))
@@ -48,16 +48,19 @@ export interface Opened<T extends keyof Bodies> {
 }
 
 /**
- * What was taken apart once, by its bytes: all records are read at every look and before every deploy, and hardly any of them changes. Of what is in here nothing is
- * ever written to.
+ * Parsed records by their bytes. All records are read for every snapshot and before every deploy, and few of them change. The cached values
+ * must never be mutated.
  */
 const opened = new Map<string, Opened<keyof Bodies>>()
-/** What is signed of a body, by that body. */
+/** The signed text of each body. */
 const texts = new WeakMap<object, string>()
 const mostOpenedBytes = 16_000_000
 let openedBytes = 0
 
-/** The shape alone, without a word on who signed it. @throws PoisonError */
+/**
+ * Parses a record without verifying its signature.
+ * @throws PoisonError
+ */
 export const open = <T extends keyof Bodies>(type: T, base64: string | undefined): Opened<T> => {
   const key = `${type} ${base64 ?? ''}`
   const known = opened.get(key)
@@ -94,11 +97,14 @@ const openBytes = <T extends keyof Bodies>(type: T, base64: string | undefined):
   return { body: parsed, keyId: key, signature, hash: hashOf(bytes) }
 }
 
-/** Not signed by a registered key is no evidence (prune R12). @throws PoisonError */
+/**
+ * A record counts as evidence only if a registered key signed it.
+ * @throws PoisonError
+ */
 export const verifyOpened = <T extends keyof Bodies>(type: T, { body, keyId, signature }: Opened<T>, keys: Keys): KnownKey => {
   const key = keys.get(keyId)
   if (key === undefined) throw new PoisonError('unknown-key', 'it is signed with an unregistered key')
-  // A body is of one record alone, and with it of one type and key.
+  // A body object belongs to one record, and so to one type and key.
   let text = texts.get(body)
   try {
     text ??= envelopeText(type, body, keyId)

@@ -1,4 +1,4 @@
-/** Revisions that are too many go, oldest first, and none before its claims stand elsewhere (prune R71, R39). */
+/** Trims excess revisions, oldest first, each only after its claims are stored elsewhere. */
 import { foldInto } from '../../model/prune/claims.ts'
 import { currentOf, tooMany } from '../../model/prune/history.ts'
 import { recordName } from '../../model/prune/record-names.ts'
@@ -8,7 +8,7 @@ import { foldedLabels } from './labels.ts'
 import type { FoldedRecord, ReleaseRecords, RevisionRecord } from './read.ts'
 import { type RecordsContext, type Write, createRecord, ownKey, refused, relabelRecord, removeRecord } from './write.ts'
 
-/** Before a revision goes, what it claims is in `leasehold.claims.<uid>`, and that was read back. */
+/** Stores a revision's claims in `leasehold.claims.<uid>` and reads them back, before the revision is deleted. */
 export const foldRevision = async (
   context: RecordsContext,
   records: Pick<ReleaseRecords, 'uid' | 'release' | 'folded'>,
@@ -18,7 +18,7 @@ export const foldRevision = async (
   return writeFolded(context, records, claims)
 }
 
-/** As they are, under this controller's signature. */
+/** Writes the folded claims unchanged, signed by this controller. */
 export const writeFolded = async (
   context: RecordsContext,
   { uid, release, folded }: Pick<ReleaseRecords, 'uid' | 'release' | 'folded'>,
@@ -36,22 +36,22 @@ export const writeFolded = async (
     const { id, version, spec } = written.value
     return { kind: 'done', value: { configId: id, name, version: version ?? 0, data: spec.Data ?? '', body, claims, key: ownKey(context) } }
   } catch (error) {
-    // Too many to fold: the revision stays, and its proof with it.
+    // Too many claims to fold, so the revision stays as their proof.
     if (error instanceof RecordTooLargeError) return refused(error.message)
     throw error
   }
 }
 
 /**
- * @param historyMax how many revisions stay; 0: all
- * @returns the numbers of those that went; a failure after some went is the failure
+ * @param historyMax how many revisions to keep; 0 keeps all
+ * @returns the numbers of the deleted revisions, or the first failure, even if some were deleted before it
  */
 export const trimHistory = async (context: RecordsContext, records: ReleaseRecords, historyMax: number): Promise<Write<number[]>> => {
   const gone: number[] = []
   let { folded } = records
-  // The head must know the current one before anything older goes.
+  // The head must point to the current revision before older ones are deleted.
   if (records.head === null || currentOf(records.revisions)?.number !== records.head.state.revision) return { kind: 'done', value: gone }
-  // A record of it that can't be read may speak of any of its claims; what is nobody's, or a stranger's, is not folded into what proves ownership.
+  // An unreadable record may concern any claim. Unstamped or foreign revisions must not be folded into the proof of ownership.
   if (records.doubts.some(({ code }) => code === 'unreadable-record' || code === 'unstamped' || code === 'foreign-key'))
     return { kind: 'done', value: gone }
   for (const revision of tooMany(records.revisions, historyMax)) {

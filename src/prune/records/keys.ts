@@ -1,4 +1,7 @@
-/** The controller's key: Ed25519, made once, signs every record. A private key is in the database and here, and goes nowhere else (prune R12). */
+/**
+ * The controller's Ed25519 key, which is created once and signs every record. The private key exists only in the database and in this
+ * module.
+ */
 import {
   createHash,
   createHmac,
@@ -28,7 +31,7 @@ export const freshSigningKey = (): StoredKey => {
   }
 }
 
-/** What a record names its key by. */
+/** The key id that records use. */
 export const keyIdOf = (publicKey: string): string =>
   createHash('sha256').update(Buffer.from(publicKey, 'base64')).digest('hex').slice(0, 16)
 
@@ -37,16 +40,16 @@ export interface Signer {
   publicKey: string
   /** Base64. */
   sign(text: string): string
-  /** By a key of its own, which whoever reads a Swarm does not have: tells whether a content changed, and nothing else of it. */
+  /** Uses a derived secret key, so a reader of the Swarm learns only whether the content changed. */
   digest: Digest
 }
 
-/** @throws where the key is none */
+/** @throws if the key is invalid */
 export const signerOf = (key: StoredKey): Signer => {
   const der = Buffer.from(key.privateKey, 'base64')
   const privateKey = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' })
   const keyId = keyIdOf(key.publicKey)
-  // Never the signing key itself for a second purpose.
+  // Derive a separate key, so that the signing key has one purpose.
   const digestKey = Buffer.from(hkdfSync('sha256', der, '', 'leasehold content digest', 32))
   return {
     keyId,
@@ -56,7 +59,7 @@ export const signerOf = (key: StoredKey): Signer => {
   }
 }
 
-/** Whose a key is: `own` is in our database, or was pinned there by a person; `registered` stands in a registration on the Swarm. */
+/** `own`: the key is in this database, created here or pinned by an admin. `registered`: it is only in a registration on the Swarm. */
 export interface KnownKey {
   publicKey: string
   controllerId: string
@@ -68,7 +71,7 @@ export type Keys = ReadonlyMap<string, KnownKey>
 
 export const keysBy = (known: readonly KnownKey[]): Keys => {
   const keys = new Map<string, KnownKey>()
-  // What our database says of a key is not changed by what a Swarm says.
+  // A registration on the Swarm never overrides a key from the database.
   for (const one of known) if (keys.get(keyIdOf(one.publicKey))?.standing !== 'own') keys.set(keyIdOf(one.publicKey), one)
   return keys
 }
@@ -90,13 +93,13 @@ const keyObject = (publicKey: string): KeyObject | null => {
 }
 
 /**
- * What was found to be signed once. A Swarm's records are read whole at every look, and hardly any of them changes: to verify three hundred releases anew takes a
- * second, to hash them a few milliseconds.
+ * Signatures that were already verified. Every snapshot reads all records and few of them change: verifying three hundred releases takes a
+ * second, while hashing them takes a few milliseconds.
  */
 const proved = new Set<string>()
 const mostProved = 50_000
 
-/** False also for what is no key or no signature: nothing that a Swarm holds makes it throw. */
+/** Also false for a malformed key or signature, so that no data on a Swarm can make it throw. */
 export const isSigned = (text: string, signature: string, publicKey: string): boolean => {
   const key = keyObject(publicKey)
   if (key === null || !/^[A-Za-z0-9+/]{86}==$/.test(signature)) return false

@@ -1,4 +1,4 @@
-/** What changes of a record, in its labels: signed as well, and bound to the very record that they stand on. */
+/** The mutable part of a record is in its labels. They are signed too, and bound to that one record. */
 import type { HeldClaim } from '../../model/prune/claims.ts'
 import { recordLabels as label, type RecordType } from '../../model/prune/record-names.ts'
 import { namespaceLabel } from '../../model/prune/swarm/stamp.ts'
@@ -31,7 +31,10 @@ const signed = (type: RecordType, text: string, signer: Signer): Record<string, 
   [label.signature]: signer.sign(text),
 })
 
-/** Whose key signed the labels. @throws PoisonError */
+/**
+ * The key that signed the labels.
+ * @throws PoisonError
+ */
 const signedBy = (labels: Labels, text: string, keys: Keys): KnownKey => {
   const key = keys.get(labels[label.key] ?? '')
   if (key === undefined) throw new PoisonError('unknown-key', 'its labels are not signed with a registered key')
@@ -40,7 +43,10 @@ const signedBy = (labels: Labels, text: string, keys: Keys): KnownKey => {
   return key
 }
 
-/** prune 2.4: what a stack would take along is no record. @throws PoisonError */
+/**
+ * A record must not have a stack label, or removing that stack would delete it.
+ * @throws PoisonError
+ */
 export const checkRecordLabel = (labels: Labels, type: RecordType): void => {
   if (Object.hasOwn(labels, namespaceLabel)) throw new PoisonError('stack-label', 'it has a stack label')
   if (labels[label.record] !== type) throw bad(`its label ${label.record} is not ${type}`)
@@ -90,7 +96,7 @@ export const revisionLabels = (body: RevisionBody, data: string, state: Revision
 
 /**
  * @param author the key that signed the body
- * @returns with `stamped`: whether the stamp is there. One that is missing is no forgery, and makes the revision nobody's (prune R2, R6, R11)
+ * @returns with `stamped`, whether the stamp is present. A missing stamp is not a forgery, but makes the revision unowned
  * @throws PoisonError
  */
 export const readRevisionLabels = (
@@ -103,13 +109,13 @@ export const readRevisionLabels = (
   const state = labels[label.state]
   const objects = parseObjects(json(labels[label.objects]), body)
   if ((state !== 'intent' && state !== 'committed') || objects === null) throw bad('its labels are not valid for a revision record')
-  // prune R2: the same stamp in the label and in what is signed.
+  // The label must have the same stamp as the signed body.
   const stamped = Object.hasOwn(labels, label.owner)
   if (stamped && labels[label.owner] !== stampOf(body.owner, body.release)) throw bad('its ownership label differs from the signed value')
   if (labels[label.revision] !== String(body.number)) throw bad('its revision number differs from the signed value')
   const read: RevisionLabels = { state, objects }
   const key = signedBy(labels, revisionLabelsText(body, data, read), keys)
-  // Anybody can register a key, and these labels say which objects are ours (prune R12).
+  // Anyone can register a key, and these labels decide which objects the release owns.
   if (author.standing === 'own' && key.standing !== 'own')
     throw new PoisonError(
       'wrong-controller',

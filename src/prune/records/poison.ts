@@ -1,4 +1,4 @@
-/** A record that is not read: what is wrong with it, and which release it may be of. It is reported and not touched, and stops nothing else (prune R78). */
+/** A poison record is one that cannot be read or verified. It is reported, never modified, and does not affect other releases. */
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
 
 export type PoisonCode =
@@ -21,13 +21,13 @@ export interface Poison {
   /** The Swarm's id of the config, and its name. */
   id: string
   name: string
-  /** Of which release its name says it is; null: of none that can be told. */
+  /** The release uid in its name; null if the name has none. */
   uid: ReleaseUid | null
-  /** One sentence, for people. */
+  /** One readable sentence. */
   why: string
 }
 
-/** Ends the reading of one record, and only of that one. */
+/** Aborts the reading of one record only. */
 export class PoisonError extends Error {
   readonly code: PoisonCode
   constructor(code: PoisonCode, why: string) {

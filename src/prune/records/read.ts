@@ -1,6 +1,6 @@
 /**
- * Everything that a Swarm has on record, from one listing of its configs. A record is whole, signed and in its place, or it is poison: reported, left as
- * it is, and no reason to stop anything but the deletion of the release that it may be of (prune R78).
+ * Reads all of a Swarm's records from one listing of its configs. A record that is not intact, signed and in its right place is poison: it
+ * is reported and left unchanged, and blocks only the deletion of the release that it may belong to.
  */
 import { type HeldClaim, liveClaims } from '../../model/prune/claims.ts'
 import { type Registration, keysOf } from '../../model/prune/controller.ts'
@@ -17,7 +17,7 @@ import { readRegistration } from './registration.ts'
 
 export type Config = SwarmObject<FileSpec>
 
-/** Where a record is: what a change of it is bound to. */
+/** A record's config and version, on which an update is conditional. */
 interface Placed {
   configId: string
   name: string
@@ -34,7 +34,7 @@ export interface RevisionRecord extends Placed, RevisionLabels {
   number: number
   hash: string
   key: KnownKey
-  /** Whether its label carries the stamp that it was signed with; another stamp makes it poison. */
+  /** Whether its label has the stamp that it was signed with. A different stamp makes it poison. */
   stamped: boolean
 }
 export interface FoldedRecord extends Placed {
@@ -44,7 +44,7 @@ export interface FoldedRecord extends Placed {
 }
 
 export type DoubtCode = 'unreadable-record' | 'missing-head' | 'missing-revision' | 'same-name' | 'handover' | 'foreign-key' | 'unstamped'
-/** Why nothing of a release may be deleted on the word of its records. */
+/** A reason why a release's records cannot justify a deletion. */
 export interface Doubt {
   code: DoubtCode
   why: string
@@ -57,11 +57,11 @@ export interface ReleaseRecords {
   /** In the order of their numbers. */
   revisions: RevisionRecord[]
   folded: FoldedRecord | null
-  /** The highest number that any record of it has, readable or not. */
+  /** The highest revision number among its records, readable or not. */
   highest: number
-  /** Of the newest revision: what says whose the release is today (prune R8). Missing: that carries none, or there is none. */
+  /** The newest revision's stamp, which names the current owner. Undefined if there is no revision or it has no stamp. */
   stamp: string | undefined
-  /** Empty: its records are whole, and of keys that our own database knows. */
+  /** Empty if its records are intact and signed with keys that this database knows. */
   doubts: Doubt[]
 }
 
@@ -82,7 +82,10 @@ const placed = (config: Config): Placed => ({
 
 type ReleaseType = 'head' | 'revision' | 'claims'
 
-/** In its place: the Swarm, the uid and the number that it was written for (cases prune 4; prune 7.2). @throws PoisonError */
+/**
+ * Opens a record and checks that it was written for this Swarm and uid.
+ * @throws PoisonError
+ */
 const openAt = <T extends ReleaseType>(config: Config, type: T, uid: ReleaseUid, clusterId: string): Opened<T> => {
   checkRecordLabel(config.labels, type)
   const opened = open(type, config.spec.Data)
@@ -92,7 +95,10 @@ const openAt = <T extends ReleaseType>(config: Config, type: T, uid: ReleaseUid,
   return opened
 }
 
-/** A controller's key speaks for that controller alone. @throws PoisonError */
+/**
+ * A controller's key is valid only for that controller's records.
+ * @throws PoisonError
+ */
 const speaksFor = (key: KnownKey, controllerId: string | null): void => {
   if (key.controllerId !== controllerId)
     throw new PoisonError('wrong-controller', `it is signed by controller ${key.controllerId} but names ${controllerId ?? 'none'}`)
@@ -144,8 +150,8 @@ const readOne = (
 }
 
 /**
- * @param configs all of the Swarm, from one complete listing
- * @param own the keys that our own database knows, also of controllers that a person adopted from
+ * @param configs all configs of the Swarm, from one complete listing
+ * @param own the keys in this database, including those of adopted controllers
  */
 export const readRecords = (configs: readonly Config[], clusterId: string, own: readonly KnownKey[]): SwarmRecords => {
   const poison: Poison[] = []
@@ -228,7 +234,10 @@ const doubtsOf = (read: Omit<ReleaseRecords, 'doubts'>, poison: readonly Poison[
   return doubts
 }
 
-/** What the release claims by all that is readable of it. Under a head of ours a stranger's record claims nothing: the next revision would sign it (prune R12). */
+/**
+ * The release's claims, from all its readable records. Under a head with a trusted key, records with foreign keys are ignored, because the
+ * next revision would sign their claims.
+ */
 export const claimsOf = ({ head, revisions, folded }: Pick<ReleaseRecords, 'head' | 'revisions' | 'folded'>): HeldClaim[] => {
   const counts = ({ key }: { key: KnownKey }): boolean => key.standing === 'own' || head?.key.standing !== 'own'
   return liveClaims(

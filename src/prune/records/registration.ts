@@ -1,4 +1,7 @@
-/** A controller's registration: the config `leasehold.ctl.<id>`. Its data say who registered first, its labels who has the id and its lease today. */
+/**
+ * A controller's registration is the config `leasehold.ctl.<id>`. Its data names who registered first, and its labels who now owns the id
+ * and its lease.
+ */
 import type { Reclaim, Registration } from '../../model/prune/controller.ts'
 import { recordLabels as label, recordName } from '../../model/prune/record-names.ts'
 import { type AppSetSource, type ControllerBody, countIn, fieldsOf, reclaimText } from '../../model/prune/records.ts'
@@ -8,7 +11,7 @@ import { isSigned, keyIdOf, keysBy } from './keys.ts'
 import { checkRecordLabel } from './labels.ts'
 import { PoisonError } from './poison.ts'
 
-/** What changes of a registration. */
+/** The mutable part of a registration. */
 export interface LeaseState {
   epoch: number
   holder: string | null
@@ -49,7 +52,7 @@ const readReclaims = (text: string | undefined, body: ControllerBody): Reclaim[]
 }
 
 /**
- * Signed by its own key: that proves nothing of who it is, only that whoever registered had that key (prune 7.3).
+ * A registration is self-signed, which proves only that its writer had the key.
  * @throws PoisonError
  */
 export const readRegistration = (config: SwarmObject<FileSpec>, clusterId: string): Registration => {

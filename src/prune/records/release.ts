@@ -1,6 +1,6 @@
 /**
- * The records of one release as they change: its head, its revisions from intent to committed, and its claims, which shrink last. Each function is one
- * step and reads nothing by itself but what it wrote.
+ * The steps that change one release's records: its head, its revisions from intent to committed, and its claims, which shrink last. Each
+ * function is one step, and reads only what it wrote.
  */
 import { type Claim, carriedBy, forgetting, objectsAtStart, withObjects, withoutClaims } from '../../model/prune/claims.ts'
 import { currentOf } from '../../model/prune/history.ts'
@@ -21,7 +21,7 @@ const placedAt = ({ id, name, version, spec }: SwarmObject<FileSpec>) => ({
   data: spec.Data ?? '',
 })
 
-/** The head of a release that has none: before its first intent. */
+/** Creates the head of a new release, before its first intent. */
 export const createHead = async (
   context: RecordsContext,
   { uid, release, owner }: { uid: ReleaseUid; release: ReleaseName; owner: string },
@@ -33,7 +33,7 @@ export const createHead = async (
   return made.kind === 'done' ? { kind: 'done', value: { ...placedAt(made.value), body, state, key: ownKey(context) } } : made
 }
 
-/** Moves the head as it was read; a newer epoch's is not moved (case A4). */
+/** Updates the head, conditional on the version that was read. A head of a newer epoch is left unchanged. */
 export const moveHead = async (
   context: RecordsContext,
   head: HeadRecord,
@@ -49,15 +49,15 @@ export const moveHead = async (
 export interface Intent {
   owner: string
   manifest: string
-  /** That it was rendered from; another commit with the same manifest is the same content. */
+  /** The commit that it was rendered from. Another commit with the same manifest is the same content. */
   commit?: string | undefined
   wave?: number | undefined
   claims: readonly Claim[]
-  /** Claims whose objects are proved gone: their ids are not taken over. */
+  /** Claims whose objects are verified gone, so their ids are not carried over. */
   gone?: ReadonlySet<string>
 }
 
-/** Whether a revision says exactly that already: the same content for the same owner. */
+/** Whether the revision already has exactly this content and owner. */
 export const saysSame = (revision: RevisionRecord, intent: Intent): boolean => {
   const ids = new Set(revision.body.claims.map((claim) => claim.id))
   return (
@@ -69,8 +69,8 @@ export const saysSame = (revision: RevisionRecord, intent: Intent): boolean => {
 }
 
 /**
- * The intent: on the Swarm before the first object is made or changed, with all that was claimed before and all that will be (I1; prune R79, 7.1).
- * A number that another record has is passed over, five times at most.
+ * Writes the intent, with all earlier and new claims, before the first object is created or changed (I1). If a revision number is taken,
+ * the next is tried, up to five in all.
  */
 export const beginRevision = async (context: RecordsContext, records: ReleaseRecords, intent: Intent): Promise<Write<RevisionRecord>> => {
   const live = claimsOf(records)
@@ -126,7 +126,7 @@ const relabelRevision = async (
   }
 }
 
-/** All of it is made: with the ids of the objects, by their claims. */
+/** Commits the revision once all its objects exist, with their ids by claim. */
 export const commitRevision = (
   context: RecordsContext,
   revision: RevisionRecord,
@@ -134,7 +134,10 @@ export const commitRevision = (
 ): Promise<Write<RevisionRecord>> =>
   relabelRevision(context, revision, { state: 'committed', objects: withObjects(revision.objects, made) })
 
-/** A claim stands, and which object it is of is not known any more: that one is gone, and another is about to be made. @param gone claim ids */
+/**
+ * Keeps the claims but clears their object ids, because those objects are gone and are about to be replaced.
+ * @param gone claim ids
+ */
 export const forgetObjects = async (
   context: RecordsContext,
   revision: RevisionRecord,
@@ -146,7 +149,10 @@ export const forgetObjects = async (
     : { kind: 'done', value: revision }
 }
 
-/** After, and only after, their objects were verified gone (prune 7.1). @param gone claim ids */
+/**
+ * Ends claims. Call it only after the deletion of their objects is verified.
+ * @param gone claim ids
+ */
 export const shrinkRevision = (
   context: RecordsContext,
   revision: RevisionRecord,
@@ -154,11 +160,11 @@ export const shrinkRevision = (
 ): Promise<Write<RevisionRecord>> =>
   relabelRevision(context, revision, { state: revision.state, objects: withoutClaims(revision.objects, gone) })
 
-/** With the stamp that it was signed with, and all else as it was read: only by a person's word (prune R11). */
+/** Restores the stamp that the revision was signed with, and changes nothing else. Only an admin's claim does this. */
 export const restampRevision = (context: RecordsContext, revision: RevisionRecord): Promise<Write<RevisionRecord>> =>
   relabelRevision(context, revision, { state: revision.state, objects: revision.objects })
 
-/** The head says what its newest committed revision says; after a crash between the two it is moved on. */
+/** Makes the head match the newest committed revision, which also repairs a crash between the two writes. */
 export const settleHead = async (
   context: RecordsContext,
   records: ReleaseRecords,

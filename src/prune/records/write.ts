@@ -1,6 +1,6 @@
 /**
- * The three ways in which a record changes: made, relabelled as the version that was read, taken away. An answer that did not come is looked up before
- * anything is concluded from it, so each may be repeated after a crash.
+ * The three writes of a record: create, relabel conditionally on the version that was read, and delete. After a lost response, the record
+ * is looked up before anything is concluded, so each write can be repeated after a crash.
  */
 import type { FileSpec, Labels, Swarm, SwarmObject } from '../../providers/swarm/index.ts'
 import type { KnownKey, Signer } from './keys.ts'
@@ -10,13 +10,13 @@ export interface RecordsContext {
   clusterId: string
   controllerId: string
   signer: Signer
-  /** The keys that our own database knows. */
+  /** The keys in this database. */
   own: readonly KnownKey[]
-  /** Of the controller, as its lease says: what a newer one wrote is not written over (case A4). */
+  /** The epoch of the controller's lease. Records of a newer epoch are never overwritten. */
   epoch: number
-  /** Whether the lease on the Swarm still is ours; asked before each write. */
+  /** Whether this process still owns the controller lease. Checked before each write. */
   stands(): boolean
-  /** ms, of the store (I4). */
+  /** The store's time, in ms (I4). */
   now(): Promise<number>
   signal: AbortSignal
 }
@@ -28,9 +28,9 @@ export const ownKey = ({ signer, controllerId }: RecordsContext): KnownKey => ({
 })
 
 export type WriteFailure =
-  /** Somebody else changed it meanwhile, or the lease is lost: nothing was written by us. */
+  /** A concurrent change won, or the lease was lost. Nothing was written. */
   | { kind: 'lost'; why: string }
-  /** The Swarm will not have it: nothing was written. */
+  /** The Swarm rejected it. Nothing was written. */
   | { kind: 'refused'; why: string }
   /** It is not known whether it was written. */
   | { kind: 'unknown'; error: string }
@@ -43,8 +43,8 @@ export const refused = (why: string): WriteFailure => ({ kind: 'refused', why })
 const leaseLost = lost('the controller lease on the Swarm was lost')
 
 /**
- * An address may lead to another Swarm at any time (a moved name, a new tunnel), where everything of ours looks absent. Ask after a listing and before
- * acting on it (prune 7.2).
+ * An address may point to another Swarm at any time (a moved name, a new tunnel), where every managed object looks absent. Call this after
+ * a listing and before acting on it.
  */
 export const confirmSwarm = async (
   context: Pick<RecordsContext, 'swarm' | 'clusterId' | 'signal'>,
@@ -61,7 +61,7 @@ export interface NewRecord {
   base64: string
 }
 
-/** What is there under that name is what was to be written: the answer was lost, or an earlier run wrote it. */
+/** Whether the existing config is the one to be written, after a lost response or an earlier run. */
 const isSame = (found: SwarmObject<FileSpec>, wanted: NewRecord): boolean => found.name === wanted.name && found.spec.Data === wanted.base64
 
 export const createRecord = async (context: RecordsContext, wanted: NewRecord): Promise<Write<SwarmObject<FileSpec>>> => {
@@ -85,7 +85,7 @@ export interface Relabelled {
   version: number
 }
 
-/** As the version that was read, or not at all (docker facts 3.5). */
+/** Conditional on the version that was read. */
 export const relabelRecord = async (context: RecordsContext, record: Relabelled, labels: Labels): Promise<Write<SwarmObject<FileSpec>>> => {
   if (!context.stands()) return leaseLost
   const { configs } = context.swarm
@@ -98,7 +98,7 @@ export const relabelRecord = async (context: RecordsContext, record: Relabelled,
   return found.kind === 'unknown' ? { kind: 'unknown', error: found.error } : lost(`record ${record.name} was modified concurrently`)
 }
 
-/** By its id: what is recreated under the name has another. */
+/** Deletes by id, so that a record recreated under the same name is safe. */
 export const removeRecord = async (context: RecordsContext, record: { configId: string; name: string }): Promise<Write<null>> => {
   if (!context.stands()) return leaseLost
   const removed = await context.swarm.configs.remove(record.configId, context)

@@ -1,4 +1,4 @@
-/** Every open removal of a Swarm, taken as far as it can go now. One that fails keeps no other waiting, and costs one sweep (prune R25, R28). */
+/** Advances every open removal of a Swarm as far as it can go now. A failed one delays no other, and is retried by the next sweep. */
 import { event, reportFinding, resolveAbout } from '../../engine/record.ts'
 import { iso } from '../../engine/leases/views.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -25,7 +25,7 @@ const unitNow = (survey: Read<Survey>, uid: string): CourseInput['now'] => {
   return unit === undefined ? unread(spared.find((one) => one.uid === uid)?.why ?? 'its release could not be evaluated') : known(unit)
 }
 
-/** The controller died after its last deletion (prune R26), or somebody took the records away. Nothing is deleted without them. */
+/** The controller died after its last deletion, or the records were deleted externally. Nothing is deleted without them. */
 const withoutRecords = async (journal: Journal): Promise<Reached> => {
   const left: string[] = []
   for (const one of journal.removal.body.members) if (!one.gone && (await inspect(journal, one)) !== null) left.push(objectText(one))
@@ -134,12 +134,12 @@ const advanceOne = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Surv
   })
 }
 
-/** @param survey unread: nothing may be concluded in this sweep; what is declared again is brought back all the same */
+/** @param survey if it is unread, nothing is deleted in this sweep, but a release that is declared again is still restored */
 export const advanceAll = async (sweep: Sweep, open: readonly PruneRemoval[], survey: Read<Survey>): Promise<void> => {
   for (const removal of open.toSorted((a, b) => b.body.wave - a.body.wave)) await advanceOne(sweep, removal, survey, open)
   const ended = open.filter((one) => one.endedAt !== null)
   if (ended.length === 0) return
-  // Whoever shares the next look must see what was done.
+  // Refresh the shared snapshot, so that it shows these changes.
   await sweep.place.looks.within(0)
   for (const { application, releases } of sweep.declared.applications)
     if (ended.some((one) => one.application === application || declaresAgain(releases, one))) sweep.wake(application)

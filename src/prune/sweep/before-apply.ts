@@ -1,4 +1,6 @@
-/** What an apply waits for: that a removal of something it declares is taken back (case prune 14), and with `pruneFirst` that nothing dropped runs any more (prune R42). */
+/**
+ * An apply waits until any removal of something that it declares is cancelled and, with `pruneFirst`, until no dropped service is running.
+ */
 import type { Application } from '../../model/prune/app-set.ts'
 import { drainOf } from '../../model/prune/sweep/drain.ts'
 import { known, unread, type FindingStage } from '../../model/prune/sweep/facts.ts'
@@ -15,7 +17,7 @@ import { nodesOn } from '../volumes/nodes.ts'
 import { ownStackOn } from './survey.ts'
 import type { PruneItemView } from './view-types.ts'
 
-/** `restore`, `prune-first`: what it waits for. `refuse`: a person must look. */
+/** `restore` and `prune-first` name what the apply waits for. `refuse` needs manual review. */
 export type BeforeApply = { kind: 'apply' } | { kind: 'restore' | 'prune-first' | 'refuse'; why: string }
 
 const stageOf = (item: PruneItemView | undefined): FindingStage | null => {
@@ -24,7 +26,7 @@ const stageOf = (item: PruneItemView | undefined): FindingStage | null => {
   return { stage: 'waiting', for: 'hold', why: item.why }
 }
 
-/** Services that are still there, and that the application's policy lets go. */
+/** The live services that the application dropped and that its policy allows to be pruned. */
 const droppedBy = (parts: SweepParts, { syncPolicy }: Application, planned: PlannedApplication, { observation, records }: Look) => {
   const { services } = observation.objects
   const running = services.ok ? services.list.map((one) => runningOf('service', one)) : []
@@ -46,7 +48,7 @@ const droppedBy = (parts: SweepParts, { syncPolicy }: Application, planned: Plan
   return [...inside, ...whole].filter(({ release }) => !sameName(own, release))
 }
 
-/** @param items of the newest sweep of that Swarm */
+/** @param items from the latest sweep of that Swarm */
 export const beforeApply = async (
   parts: SweepParts,
   place: SwarmPlace,

@@ -1,4 +1,4 @@
-/** What the parts of a sweep work with. */
+/** The context that all parts of a sweep share. */
 import { defaultLimits } from '../../model/sweep/limits.ts'
 import { releaseKey, swarmScope, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
 import type { Place } from '../../model/prune/places.ts'
@@ -21,15 +21,15 @@ export interface SweepParts {
   swarms: Swarms
   pruning: Pruning
   reach: Reach
-  /** Of this process; in a container it is the beginning of the container's id. */
+  /** This process's hostname. In a container, it is a prefix of the container's id. */
   hostname: string
   declarations(): Declarations
   /**
-   * Reads the app set again, and asks the repositories of that Swarm's applications for their commits (prune R20, R30).
-   * @param moved applications whose old copy is there: their new one is looked at again (prune R77)
+   * Reloads the app set, and resolves the commits of that Swarm's applications again.
+   * @param moved applications that left an old copy on this Swarm; the health of their new copy is checked again
    */
   refresh(clusterId: string, moved: ReadonlySet<string>): Promise<void>
-  /** Its next pass is due at once. */
+  /** Makes the application's next reconciliation due at once. */
   wake(application: string): void
 }
 
@@ -38,23 +38,29 @@ export interface Sweep extends SweepParts, PrunePlace {
   place: SwarmPlace
   signal: AbortSignal
   declared: Declarations
-  /** Of `declared`. */
+  /** `basisOf(declared)`. */
   basis: string
-  /** By object id: how often in a row the Swarm said "in use", and when last, in ms. Forgotten at a restart (prune R68). */
+  /** By object id: how many consecutive deletes the Swarm refused as "in use", and the time of the last, in ms. A restart resets it. */
   inUse: Map<string, { times: number; at: number; by: string }>
 }
 
-/** Nothing more may be done for now, and nothing went wrong. */
+/** Work must pause for now. This is not a failure. */
 export class Paused extends Error {}
 
-/** A write under the lock of the app set (I3). @throws Paused where another process has it */
+/**
+ * A write under the app set's lock (I3).
+ * @throws Paused if another process has the lock
+ */
 export const fenced = async <T>({ holder }: Pick<SweepParts, 'holder'>, body: (tx: Tx) => Promise<T>): Promise<T> => {
   const written = await holder.write(async (tx) => ({ value: await body(tx) }))
   if (written === undefined) throw new Paused('another process is now active for this controller')
   return written.value
 }
 
-/** A hold on the release or on any object or volume that is to go holds all of it. @returns null: nothing is in the way */
+/**
+ * A hold on the release, or on any object or volume to be deleted, blocks the whole removal.
+ * @returns null if nothing blocks it
+ */
 export const obstacleTo = (
   { clusterId, release }: Place,
   { members, volumeNames, createdAt: madeAt }: Pick<Unit, 'volumeNames' | 'createdAt'> & { members: readonly UnitObject[] },
@@ -64,6 +70,6 @@ export const obstacleTo = (
     releaseKey({ clusterId, release: name }),
   )
   const target = { resourceKeys, instanceId: '', leaseId: null, project: '', scope: swarmScope(clusterId), madeAt }
-  // Holds first: whoever froze everything can still have a release back by holding it.
+  // Holds come first, so that a hold can still restore a release during a freeze.
   return heldBy(target, obstacles.holds, []) ?? heldBy(target, [], obstacles.frozenScopes)
 }

@@ -1,4 +1,4 @@
-/** What all applications declare at one moment: the gate, and everything that a sweep spares, come from the same snapshot (prune R22). */
+/** A snapshot of all applications' declarations. The gate and everything that a sweep spares come from the same snapshot. */
 import type { SyncPolicy } from '../../model/prune/app-set.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { countsAsPlan, type GateApplication, type GateSnapshot } from '../../model/prune/sweep/gate.ts'
@@ -9,9 +9,9 @@ import { judgedOf, type Entry } from '../loop/entry.ts'
 export interface Declaration extends GateApplication {
   policy: SyncPolicy
   progress: Progress
-  /** Deployed, and healthy (prune R77). */
+  /** Deployed and healthy. */
   converged: boolean
-  /** As they were rendered last. */
+  /** As they were last rendered. */
   releases: readonly ReleaseObjects[]
 }
 
@@ -19,13 +19,13 @@ export interface Declarations extends Omit<GateSnapshot, 'overrides'> {
   applications: readonly Declaration[]
 }
 
-/** @param found the id of the Swarm that it goes to; null: that does not answer */
+/** @param found the id of its destination Swarm; null if that is unreachable */
 export const declarationOf = (entry: Entry, found: string | null): Declaration => {
   const { application, clusterId, specHash, resolved, declared, declaredFrom } = judgedOf(entry, found)
   const { shown, rendered } = entry
   const policy = entry.application.syncPolicy
   const plan = declared === null || declaredFrom === null ? null : { ...declaredFrom, releases: declared }
-  // A pass under way may have rendered a commit that it has not planned yet.
+  // A running reconciliation may have rendered a commit that it has not planned yet.
   const { commit } = entry.newer ?? (rendered !== null && resolved === plan?.commit ? rendered : { commit: resolved })
   const gate = { application, clusterId, specHash, commit, plan }
   const current = rendered !== null && countsAsPlan(gate)
@@ -36,7 +36,7 @@ export const declarationOf = (entry: Entry, found: string | null): Declaration =
   return { ...gate, policy, progress, converged, releases: rendered?.releases.map((one) => one.objects) ?? [] }
 }
 
-/** The same text: nothing has changed that a sweep stands on. Commit and hash of the spec stand for what was rendered. */
+/** The text changes whenever something that a sweep relies on changes. The commit and the spec hash represent the rendered objects. */
 export const basisOf = ({ applications, ...rest }: Declarations): string =>
   JSON.stringify([
     rest,
@@ -45,11 +45,11 @@ export const basisOf = ({ applications, ...rest }: Declarations): string =>
 
 export const sameName = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase()
 
-/** The names of one kind that a release has, or uses as external. */
+/** The names of one kind that a release declares or uses as external. */
 export const namesIn = (objects: ReleaseObjects, kind: UnitObject['kind']): string[] =>
   kind === 'record' ? [] : [...objects[`${kind}s`].map((one) => one.Name), ...(kind === 'service' ? [] : objects.external[`${kind}s`])]
 
-/** Whether these releases declare something that the removal is to take away (I10). */
+/** Whether these releases declare something that the removal would delete (I10). */
 export const declaresAgain = (
   releases: readonly ReleaseObjects[],
   { release, body }: { release: string; body: { rule: PruneRule; members: readonly UnitObject[] } },

@@ -1,4 +1,6 @@
-/** When each Swarm is swept: once a minute, when a wait ends, and when the applications change or a person says something. Each for itself (prune 7.2). */
+/**
+ * Schedules each Swarm's sweeps independently: once a minute, when a wait ends, and when the applications or an operator's input change.
+ */
 import { event } from '../../engine/record.ts'
 import { errorText } from '../../lib/redact.ts'
 import type { ScopeId } from '../../model/ids.ts'
@@ -18,15 +20,19 @@ import { sweepEveryMs, sweepOnce } from './sweep.ts'
 import type { PruneSweepView } from './view-types.ts'
 import { backendOf } from './watch.ts'
 
-/** ms between two looks at tasks that are stopping. */
+/** How often stopping tasks are polled. */
 const drainEveryMs = 3000
 
 export interface Sweeper {
-  /** Begins the sweeps that are due. @param now ms of the store @returns them, under way */
+  /**
+   * Starts the sweeps that are due.
+   * @param now in ms of the store's clock
+   * @returns the running sweeps
+   */
   tick(now: number): Promise<void>[]
   views(): PruneSweepView[]
   beforeApply(place: SwarmPlace, application: Application, planned: PlannedApplication): Promise<BeforeApply>
-  /** What is under way changes nothing more. */
+  /** Aborts the running sweeps, which then change nothing more. */
   letGo(why: string): void
 }
 
@@ -34,7 +40,7 @@ interface Swept extends Pick<Sweep, 'inUse' | 'basis'> {
   view: PruneSweepView | null
   dueAt: number
   running: boolean
-  /** What people had said when it was swept last. */
+  /** The operator input at the last sweep. */
   words: string
 }
 
@@ -52,7 +58,7 @@ export const createSweeper = (parts: SweepParts): Sweeper => {
   const all = new Map<string, Swept>()
   let abort = new AbortController()
 
-  /** Approvals, holds, freezes and overrides may come through any replica; they are looked for only while something waits. */
+  /** Approvals, holds, freezes and overrides may arrive through any replica. They are polled only while something is waiting. */
   const wordsOn = async (view: PruneSweepView | null, now: number): Promise<string> => {
     if (view === null || (view.gate !== 'held' && view.items.every(({ stage }) => stage === 'spared' || stage === 'reported'))) return ''
     const { project, name } = backendOf({ controllerId, clusterId: view.clusterId })
@@ -84,7 +90,7 @@ export const createSweeper = (parts: SweepParts): Sweeper => {
     if (now < swept.dueAt && basis === swept.basis && words === swept.words) return
     Object.assign(swept, { basis, words, dueAt: now + sweepEveryMs })
     try {
-      // From now on freezes and holds can name it.
+      // Register the scope, so that freezes and holds can name it.
       const scope = { name: swarmScope(clusterId) as ScopeId, provider: swarmProvider, description: `Swarm ${clusterId}` }
       if (swept.view === null) await fenced(parts, (tx) => rememberScope(tx, scope))
       const done = await sweepOnce({ ...parts, place, controllerId, clusterId, signal, inUse: swept.inUse })

@@ -1,4 +1,7 @@
-/** What stands before and after every change that a removal makes: the right to make it, its intent, its outcome, and the proof of absence (I3, I7). */
+/**
+ * The checks and records around every change that a removal makes: its permission, its intent, its outcome, and the proof of absence (I3,
+ * I7).
+ */
 import { systemActor } from '../../engine/record.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import type { RemovalId, ScopeId } from '../../model/ids.ts'
@@ -34,7 +37,7 @@ export const aboutRemoval = (removal: PruneRemoval) => ({
   ],
 })
 
-/** @throws with the reason, where a record was not written */
+/** @throws with the reason if the record was not written */
 export const written = <T>(write: Write<T>): T => {
   if (write.kind === 'done') return write.value
   throw new Error('why' in write ? write.why : write.error)
@@ -47,7 +50,7 @@ export const save = ({ sweep, removal }: Pick<Journal, 'sweep' | 'removal'>, mor
     await savePruneRemoval(tx, sweep.controllerId, removal)
   })
 
-/** Lines for people, kept with the removal; each once. */
+/** Adds readable notes to the removal, without duplicates. */
 export const note = ({ removal: { body } }: Journal, lines: readonly string[]): void => {
   body.notes = [...new Set([...body.notes, ...lines])]
 }
@@ -67,14 +70,20 @@ export const audit = async (
   return id
 }
 
-/** Asked last, with nothing awaited between it and the call. @throws Paused */
+/**
+ * The last check. Nothing may be awaited between it and the call.
+ * @throws Paused
+ */
 const requireStanding = ({ sweep, context }: Journal): void => {
   if (sweep.signal.aborted || !context.stands()) throw new Paused('this process lost the controller lease on the Swarm')
   if (basisOf(sweep.declarations()) !== sweep.basis)
     throw new Paused('the applications changed during the sweep; the removal will be re-evaluated')
 }
 
-/** Before a change on the Swarm: the fence, the lease, holds, freezes and stops, and that it is still undeclared. @throws Paused */
+/**
+ * Before a change on the Swarm, checks the fence, the lease, holds, freezes and stops, and that the declarations are unchanged.
+ * @throws Paused
+ */
 export const permitted = async <T>(work: Journal, record: (tx: Tx) => Promise<T>): Promise<T> => {
   const { removal, sweep } = work
   requireStanding(work)
@@ -96,7 +105,7 @@ export const identityOf = ({ clusterId }: PruneRemoval, { kind, name, id }: Name
 })
 
 /**
- * The committed intent that a deletion needs (I7). From the first one on the removal can't be reversed.
+ * Commits the intent that a deletion needs (I7). The first intent makes the removal irreversible.
  * @returns the id of the intent
  * @throws Paused
  */
@@ -114,12 +123,12 @@ export const intend = (work: Journal, object: Named, proof: object): Promise<str
     return id
   })
 
-/** Not fenced: what a call answered is written down even by a process that has lost its lock since (I3). */
+/** Not fenced: a call's outcome is recorded even by a process that has since lost its lock (I3). */
 export const answer = async ({ sweep, removal }: Journal, intent: string, outcome: { kind: string }): Promise<void> => {
   await sweep.loop.store.write((tx) => audit(tx, removal, 'outcome', { ...outcome }, intent))
 }
 
-/** An exact not-found for the id, which a Swarm never uses again. It also explains an intent whose answer was lost (decisions 10). */
+/** Records a not-found for the id, which a Swarm never reuses. It also explains an intent whose response was lost. */
 export const proveGone = async (work: Journal, member: BoundObject): Promise<void> => {
   const { removal, sweep } = work
   const ours = member.calls > 0

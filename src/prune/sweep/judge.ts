@@ -1,4 +1,4 @@
-/** The facts for the verdict on one object, gathered in one way for the plan and for the moment before its deletion (prune 7.1, R40). */
+/** Gathers the facts for one object's verdict, in the same way for the plan and just before the deletion. */
 import { labelOf, nameIn, type Seen, type SeenObject, type SeenTask } from '../../model/prune/diff/observed.ts'
 import type { ListedKind } from '../../model/prune/diff/plan.ts'
 import { externalsIn } from '../../model/prune/manifest.ts'
@@ -26,10 +26,10 @@ export const runningOf = (kind: ListedKind, { ID, Spec }: SeenObject): RunningOb
   created: labelOf(Spec, createdLabel) !== null,
 })
 
-/** What any revision on record used as external (prune R36). */
+/** The names that any recorded revision used as external. */
 export const externalsOf = (records: ReleaseRecords, kind: ListedKind): Read<string[]> => {
   const each = records.revisions.map((one) => externalsIn(one.body.manifest, kind))
-  // An old revision that can't be read is passed over (prune R61); the newest is not.
+  // An unreadable old revision is skipped, but an unreadable newest one fails the read.
   return each.at(-1) === null
     ? unread('its latest revision has a format that this version cannot read')
     : known(each.flatMap((one) => one ?? []))
@@ -42,7 +42,7 @@ const usersOf = (object: Judged, { services, tasks }: Users): Read<Reference[]> 
   return tasks.ok ? known(referencesTo(object, services.list, tasks.list)) : unread(tasks.why)
 }
 
-/** @param leaving ids of the services that go with it */
+/** @param leaving the ids of the services that are deleted with it */
 export const factsOf = (
   { clusterId, declared }: Pick<Sweep, 'clusterId' | 'declared'>,
   { records, rule, application }: { records: ReleaseRecords; rule: PruneRule; application: string },

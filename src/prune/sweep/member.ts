@@ -1,4 +1,4 @@
-/** One object of a removal: read by its id, judged, deleted, and proved absent (prune R66; 7.1). */
+/** One object of a removal: it is read by id, gets a verdict and is deleted, and its absence is verified. */
 import { leaseTtlMs } from '../../model/prune/controller-lease.ts'
 import type { SeenObject } from '../../model/prune/diff/observed.ts'
 import { known, unread } from '../../model/prune/sweep/facts.ts'
@@ -11,13 +11,16 @@ import { confirmSwarm } from '../records/write.ts'
 import { answer, intend, proveGone, written, type Journal, type Work } from './journal.ts'
 import { factsOf, runningOf, type Users } from './judge.ts'
 
-/** After so many refusals in a row as "in use" it is tried once an hour (prune R68). */
+/** After this many consecutive "in use" refusals, the delete is retried only once an hour. */
 const mostRefusals = 3
 const restMs = 3_600_000
 
 const apiOf = ({ context }: Journal, { kind }: BoundObject) => context.swarm[kind === 'record' ? 'configs' : (`${kind}s` as const)]
 
-/** @returns null: it is gone, and that is on record now @throws where the Swarm does not say */
+/**
+ * @returns null if it is gone, which is then recorded
+ * @throws if the Swarm cannot be read
+ */
 export const inspect = async (work: Journal, member: BoundObject): Promise<SeenObject | null> => {
   const found = await apiOf(work, member).inspect(member.id, work.context)
   if (found.kind === 'unknown') throw new Error(`${member.name} could not be read: ${found.error}`)
@@ -30,12 +33,15 @@ export const inspect = async (work: Journal, member: BoundObject): Promise<SeenO
 export const serviceIds = ({ removal }: Pick<Journal, 'removal'>): string[] =>
   removal.body.members.flatMap((one) => (one.kind === 'service' ? [one.id] : []))
 
-/** All five proofs. @param readMs of the monotonic clock: when `seen` was asked for */
+/**
+ * Checks all five proofs.
+ * @param readMs when the object was requested, by the monotonic clock
+ */
 export const verdictOn = (work: Work, member: BoundObject, seen: SeenObject, users: Users, readMs: number): ObjectVerdict => {
   const { sweep, removal, records, context } = work
   const { rule, plan, members } = removal.body
   const kind = member.kind === 'record' ? 'config' : member.kind
-  // Tasks of deleted services stay listed while their node is down, and hold nothing up.
+  // Tasks of deleted services stay listed while their node is down, and block nothing.
   const gone = new Set(members.flatMap((one) => (one.gone ? [one.id] : [])))
   const renewedMs = sweep.swarms.renewedMs(sweep.place)
   return objectVerdict({
@@ -45,7 +51,7 @@ export const verdictOn = (work: Work, member: BoundObject, seen: SeenObject, use
     inspectedMs: readMs,
     nowMs: sweep.loop.time.monotonic(),
     lease: known(renewedMs === null ? null : { renewedMs, ttlMs: leaseTtlMs, epoch: context.epoch }),
-    // The plan is bound into the removal; `permitted` checks that what it was made from still stands.
+    // The plan is bound into the removal. `permitted` checks that its inputs are unchanged.
     plan: { shown: plan, now: records.uid === removal.body.uid ? known(plan) : unread('the records belong to another release') },
   })
 }
@@ -53,16 +59,16 @@ export const verdictOn = (work: Work, member: BoundObject, seen: SeenObject, use
 export const refusalText = (verdict: Extract<ObjectVerdict, { kind: 'spared' | 'held' }>): string =>
   verdict.kind === 'spared' ? verdict.why : verdict.missing.map((one) => one.why).join('; ')
 
-/** `kept`: something speaks against it. `lingers`: its deletion was accepted, and it is still shown. */
+/** `kept`: the verdict or the Swarm refused the deletion. `lingers`: the deletion was accepted, but the object is still listed. */
 export type Taken = { kind: 'gone' } | { kind: 'kept' | 'lingers'; why: string }
 
-/** @throws Paused; any other error where it failed */
+/** @throws Paused, or any other error if it failed */
 export const take = async (work: Work, member: BoundObject, users: Users): Promise<Taken> => {
   const { sweep, context, records } = work
   const readMs = sweep.loop.time.monotonic()
   const seen = await inspect(work, member)
   if (seen === null) return { kind: 'gone' }
-  // Nothing claims a record: its signature proves it, and the data of a config never change.
+  // A record has no claim: its signature proves ownership, and a config's data is immutable.
   const verdict = member.kind === 'record' ? null : verdictOn(work, member, seen, users, readMs)
   if (verdict?.kind === 'gone') return verdict
   if (verdict?.kind === 'spared') return { kind: 'kept', why: verdict.why }
@@ -75,7 +81,7 @@ export const take = async (work: Work, member: BoundObject, users: Users): Promi
   const intent = await intend(work, member, verdict?.proof ?? { by: 'signature', uid: records.uid })
   const outcome = await apiOf(work, member).remove(member.id, context)
   await answer(work, intent, outcome)
-  // Whatever the answer was, only a read says whether it is gone (prune R34).
+  // Whatever the response was, only a read verifies the deletion.
   if ((await inspect(work, member)) === null) return { kind: 'gone' }
   if (outcome.kind === 'denied') throw new Error(outcome.permission)
   if (outcome.kind === 'unknown') throw new Error(outcome.error)

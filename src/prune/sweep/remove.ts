@@ -1,6 +1,7 @@
 /**
- * The deletions of one removal, as far as they can go now: services, their tasks, configs, secrets, networks, volumes, records (prune R31, R41). One routine for
- * whole releases and for dropped objects (R38). It goes by what is there, so a controller that died after any call goes on from where it was.
+ * Runs one removal's deletions as far as possible now, in order: services, their tasks, configs, secrets, networks, volumes, records. The
+ * same routine handles whole releases and dropped objects. It works from the live state, so a controller that died after any call can
+ * resume.
  */
 import { errorText } from '../../lib/redact.ts'
 import { newestOf } from '../../model/prune/history.ts'
@@ -18,17 +19,17 @@ import { readOf, type Users } from './judge.ts'
 import { serviceIds, take } from './member.ts'
 import { volumeStage } from './volume-stage.ts'
 
-/** How far a removal has come. `until`: ms. */
+/** A removal's progress. `until` is in ms. */
 export interface Reached {
   state: PruneState
   why: string
   until?: number | null
 }
 
-/** Once a record was to go, the volumes were done with. */
+/** Once a record has a delete intent, the volume stage is over. */
 export const isPastVolumes = ({ removal }: Journal): boolean => removal.body.members.some((one) => one.kind === 'record' && one.calls > 0)
 
-/** Volumes that were to go are not looked for any more, and the removal says so (prune R45, R50). */
+/** Stops looking for the planned volumes, and notes in the removal that they may remain. */
 export const giveUpVolumes = (journal: Journal, why: string): void => {
   const { release, body } = journal.removal
   const where = `"leasehold prune volumes ${release}" shows which nodes were covered`
@@ -68,7 +69,7 @@ const bindRecords = ({ removal, records }: Work): void => {
     if (id !== null && !members.some((one) => one.id === id)) members.push({ kind: 'record', name, id, calls: 0, gone: false })
 }
 
-/** Claims end only after their objects are proved gone (prune 7.1). What the newest revision itself declares stays claimed. */
+/** Claims end only after the deletion of their objects is verified. Objects that the newest revision declares stay claimed. */
 const endClaims = async ({ context, records, removal }: Work): Promise<void> => {
   const newest = newestOf(records.revisions)
   if (newest?.state !== 'committed') return
@@ -82,7 +83,10 @@ interface Tried {
   held: (StageInput['held'][number] & { failed: boolean })[]
 }
 
-/** Every one is attempted, and failures are collected (prune R34); but a record goes only after the one before it, so that the head is last. */
+/**
+ * Attempts every member and collects the failures. Records are the exception: each is deleted only after the previous one, so that the head
+ * is last.
+ */
 const takeAll = async (work: Work, members: readonly BoundObject[], users: Users, tried: Tried): Promise<void> => {
   for (const member of members) {
     const { kind, name, id } = member
@@ -98,7 +102,7 @@ const takeAll = async (work: Work, members: readonly BoundObject[], users: Users
   }
 }
 
-/** @throws Paused; any other error with all that failed */
+/** @throws Paused, or another error that lists all failures */
 export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<Reached> => {
   const { context, removal, records } = work
   const { body } = removal
@@ -112,7 +116,7 @@ export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<
     const users = await observeServices(context.swarm, context.signal)
     const drain = await drainNow(work, users)
     if (drain.kind === 'on-down-nodes') {
-      // An apply waits for this removal so that old and new never overlap, and nobody can say that these have stopped (prune R42).
+      // An apply waits for this removal so that old and new never overlap, and it cannot be verified that these tasks have stopped.
       if (body.first && work.sweep.declared.applications.some((one) => one.application === removal.application && one.policy.pruneFirst))
         return { state: 'draining', why: drainText(drain) }
       note(work, [drainText(drain)])

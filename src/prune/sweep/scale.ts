@@ -1,4 +1,4 @@
-/** The first step of a removal, and its reversal: services run nothing and are marked, for one more grace (prune 7.1). */
+/** The first step of a removal, and its reversal: services are marked and scaled to zero for one more grace period. */
 import { event } from '../../engine/record.ts'
 import { iso } from '../../engine/leases/views.ts'
 import type { SeenObject } from '../../model/prune/diff/observed.ts'
@@ -30,10 +30,10 @@ const servicesOf = async (work: Journal) => {
 const stepOf = ({ removal, sweep }: Journal, finding: FindingStage, seen: readonly SeenObject[], now: number): ScaleStep => {
   const services = seen
     .map(scaledService)
-    // Any update runs a job once more, even one that only marks it.
+    // Any update runs a job again, even one that only adds the mark.
     .filter((one) => one.mode.kind !== 'job')
     .map((one) => {
-      // No two open removals share a service: another one's mark is from a removal that a restored database has forgotten.
+      // No two open removals share a service, so another mark is from a removal that a restored database has lost.
       const mark = readMark(one.mark ?? '')
       return mark === null ? one : { ...one, mark: markText({ ...mark, removal: removal.id }) }
     })
@@ -49,7 +49,7 @@ const update = async ({ context }: Journal, services: readonly SeenObject[], cha
     throw new Error(`${change.name} could not be scaled: ${'why' in outcome ? outcome.why : outcome.error}`)
 }
 
-/** While its head says `removing`, a release that is declared again counts as out of sync, and an apply makes it whole (case prune 14). */
+/** While its head is `removing`, a release that is declared again counts as out of sync, so an apply restores it. */
 const markHead = async (work: Work): Promise<void> => {
   const { records, removal, sweep } = work
   const { body } = removal
@@ -62,7 +62,10 @@ const markHead = async (work: Work): Promise<void> => {
   work.records = { ...records, head: written(await moveHead(work.context, records.head, { state: 'removing' })) }
 }
 
-/** @returns ms: until when it stays at zero; null: that has passed @throws Paused; any other error where it failed */
+/**
+ * @returns until when it stays at zero, in ms; null if that time has passed
+ * @throws Paused, or any other error if it failed
+ */
 export const scaleDown = async (work: Work): Promise<number | null> => {
   const { removal, sweep, context } = work
   const { body } = removal
@@ -90,14 +93,17 @@ export const scaleDown = async (work: Work): Promise<number | null> => {
   return until
 }
 
-/** What is left of it runs as before. Holds and freezes don't stand in the way of that. @throws as `scaleDown` */
+/**
+ * Scales the remaining services back up. Holds and freezes do not block this.
+ * @throws as `scaleDown`
+ */
 export const restore = async (work: Journal, records: ReleaseRecords | undefined, why: string): Promise<void> => {
   const { removal, context } = work
   const { services } = await servicesOf(work)
-  // Another Swarm would list none of them, and they would stay at zero.
+  // A different Swarm would list none of the services, and they would stay at zero.
   written(await confirmSwarm(context))
   const step = stepOf(work, { stage: 'withdrawn', removal: removal.id, why }, services, await context.now())
-  // Should this be cut short and the removal go on after all, it scales anew and waits a whole grace.
+  // If this is interrupted and the removal continues after all, it scales down again and waits a full grace period.
   if (isReversible(removal.state)) removal.state = 'begun'
   removal.body.scaledAt = null
   for (const change of step.kind === 'restore' ? step.changes : []) {

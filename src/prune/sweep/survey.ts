@@ -1,4 +1,7 @@
-/** One look at a Swarm beside what is declared: what could go, and what is spared and why. No call and no write; found anew by every sweep (prune R14). */
+/**
+ * Compares a snapshot of a Swarm with the declarations: what could be deleted, and what is spared and why. Every sweep derives this again,
+ * without any call or write.
+ */
 import { sha256 } from '../../lib/sha256.ts'
 import { adoptedVolume } from '../../model/prune/adoption.ts'
 import { labelOf, type Seen } from '../../model/prune/diff/observed.ts'
@@ -24,13 +27,13 @@ import { namesIn, sameName, type Declaration } from './declarations.ts'
 import { externalsOf, factsOf, runningOf } from './judge.ts'
 
 export interface Survey {
-  /** In the order in which they would go. */
+  /** In deletion order. */
   units: Unit[]
   candidates: readonly Candidate[]
   spared: SparedRelease[]
-  /** By uid, of releases that are declared: on what terms dropped objects go. */
+  /** For each declared release, by uid: the terms on which its dropped objects are deleted. */
   terms: Map<string, Unit>
-  /** Releases of this controller there. */
+  /** How many releases this controller has on the Swarm. */
   ours: number
   /** Kinds that could not be listed, and why. */
   unlisted: string[]
@@ -44,7 +47,7 @@ export interface Ground {
   appSetChanged: boolean
 }
 
-/** By the setting, or by the task whose container this process runs in (prune R27). */
+/** The controller's own stack: from the setting, or from the task whose container this process runs in. */
 export const ownStackOn = ({ pruning, hostname }: SweepParts, { tasks, objects: { services } }: Observation): string | null => {
   if (pruning.ownStack !== null || !/^[0-9a-f]{12,64}$/.test(hostname) || !tasks.ok || !services.ok) return pruning.ownStack
   const task = tasks.list.find((one) => one.containerId?.startsWith(hostname))
@@ -65,7 +68,7 @@ const ownedOf = ({ clusterId, controllerId }: Sweep, one: ReleaseRecords): Owned
 
 type Near = ByKind<Seen<RunningObject & { spec: JsonMap }>>
 
-/** What carries its uid or its name, or has a name that it claims. */
+/** The objects with the release's uid or stack label, or with a name that it claims. */
 const nearTo = (records: ReleaseRecords, observation: Observation): Near => {
   const claims = claimsOf(records)
   const claimed = (kind: ListedKind): string[] => claims.filter((one) => one.kind === kind).map((one) => one.name)
@@ -102,7 +105,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
     if (spared === null && one.kind === 'service') leaving.add(one.id)
     if (spared === null) return true
     notes.push(`${objectText(one)} is kept: ${spared.why}`)
-    // Ours, and only needed by others: it keeps the records of a release alive until it can go.
+    // An owned object that is only kept because others need it stays a member, and keeps the release's records until it can be deleted.
     return rule !== 'undeclared' && against({ ...facts, freshPlan: known([]), references: known([]) }, one) === null
   })
   const order = removalOf({ clusterId, release, uid, objects: ours, records: [], volumes: 'keep', ownStack: null })
@@ -170,7 +173,7 @@ const wholeRelease = (sweep: Sweep, ground: Ground, candidate: Candidate, record
   })
 }
 
-/** prune R55-R65. Null: this process has not rendered the release. */
+/** The unit of objects that a declared release dropped. Null if this process has not rendered the release. */
 const droppedObjects = (sweep: Sweep, ground: Ground, declaration: Declaration, records: ReleaseRecords): Unit | null => {
   const { application, policy, progress } = declaration
   const wanted = declaration.releases.find((one) => one.release === records.release)
@@ -191,7 +194,7 @@ const droppedObjects = (sweep: Sweep, ground: Ground, declaration: Declaration, 
   }
   const { proved, unexpected } = endWalk(isDone(state) ? state : walkFolded(state, records.folded?.claims ?? []))
   const bound = new Set(ground.open.flatMap((one) => one.body.members.map(({ id }) => id)))
-  // Only services go before an apply (prune R67).
+  // Only services are deleted before an apply.
   const servicesOnly = policy.pruneFirst && progress !== 'applied'
   const objects = allIn(running).filter(
     ({ id, kind }) => proved.some((one) => one.object.id === id) && !bound.has(id) && (kind === 'service' || !servicesOnly),
@@ -239,7 +242,7 @@ export const surveyOf = (sweep: Sweep, ground: Ground): Survey => {
   const { candidates, spared } = departed({ ground: gate.ground, owned: rest, policies, optIn: sweep.pruning, ownStack })
   for (const one of candidates) {
     const records = ground.records.releases.find(({ uid }) => uid === one.uid)
-    // Its records go last, so all of it must have been seen (I5).
+    // The release's records are deleted with it, so every kind must have been listed (I5).
     if (records === undefined || unlisted.length > 0) survey.spared.push({ ...one, code: 'unknown', why: unlisted.join('; '), warn: true })
     else survey.units.push(wholeRelease(sweep, ground, one, records))
   }

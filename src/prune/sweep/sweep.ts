@@ -1,4 +1,4 @@
-/** One sweep of one Swarm: the gate, a look, findings and plan, then the removals that are open. */
+/** One sweep of one Swarm: the gate, a snapshot, findings and plan, then the open removals. */
 import { emptiedBy, type Emptied, type ReleaseOutcome } from '../../model/prune/sweep/emptied.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
 import { countsAsPlan, gateOf, gateText, type Gate, type HoldOverride } from '../../model/prune/sweep/gate.ts'
@@ -14,7 +14,7 @@ import type { PruneItemView, PruneSweepView } from './view-types.ts'
 import { clearJobs } from './volume-stage.ts'
 import { approveCommand, endFindings, openFindings, unitIn, watch } from './watch.ts'
 
-/** ms between two sweeps while nothing happens; a look of that age will do for what is only reported. */
+/** The interval between sweeps while nothing happens. A snapshot of that age is good enough for reporting. */
 export const sweepEveryMs = 60_000
 
 type Begun = Omit<Sweep, 'declared' | 'basis'>
@@ -51,7 +51,10 @@ const movedAway = async (begun: Begun, open: readonly PruneRemoval[]): Promise<S
   return new Set(moved.map((one) => one.application))
 }
 
-/** What was found before stands still, but for what is declared again: that starts afresh, whatever holds the sweep. */
+/**
+ * While the sweep is blocked, earlier findings do not advance. Those that are declared again are still resolved, which resets their
+ * quarantine.
+ */
 const standStill = async (sweep: Sweep, why: string): Promise<PruneItemView[]> => {
   const rows = [...(await sweep.loop.store.read((session) => openFindings(session, sweep))).values()]
   const releases = sweep.declared.applications.flatMap((one) => (one.clusterId === sweep.clusterId ? one.releases : []))
@@ -77,7 +80,7 @@ const plan = async ({ sweep, survey, at }: Seen, open: readonly PruneRemoval[]):
   )
   const seen = await fenced(sweep, (tx) => watch(tx, sweep, survey.value, fresh, at))
   const rest = seen.watched.filter((one) => !seen.begin.some((begun) => begun.one === one))
-  // Nothing is left that departed with the app set before this one (prune 7.3).
+  // Confirm the new app set once no release that departed with the previous one remains.
   const undecided = unlisted.length > 0 || spared.some(({ code }) => code === 'unknown' || code === 'not-converged' || code === 'doubtful')
   if (rest.length === 0 && !undecided) sweep.swarms.confirmAppSet(sweep.place)
   for (const { warn, application, release, why } of spared) if (warn) sweep.loop.log.warn({ application, release }, why)
@@ -91,7 +94,7 @@ const plan = async ({ sweep, survey, at }: Seen, open: readonly PruneRemoval[]):
   }
 }
 
-/** With the journal, so that a restart forgets nothing (prune R29). */
+/** Includes past removals from the database, so that a restart loses nothing. */
 const emptied = async ({ sweep, survey }: Seen, worked: readonly PruneRemoval[]): Promise<Emptied> => {
   if (!survey.read) return { pruned: [], residual: [], orphaned: [] }
   const { candidates, spared } = survey.value
@@ -110,8 +113,8 @@ const emptied = async ({ sweep, survey }: Seen, worked: readonly PruneRemoval[])
 }
 
 /**
- * @returns with the declarations that it stood on, and whether another sweep has something to do at once
- * @throws Paused where another process works now
+ * @returns with the basis of the declarations that it used, and whether another sweep is due at once
+ * @throws Paused if another process is now active
  */
 export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; basis: string; again: boolean }> => {
   const { loop, place, controllerId, clusterId } = begun
@@ -119,7 +122,7 @@ export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; b
   const overrides = await loop.store.read((session) => activeOverrides(session, controllerId, now))
   const before = await loop.store.read((session) => openPruneRemovals(session, begun))
   let seen = before.length > 0 ? null : await see(begun, overrides, before, sweepEveryMs)
-  // Whatever may lead to a change stands on git and on the Swarm as they are now.
+  // Anything that may lead to a change needs the current state of git and the Swarm.
   if (seen === null || (seen.survey.read && seen.survey.value.units.some((one) => one.mode === 'delete'))) {
     await begun.refresh(clusterId, await movedAway(begun, before))
     seen = await see(begun, overrides, before, 0)

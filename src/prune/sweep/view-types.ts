@@ -8,15 +8,15 @@ export interface PruneItemView {
   target: string
   release: string
   application: string | null
-  /** Null: it is not to go. */
+  /** Null if it is not to be deleted. */
   rule: PruneRule | null
-  /** `reported`: it would go, and nobody opted in. `waiting`: for a person, a hold, an apply or its turn. */
+  /** `reported`: it would be deleted if pruning were enabled. `waiting`: for an approval, a hold, an apply or its turn. */
   stage: 'spared' | 'reported' | 'quarantine' | 'waiting' | PruneState
   why: string
-  /** When its next step is expected; null: that depends on no clock. */
+  /** When its next step is expected; null if that does not depend on time. */
   nextAt: number | null
   objects: readonly (UnitObject & { gone: boolean })[]
-  /** Those that are to go with it, data and all. */
+  /** The volumes to delete with it, including their data. */
   volumes: readonly string[]
   notes: readonly string[]
   proof: readonly string[]
@@ -35,7 +35,7 @@ export interface PruneSweepView extends Emptied {
   gate: 'open' | 'needs-approval' | 'held' | 'unknown'
   why: string
   heldBy: readonly GateHold[]
-  /** What waits for a person. */
+  /** The plan that needs approval. */
   plan: { id: string; why: string; command: string } | null
   items: readonly PruneItemView[]
 }

@@ -1,4 +1,4 @@
-/** What prune would do, does and did, as people see it. Times are ms. */
+/** Builds the views of planned, running and finished prunes. Times are in ms. */
 import { iso } from '../../engine/leases/views.ts'
 import type { Watched } from '../../model/prune/sweep/admit.ts'
 import type { Place } from '../../model/prune/places.ts'
@@ -75,7 +75,7 @@ export const watchedItem = (one: Watched, { waiting }: Watch, graceMs: number, n
   return { ...item(`in quarantine until ${iso(nextAt)}`), stage: 'quarantine', nextAt }
 }
 
-/** Only what is this application's (case C9). The plan that waits may be about others too, and is left out. */
+/** Only this application's items. The waiting plan may concern others too, so it is left out. */
 export const sweepOfApplication = (sweep: PruneSweepView, application: string): PruneSweepView => ({
   ...sweep,
   items: sweep.items.filter((one) => one.application === application),

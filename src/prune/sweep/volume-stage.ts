@@ -1,4 +1,4 @@
-/** The stage of a removal that concerns volumes: after the stack is gone, and before the records go (prune R31, R33). The work is done in `../volumes`. */
+/** The volume stage of a removal, after the stack is gone and before the records are deleted. The work is done in `../volumes`. */
 import { bodyOf } from '../../engine/admin/audit/records.ts'
 import { inner, textIn } from '../../engine/receipt/record-fields.ts'
 import type { RemovalId } from '../../model/ids.ts'
@@ -15,13 +15,16 @@ import { declaresAgain } from './declarations.ts'
 import { audit, identityOf, intend, note, type Work } from './journal.ts'
 import type { Users } from './judge.ts'
 
-/** The last moment at which the release's tasks show which nodes have its data. @throws where they could not be listed */
+/**
+ * Records which nodes have the release's data, at the last moment at which its tasks show that.
+ * @throws if the tasks could not be listed
+ */
 export const beforeScaling = async ({ sweep, context }: Work, { tasks }: Users): Promise<void> => {
   if (!tasks.ok) throw new Error(`the tasks could not be listed: ${tasks.why}`)
   await recordPlaces(sweep.loop.store, context, tasks.list)
 }
 
-/** In every sweep, also with pruning off: the removal that a dead controller's job was for may never go on. */
+/** Runs in every sweep, even with pruning off, because the removal that a dead controller's job served may never resume. */
 export const clearJobs = async ({ place, swarms, holder, signal, reach }: Sweep): Promise<void> => {
   const services = place.looks.last()?.observation.objects.services
   if (!services?.ok || services.list.every((one) => labelOf(one.Spec, jobLabel) === null)) return
@@ -29,7 +32,7 @@ export const clearJobs = async ({ place, swarms, holder, signal, reach }: Sweep)
   if (writer.kind === 'may') await reach.clear(writer.context, services.list)
 }
 
-/** A volume has no id: its node and its name stand for one. */
+/** A volume has no id, so its node and name serve as one. */
 const volumeOn = (nodeId: string, name: string) => ({ kind: 'volume', name, id: `${nodeId}/${name}` })
 
 const journalOf = (work: Work): VolumeJournal => {
@@ -39,7 +42,7 @@ const journalOf = (work: Work): VolumeJournal => {
     async intend(nodeId, volume) {
       await intend(work, volumeOn(nodeId, volume.name), { by: 'label and claim', seen: volume })
     },
-    // Fenced, unlike other outcomes: whoever takes over answers the same intent from its own look.
+    // Fenced, unlike other outcomes: a process that takes over resolves the same intent from its own listing.
     answer: ({ intentId, nodeId, name }, outcome) =>
       fenced(sweep, async (tx) => {
         await audit(tx, removal, 'outcome', { ...outcome }, intentId)
@@ -61,14 +64,17 @@ const journalOf = (work: Work): VolumeJournal => {
   }
 }
 
-/** Only where volumes are opted in. @throws Paused */
+/**
+ * Only if volume pruning is enabled.
+ * @throws Paused
+ */
 export const volumeStage = async (work: Work): Promise<Purged['stage']> => {
   const { sweep, context, removal, records } = work
   const { application, release } = removal
   const declared = () => sweep.declarations().applications.flatMap((one) => (one.clusterId === sweep.clusterId ? one.releases : []))
   const { stage, lines, notes } = await purgeVolumes({
     store: sweep.loop.store,
-    // A job that is under way is stopped once the release is declared again.
+    // A running job is stopped once the release is declared again.
     context: { ...context, stands: () => context.stands() && !declaresAgain(declared(), removal) },
     reach: sweep.reach,
     journal: journalOf(work),

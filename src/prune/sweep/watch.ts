@@ -1,4 +1,4 @@
-/** From what a survey found to findings in quarantine, a plan, and removals: one transaction, and no call to the Swarm. */
+/** Turns a survey into quarantined findings, a plan and removals, in one transaction and without a call to the Swarm. */
 import { event, reportFinding, resolveAbout, systemActor } from '../../engine/record.ts'
 import { approvalOf, entriesOf, loadApproved, settleGranted, writeShownPlan } from '../../engine/sweep/approved.ts'
 import { quarantineOf } from '../../engine/sweep/findings.ts'
@@ -48,7 +48,7 @@ const sight = async (tx: Tx, sweep: Sweep, unit: Unit, before: FindingRow | unde
   const { fingerprint, release, application } = unit
   const moved = advance(quarantineOf(before), { kind: 'orphan', fingerprint, at, complete: true })
   if (moved.kind === 'ended') return
-  // A change within the same millisecond counts as no sighting, but what stood before it counts no more either.
+  // A change within the same millisecond is not counted as a sighting, but must still restart the quarantine.
   const quarantine = moved.quarantine?.fingerprint === fingerprint ? moved.quarantine : { firstSeenAt: at, lastSeenAt: at, timesSeen: 1 }
   await reportFinding(tx, {
     code: 'undeclared',
@@ -129,7 +129,7 @@ const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], ours
   })
 }
 
-/** A plan of which no finding stands any more has nothing to approve. */
+/** Drops waiting plans whose findings are all resolved. */
 const dropObsoletePlans = async (tx: Tx, sweep: Sweep, findings: Iterable<FindingRow>): Promise<void> => {
   const { project, name } = backendOf(sweep)
   const standing = new Set<string | null>([...findings].map((row) => row.id))
@@ -145,11 +145,11 @@ export interface Watch extends Admitted {
 }
 
 /**
- * @param units those of the survey that no removal has yet
- * @param at ms: when the Swarm was looked at
+ * @param units the survey's units that have no removal yet
+ * @param at when the Swarm was listed, in ms
  */
 export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonly Unit[], at: number): Promise<Watch> => {
-  // Whoever drops a plan takes the same lock.
+  // Dropping a plan takes the same lock.
   await lockScope(tx, swarmScope(sweep.clusterId))
   const complete = survey.unlisted.length === 0
   const before = await openFindings(tx, sweep)

@@ -1,4 +1,4 @@
-/** What a person asks of prune, and says to it. Answered from the database, by any replica. */
+/** Operator requests to prune: explain and override. Any replica answers them from the database. */
 import type { Actor } from '../../engine/actor.ts'
 import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
@@ -61,7 +61,8 @@ export const explainPrune = async (store: Store, status: StatusView, key: string
 }
 
 /**
- * Lets sweeps go on although one application can't be planned (prune R30): for a day, and only while its spec and commit stay as they were shown.
+ * Lets sweeps continue although one application cannot be planned. The override lasts a day, and only while the application's spec and
+ * commit stay as they were shown.
  * @throws LeaseholdError bad_request
  */
 export const letPass = async (

@@ -1,4 +1,4 @@
-/** The service that carries a request to nodes, how it is recognised later, and what its tasks print (prune 7.4; docker facts 3.7). */
+/** The job service that carries a request to nodes: its spec, how it is recognized later, and how its output is parsed. */
 import { isNodeVolume } from '../../model/prune/sweep/node-volumes.ts'
 import { fieldsOf } from '../../model/prune/records.ts'
 import type { NamedSpec } from '../../providers/swarm/index.ts'
@@ -13,7 +13,7 @@ const socket = '/var/run/docker.sock'
 export const jobName = (nonce: string): string => `leasehold-volumes-${nonce}`
 const labelText = (clusterId: string, name: unknown): string => JSON.stringify([jobLabel, clusterId, name])
 
-/** @param except ids of the nodes that are not asked: constraints can't say "one of these" */
+/** @param except the ids of the nodes to skip, since placement constraints cannot express "one of these" */
 export const jobSpec = (order: JobOrder, signer: Signer, image: string, except: readonly string[]): NamedSpec => {
   const text = JSON.stringify(order)
   const name = jobName(order.nonce)
@@ -42,7 +42,7 @@ export const jobSpec = (order: JobOrder, signer: Signer, image: string, except: 
   }
 }
 
-/** By its signature: neither the name nor a copied label makes a service ours. */
+/** Checks the signature: neither the name nor a copied label proves ownership. */
 export const isOurJob = (spec: unknown, { clusterId, own }: Pick<RecordsContext, 'clusterId' | 'own'>): boolean => {
   const { Name: name, Labels: labels } = fieldsOf(spec)
   const signature = fieldsOf(labels)[jobLabel]
@@ -54,7 +54,7 @@ const isDeletion = (value: unknown): value is NodeReport['deletions'][number] =>
   return typeof name === 'string' && ['accepted', 'gone', 'blocked', 'changed'].some((kind) => kind === fieldsOf(outcome)['kind'])
 }
 
-/** @returns null: the log holds no whole reply to this very request */
+/** @returns null if the log has no complete reply to this request */
 export const replyIn = (log: string, nonce: string): NodeReply | null => {
   const base64 = [...log.matchAll(new RegExp(`${nonce}:([A-Za-z0-9+/=]+);`, 'g'))].map((match) => match[1]).join('')
   try {

@@ -1,4 +1,4 @@
-/** One-shot global jobs: made for one request, read, and removed again, so that nothing privileged stays on the nodes (prune 7.4). */
+/** One-shot global jobs. Each is created for one request, read and deleted, so that nothing privileged stays on the nodes. */
 import { hex } from '../../lib/ids.ts'
 import { nameIn, type SeenObject } from '../../model/prune/diff/observed.ts'
 import type { LoopContext } from '../loop/context.ts'
@@ -6,9 +6,11 @@ import type { RecordsContext } from '../records/write.ts'
 import { isOurJob, jobName, jobSpec, replyIn } from './job-spec.ts'
 import type { JobOrder, NodeReply, NodeRequest } from './on-node.ts'
 
-/** ms for which a job may delete: less than what is left of a lease that stands, so it ends before another controller can begin (prune 7.3). */
+/**
+ * How long a job may delete. This is less than the remaining time of a valid lease, so the job ends before another controller can start.
+ */
 const validMs = 60_000
-/** ms until a node counts as not answering; it may have to pull the image first. */
+/** How long to wait for a node, which may have to pull the image first. */
 const answerMs = 120_000
 const pollMs = 500
 const failedStates = new Set(['failed', 'rejected', 'shutdown', 'orphaned', 'remove'])
@@ -16,7 +18,7 @@ const failedStates = new Set(['failed', 'rejected', 'shutdown', 'orphaned', 'rem
 export interface Job {
   image: string
   request: NodeRequest
-  /** Ids of the nodes to ask, and of all others. */
+  /** The ids of the nodes to run on, and of all others. */
   nodes: readonly string[]
   except: readonly string[]
 }
@@ -24,7 +26,7 @@ export interface Job {
 export interface Jobs {
   /** @returns a reply for each of its nodes, by id */
   run(context: RecordsContext, job: Job): Promise<Map<string, NodeReply>>
-  /** Removes jobs of ours that nobody waits for: their controller died. What fails is left for the next time. */
+  /** Deletes this controller's jobs that a dead process left behind. A failed delete is retried at the next call. */
   clear(context: RecordsContext, services: readonly SeenObject[]): Promise<void>
 }
 
@@ -70,7 +72,7 @@ export const createJobs = ({ time, log }: Pick<LoopContext, 'time' | 'log'>): Jo
         return failed(`the job could not be created: ${made.kind === 'uncertain' ? made.error : made.why}`)
       } finally {
         running.delete(jobName(nonce))
-        // Also when cancelled or without the lease: removing it is what stops it.
+        // Also after a cancellation or a lost lease, because deleting the job is what stops it.
         if (made.kind === 'created') await swarm.services.remove(made.id, { signal: AbortSignal.timeout(10_000) })
       }
     },

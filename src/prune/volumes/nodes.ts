@@ -1,8 +1,8 @@
-/** The nodes of a Swarm, as the decisions take them. */
+/** Lists a Swarm's nodes in the form that the model uses. */
 import { known, type Read, type SwarmNode, unread } from '../../model/prune/sweep/facts.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
 
-/** A state or availability that is new to us counts as one in which no task runs. */
+/** An unrecognized state or availability counts as one in which no task runs. */
 export const nodesOn = async ({ swarm, signal }: { swarm: Swarm; signal: AbortSignal }): Promise<Read<SwarmNode[]>> => {
   const listed = await swarm.nodes({ signal })
   if (listed.kind !== 'complete') return unread(listed.why)

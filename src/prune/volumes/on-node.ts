@@ -1,15 +1,15 @@
 /**
- * What runs against the Engine of one node: inside the controller where it can reach that Engine, and else as the program of a job (prune 7.4).
+ * The code that runs against one node's Engine: inside the controller if it can reach that Engine, otherwise as a job's program.
  *
- * The job gets the source text of these functions, so it needs no image of ours and is always of the controller's version. They may therefore use only each
- * other and the globals of Node.js, and each must be listed in `programText`.
+ * The job gets the source text of these functions, so it needs no Leasehold image and always matches the controller's version. They may
+ * therefore use only each other and the globals of Node.js, and each must be listed in `programText`.
  */
 import type { NodeVolume } from '../../model/prune/sweep/node-volumes.ts'
 
 export interface Doomed {
   nodeId: string
   name: string
-  /** As the look saw it: a volume has no id, and one that was made again under the name is another. */
+  /** From the listing. A volume has no id, so this tells it from one recreated under the same name. */
   createdAt: string
   /** It has the stack label but no ownership label. */
   adopted?: true
@@ -20,25 +20,28 @@ type Label = readonly [key: string, value: string]
 export interface NodeRequest {
   uid: Label
   stack: Label
-  /** A look reports these volumes, and all that carry one of both labels. */
+  /** A listing reports these volumes, and all that have either label. */
   names: readonly string[]
-  /** Null: a look. */
+  /** The volumes to delete; null for a listing. */
   doomed: readonly Doomed[] | null
 }
 
 export type Deletion = { kind: 'accepted' | 'gone'; requestId: null } | { kind: 'blocked'; by: string } | { kind: 'changed'; why: string }
 
 export interface NodeReport {
-  /** What is there; after a delete, what still is. */
+  /** The node's volumes, after any deletions. */
   volumes: NodeVolume[]
   deletions: { name: string; outcome: Deletion }[]
 }
 
 export interface NodePort {
-  /** @throws an error with a `status` where the Engine refuses */
+  /** @throws an error with a `status` if the Engine refuses */
   call(method: 'GET' | 'DELETE', path: string, query?: Record<string, string>): Promise<unknown>
   pause(ms: number): Promise<void>
-  /** Asked right before each deletion. @throws where nothing may be deleted any more */
+  /**
+   * Called just before each deletion.
+   * @throws if deleting is no longer allowed
+   */
   check(): void
 }
 
@@ -74,7 +77,7 @@ const readOnNode = async (port: NodePort, { uid, stack, names }: NodeRequest): P
   }
 }
 
-/** Tries every 2 s for 30 s (prune R48): a container outlives its task by a few seconds (docker facts 3.6). */
+/** Retries every 2 s for 30 s, because a container outlives its task by a few seconds. */
 const patiently = async <T>(port: NodePort, attempt: () => Promise<T>, again: (result: T) => boolean): Promise<T> => {
   for (let tries = 0; ; tries++) {
     const result = await attempt()
@@ -101,11 +104,11 @@ const deleteOnNode = async (port: NodePort, request: NodeRequest, { name, create
   }
 }
 
-/** The node's id in its Swarm, by its Engine's own word; empty: it is in none. */
+/** The node id that the Engine reports; empty if it is not in a Swarm. */
 export const nodeIdAt = async (port: Pick<NodePort, 'call'>): Promise<string> =>
   ((await port.call('GET', '/info')) as { Swarm?: { NodeID?: string } }).Swarm?.NodeID ?? ''
 
-/** @throws where anything could not be read, or the Engine is another node's: neither ever looks like "no volumes" */
+/** @throws if anything could not be read, or the Engine is another node's, so that neither looks like "no volumes" */
 export const runOnNode = async (port: NodePort, nodeId: string, request: NodeRequest): Promise<NodeReport> => {
   const confirm = async (): Promise<void> => {
     if ((await nodeIdAt(port)) !== nodeId) throw new Error(`the responding Engine does not belong to node ${nodeId}`)

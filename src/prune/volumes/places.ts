@@ -1,4 +1,4 @@
-/** Records on which nodes releases keep data, whether or not volumes are pruned: once a node is removed, its Swarm knows nothing of it (prune R52, 7.4). */
+/** Records which nodes have a release's data, whether or not volumes are pruned, because a Swarm forgets a node once it is removed. */
 import { placesIn, type VolumePlace } from '../../model/prune/sweep/node-volumes.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
 import type { Store } from '../../store/store.ts'
@@ -7,7 +7,9 @@ import { nodesOn } from './nodes.ts'
 
 const keyOf = ({ uid, nodeId, volume }: VolumePlace): string => `${uid} ${nodeId} ${volume}`
 
-/** Writes, and asks the Swarm for host names, only where a place is new. Any process may: a place only ever widens where is looked. */
+/**
+ * Writes, and asks the Swarm for hostnames, only if a location is new. Any process may do this, since a location only widens the search.
+ */
 export const recordPlaces = async (
   store: Store,
   { swarm, clusterId, signal }: { swarm: Swarm; clusterId: string; signal: AbortSignal },
@@ -20,7 +22,7 @@ export const recordPlaces = async (
   if (fresh.size === 0) return
   const nodes = await nodesOn({ swarm, signal })
   const names = new Map(nodes.read ? nodes.value.map((one) => [one.id, one.hostname]) : [])
-  // In one order, so that two writers can't deadlock.
+  // Sorted, so that two writers cannot deadlock.
   const places = [...fresh].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, one]) => ({ ...one, hostname: names.get(one.nodeId) ?? null }))
   await store.write((tx) => addPlaces(tx, clusterId, places))
 }

@@ -1,6 +1,6 @@
 /**
- * Deletes the volumes of one release whose stack is gone, on every node that can be reached (prune R44-R54, 7.4). Called again in every sweep until it is
- * complete; a node that fails holds up no other.
+ * Deletes the volumes of one release whose stack is gone, on every reachable node. Every sweep calls it until it is complete. A failing
+ * node delays no other.
  */
 import { coverageOf, type CoverageRow, isComplete, openRows, targetNodes } from '../../model/prune/sweep/coverage.ts'
 import { coverageLines, type CoverageLine } from '../../model/prune/sweep/coverage-text.ts'
@@ -13,9 +13,9 @@ import { type Purge, requireOurSwarm, visitNodes } from './visit.ts'
 
 export interface Purged {
   stage: Exclude<StageInput['volumes'], 'not-begun'>
-  /** What is news since the call before. */
+  /** The log lines that are new since the previous call. */
   lines: CoverageLine[]
-  /** What stays true, to be kept with the removal. */
+  /** Lasting notes, to be stored with the removal. */
   notes: string[]
 }
 
@@ -31,7 +31,7 @@ const stageOf = (rows: readonly CoverageRow[]): Purged['stage'] =>
         })),
       }
 
-/** @throws what the journal throws, the signal's reason, and where another Swarm answers */
+/** @throws the journal's errors, the signal's reason, or if the address points to another Swarm */
 export const purgeVolumes = async (purge: Purge): Promise<Purged> => {
   const { store, context, owner, removalId, reach } = purge
   const { clusterId } = context
@@ -56,7 +56,7 @@ export const purgeVolumes = async (purge: Purge): Promise<Purged> => {
 
   const linesOf = (rows: readonly CoverageRow[]): CoverageLine[] => coverageLines(owner.release, rows, known(current.map((one) => one.id)))
   return purge.journal.write(async (tx) => {
-    // Read again: a person may have acknowledged a node meanwhile.
+    // Read again: an operator may have acknowledged a node meanwhile.
     const before = await lockCoverage(tx, removalId)
     const rows = coverageOf(targets.nodes, answers, before?.nodes ?? []).map((row) => {
       const recorded = places.filter((one) => one.nodeId === row.nodeId && !row.deleted.includes(one.volume)).map((one) => one.volume)

@@ -1,4 +1,4 @@
-/** How a request gets to each node: the manager's own Engine, then a job, then the Engines that the settings name (prune 7.4). */
+/** Routes a request to each node: through the manager's own Engine, then a job, then the configured Engines. */
 import { errorText, redact } from '../../lib/redact.ts'
 import type { SwarmNode } from '../../model/prune/sweep/facts.ts'
 import type { EngineCalls } from '../../providers/swarm/index.ts'
@@ -7,11 +7,17 @@ import type { RecordsContext } from '../records/write.ts'
 import { createJobs, type Jobs } from './job.ts'
 import { nodeIdAt, type NodePort, type NodeReply, type NodeRequest, runOnNode } from './on-node.ts'
 
-/** @returns by node id; a node that there is no way to is missing. @throws the signal's reason (prune R48) */
+/**
+ * @returns the replies by node id, without the nodes that have no route
+ * @throws the signal's reason
+ */
 export type Ask = (nodes: readonly string[], request: NodeRequest) => Promise<Map<string, NodeReply>>
 
 export interface Reach extends Pick<Jobs, 'clear'> {
-  /** For one purge: a node is asked again the way it answered first. @param all the nodes that the Swarm has now */
+  /**
+   * For one purge, in which each node keeps the route that first reached it.
+   * @param all the Swarm's current nodes
+   */
   open(context: RecordsContext, all: readonly SwarmNode[]): Ask
 }
 
@@ -71,7 +77,7 @@ export const createReach = (loop: Pick<LoopContext, 'time' | 'log'>, { image, en
         const first = looking ? await identify(context, new Map([['manager', context.swarm.engine]])) : direct
         await Promise.all([...nodes.map((id) => through(id, first.get(id))), byJob()])
         const silent = nodes.filter((id) => !('report' in (replies.get(id) ?? {})))
-        // A delete is never sent a second way: by then its verdict is old.
+        // A delete is never retried over another route, because its verdict would be stale by then.
         if (looking && silent.length > 0) {
           const configured = await identify(context, engines)
           await Promise.all(silent.map((id) => through(id, configured.get(id))))

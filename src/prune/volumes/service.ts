@@ -1,4 +1,4 @@
-/** What people ask about the volumes of pruned releases; any replica answers, from the database (prune 7.4). */
+/** Operator requests about the volumes of pruned releases. Any replica answers them from the database. */
 import type { Actor } from '../../engine/actor.ts'
 import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -14,11 +14,11 @@ export interface VolumeCoverageView extends Omit<VolumeCoverage, 'removalId'> {
 }
 
 export interface VolumeService {
-  /** Newest first. Without a release: of the removals that have not ended; with one: of all its removals. */
+  /** Newest first. Without a release, lists the open removals; with one, all its removals. */
   list(release?: string): Promise<VolumeCoverageView[]>
   /**
-   * Gives up what a node that left the Swarm had of a release. Deletes nothing; audited.
-   * @param word `node` is an id, or a host name that only one open row has
+   * Acknowledges that a release's volumes on a node that left the Swarm will not be checked. It deletes nothing, and is audited. `node` is
+   * an id, or a hostname that only one open row has.
    * @throws LeaseholdError not_found, bad_request
    */
   acknowledge(actor: Actor, word: { release: string; node: string; reason: string }): Promise<VolumeCoverageView>

@@ -1,4 +1,7 @@
-/** One visit to some nodes: look, judge against a fresh list of all services, commit an intent for each volume, delete, and see what is left (prune R53, R54). */
+/**
+ * One visit to some nodes: list their volumes, decide against a fresh list of all services, commit an intent for each volume, delete, and
+ * verify.
+ */
 import type { RemovalId } from '../../model/ids.ts'
 import { namespaceLabel, uidLabel } from '../../model/prune/swarm/stamp.ts'
 import type { CoverageRow, NodeAnswer } from '../../model/prune/sweep/coverage.ts'
@@ -14,18 +17,21 @@ export interface VolumeCall {
   intentId: string
   nodeId: string
   name: string
-  /** Null: nobody recorded what came of it. */
+  /** Null if no outcome was recorded. */
   outcome: string | null
 }
 
-/** The removal's audit. */
+/** The removal's audit log. */
 export interface VolumeJournal {
-  /** Commits the intent. @throws where the removal may not go on */
+  /**
+   * Commits the intent.
+   * @throws if the removal must not continue
+   */
   intend(nodeId: string, volume: NodeVolume): Promise<void>
   answer(call: VolumeCall, outcome: RemoveOutcome): Promise<void>
-  /** All of this removal, by any process. */
+  /** All calls of this removal, by any process. */
   calls(): Promise<VolumeCall[]>
-  /** @throws where another process has the removal now */
+  /** @throws if another process now owns the removal */
   write<T>(body: (tx: Tx) => Promise<T>): Promise<T>
 }
 
@@ -40,7 +46,7 @@ export interface Purge {
   declaring(volume: string): readonly string[]
 }
 
-/** Answers open intents from what nodes report: also those of a controller that died, or of a job whose reply was lost. */
+/** Records the outcomes of open intents from the nodes' reports, including those of a dead controller or of a job whose reply was lost. */
 const answerIntents = async ({ journal }: Purge, replies: ReadonlyMap<string, NodeReply>): Promise<void> => {
   for (const call of await journal.calls()) {
     const reply = replies.get(call.nodeId)
@@ -52,7 +58,10 @@ const answerIntents = async ({ journal }: Purge, replies: ReadonlyMap<string, No
   }
 }
 
-/** After a listing: another Swarm would show none of our nodes, and no service that shares a volume (prune 7.2). @throws where it is not known to be ours */
+/**
+ * Call after a listing: a different Swarm would show none of the expected nodes, and no service that shares a volume.
+ * @throws unless the Swarm's identity is confirmed
+ */
 export const requireOurSwarm = async (context: RecordsContext): Promise<void> => {
   const same = await confirmSwarm(context)
   if (same.kind !== 'done') throw new Error(same.kind === 'lost' ? same.why : same.error)
@@ -60,7 +69,7 @@ export const requireOurSwarm = async (context: RecordsContext): Promise<void> =>
 
 const volumesIn = (reply: NodeReply): NodeVolume[] => ('report' in reply ? reply.report.volumes : [])
 
-/** @returns `answers` by node id, of those that there was a way to; `reported`: volumes that stay and are not provably the release's */
+/** @returns `answers` by node id for the nodes that had a route; `reported` for kept volumes whose ownership is not verified */
 export const visitNodes = async (
   purge: Purge,
   ask: Ask,
@@ -77,7 +86,7 @@ export const visitNodes = async (
   if (seen.size === 0) return { answers, reported }
   await answerIntents(purge, seen)
 
-  // After the look, which can take minutes.
+  // List the services after the nodes, which can take minutes.
   const services = await context.swarm.services.list({}, { signal: context.signal })
   await requireOurSwarm(context)
   const judge = (volume: NodeVolume): VolumeFate =>

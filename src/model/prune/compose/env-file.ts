@@ -1,9 +1,9 @@
-/** Files of `env_file`: `NAME=value` a line, taken as it is; `NAME` alone takes what a values file says; `#` begins a comment. */
+/** Parses an `env_file`: one literal `NAME=value` per line. A bare `NAME` takes its value from a values file, and `#` starts a comment. */
 import { oddSpaceIn } from '../../../lib/text.ts'
 
 export interface EnvLine {
   name: string
-  /** Null: named without a value. */
+  /** Null for a bare name. */
   value: string | null
 }
 

@@ -1,13 +1,13 @@
 /**
- * Several Compose files as one, by the rules of `docker stack deploy`: maps join, lists append, ports, mounts, configs and secrets replace what is
- * at the same place, a command replaces, and what stands at the top (networks, volumes, configs, secrets) replaces as a whole. Where that command
- * drops an override without a word, or versions of it differ, the override is refused.
+ * Merges Compose files as `docker stack deploy` does. Maps merge and lists append. Ports, mounts, configs and secrets replace the entry
+ * with the same key. Commands and top-level networks, volumes, configs and secrets are replaced whole. An override is rejected if that
+ * command would drop it silently, or if its versions differ.
  */
 import { byText, compact } from './shapes.ts'
 import type { Compose, FileRef, MountDef, Port, Problem, ServiceDef } from './types.ts'
 
 export interface MergeProblem extends Problem {
-  /** Of the file whose override it is, in the order given. */
+  /** The index of the overriding file. */
   file: number
 }
 
@@ -31,9 +31,9 @@ export const mergeCompose = (files: readonly Compose[]): { compose: Compose; pro
 type Blame = (path: (string | number)[], message: string, fix: string) => void
 type Plain = Record<string, unknown>
 
-/** Set also by 0, as `docker stack deploy` sets them. */
+/** Keys that 0 overrides, as in `docker stack deploy`. */
 const zeroCounts: ReadonlySet<string> = new Set(['replicas', 'parallelism', 'retries', 'max_attempts'])
-/** Maps of texts, in which an empty text is one like any other. */
+/** String maps, in which an empty string is an ordinary value. */
 const textMaps: ReadonlySet<string> = new Set(['labels', 'sysctls', 'options', 'ulimits'])
 
 const mergeService = (base: ServiceDef, over: ServiceDef, blame: Blame): ServiceDef => {
@@ -72,7 +72,7 @@ const joined = <T>(base: T | undefined, over: T | undefined, both: (base: T, ove
 const byKey = <T>(all: readonly T[], key: (one: T) => string, order: (a: T, b: T) => number): T[] =>
   [...new Map(all.map((one) => [key(one), one])).values()].toSorted(order)
 
-/** Two on one published port of one protocol could never both be, so the later one stands. */
+/** Two entries cannot share a published port and protocol, so the later one wins. */
 const portKey = (one: Port): string => `${one.published === 0 ? `to ${one.target}` : one.published}/${one.protocol}`
 const mountKey = (one: MountDef): string => one.target
 const mergeRefs = (base: readonly FileRef[], over: readonly FileRef[]): FileRef[] =>
@@ -82,7 +82,7 @@ const mergeRefs = (base: readonly FileRef[], over: readonly FileRef[]): FileRef[
     (a, b) => byText(a.source, b.source),
   )
 
-/** Another driver brings its own options. */
+/** A different driver replaces the options too. */
 const mergeLogging = (
   base: NonNullable<ServiceDef['logging']>,
   over: NonNullable<ServiceDef['logging']>,

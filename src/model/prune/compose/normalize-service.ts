@@ -71,7 +71,7 @@ export const normalizeService = (value: JsonMap, path: At, around: Surroundings,
   })
 }
 
-/** `env_file`, then `environment`; a name without a value, or with an empty one, takes what the values files say. */
+/** Applies `env_file`, then `environment`. A missing or empty value is taken from the values files. */
 const environmentOf = (value: JsonMap, around: Surroundings): Record<string, string | null> | undefined => {
   const files = value['env_file']
   const environment = value['environment']
@@ -82,7 +82,7 @@ const environmentOf = (value: JsonMap, around: Surroundings): Record<string, str
   }
   for (const file of files === undefined || files === null ? [] : stringList(files)) {
     for (const { name, value: given } of around.envFile(file) ?? []) {
-      // A name alone, that nobody gives a value, is not passed on from a file; from `environment` it is.
+      // A bare name without any value is dropped from an `env_file`, but kept in `environment`.
       if (given !== null || around.values.has(name)) put(name, given)
     }
   }
@@ -197,9 +197,9 @@ const fileRefOf = (given: Json): FileRef => {
   })
 }
 
-/** What a normalization needs from outside. */
+/** The external inputs of normalization. */
 export interface Surroundings {
   values: Values
-  /** The lines of a file of `env_file`, by the path as written. Undefined: it could not be read, which is said elsewhere. */
+  /** The lines of an `env_file`, by its path as written. Undefined if it could not be read, which is reported elsewhere. */
   envFile: (path: string) => readonly EnvLine[] | undefined
 }

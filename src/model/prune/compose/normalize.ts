@@ -19,7 +19,7 @@ export const normalizeCompose = (file: JsonMap, around: Surroundings): { compose
   return { compose, problems }
 }
 
-/** The paths of `env_file` in a file, as written, with where they stand. */
+/** The `env_file` paths in a file, as written, with their positions. */
 export const envFilesOf = (file: JsonMap): { path: (string | number)[]; file: string }[] =>
   Object.entries(mapOf(file['services'])).flatMap(([name, service]) => {
     const given = mapOf(service)['env_file']

@@ -1,13 +1,13 @@
-/** The forms that several keys of Compose share. The schema has made sure of the types. */
+/** Value forms that several Compose keys share. The schema has already checked the types. */
 import { isMap, type Json } from '../document.ts'
 
-/** Numbers and the like as Docker prints them. */
+/** Formats a scalar as Docker does. */
 export const said = (value: Json): string => (typeof value === 'string' ? value : JSON.stringify(value))
 
 /** `a` or `[a, b]`. */
 export const stringList = (value: Json): string[] => (Array.isArray(value) ? value : [value]).map(said)
 
-/** `{a: 1}` or `[a=1]`; what has no value has the given one. */
+/** `{a: 1}` or `[a=1]`. A key without a value gets `empty`. */
 export const pairs = <Empty>(value: Json, empty: Empty): Record<string, string | Empty> => {
   const entries: [string, string | Empty][] = isMap(value)
     ? Object.entries(value).map(([key, one]) => [key, one === null ? empty : said(one)])
@@ -19,12 +19,12 @@ export const pairs = <Empty>(value: Json, empty: Empty): Record<string, string |
   return Object.fromEntries(entries)
 }
 
-/** `{a: 1}`, every value as text; nothing is `""`. */
+/** Every value as a string; a missing value becomes `""`. */
 export const textMap = (value: Json): Record<string, string> => pairs(value, '')
 
-/** Without what is undefined, so that absent stays absent. */
+/** Drops undefined properties. */
 export const compact = <T extends object>(value: { [K in keyof T]: T[K] | undefined }): T =>
   Object.fromEntries(Object.entries(value).filter(([, one]) => one !== undefined)) as T
 
-/** By the bytes that Go compares: UTF-8, which is the order of code points. */
+/** Approximates Go's string order, which compares UTF-8 bytes. */
 export const byText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0)

@@ -1,6 +1,6 @@
 /**
- * What Compose files say, with every short form written out. Absent, in all of it: not said. Durations are nanoseconds, sizes bytes, as the Engine
- * has them.
+ * Compose files with every short form expanded. An absent field was not specified. Durations are nanoseconds and sizes are bytes, as in the
+ * Engine's API.
  */
 export interface Port {
   target: number
@@ -92,7 +92,7 @@ export interface ServiceDef {
   cap_drop?: string[]
   healthcheck?: HealthCheckDef
   logging?: { driver?: string; options?: Record<string, string> }
-  /** Null: only named, so that an override leaves the aliases as they are. */
+  /** Null for a bare name, so that an override keeps the aliases. */
   networks?: Record<string, { aliases: string[]; driver_opts?: Record<string, string> } | null>
   ports?: Port[]
   volumes?: MountDef[]
@@ -103,7 +103,7 @@ export interface ServiceDef {
 }
 
 export interface NetworkDef {
-  /** Its name as it is, without the release before it. */
+  /** The explicit name, used without the release prefix. */
   name?: string
   external: boolean
   driver?: string
@@ -126,7 +126,7 @@ export interface VolumeDef {
 export interface FileObjectDef {
   name?: string
   external: boolean
-  /** As written: from the folder of the first Compose file. */
+  /** As written, relative to the folder of the first Compose file. */
   file?: string
   driver?: string
   driver_opts?: Record<string, string>
@@ -142,12 +142,12 @@ export interface Compose {
   secrets: Record<string, FileObjectDef>
 }
 
-/** What is wrong at a path of one Compose file, or of all together. */
+/** A problem at a path of one Compose file, or of the merged result. */
 export interface Problem {
   path: readonly (string | number)[]
   message: string
   fix: string | null
-  /** Whether its key is to be shown rather than its value. */
+  /** Points at the key instead of the value. */
   of?: 'key'
   /** Reported, but the release is still deployed. */
   warning?: true

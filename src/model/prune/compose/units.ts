@@ -1,8 +1,8 @@
-/** Durations, sizes and shares of CPUs as Go programs read them, so that they mean here what they mean to `docker stack deploy`. Null: it is none. */
+/** Parses durations, sizes and CPU shares as `docker stack deploy` does. Each parser returns null for invalid input. */
 
 const nanoseconds: Readonly<Record<string, number>> = { ns: 1, us: 1e3, µs: 1e3, μs: 1e3, ms: 1e6, s: 1e9, m: 60e9, h: 3600e9 }
 
-/** Nanoseconds of `1h30m`, `1.5s`, `500ms`; beyond 104 days it is not exact and refused. */
+/** Parses `1h30m`, `1.5s` or `500ms` to nanoseconds. More than 104 days cannot be represented exactly and is rejected. */
 export const goDuration = (text: string): number | null => {
   if (text === '0') return 0
   const sign = text.startsWith('-') ? -1 : 1
@@ -15,7 +15,7 @@ export const goDuration = (text: string): number | null => {
   return Number.isSafeInteger(rounded) ? sign * rounded || 0 : null
 }
 
-/** Bytes of `64m`, `1.5GiB`, `100`; units are powers of 1024 whatever they are called. */
+/** Parses `64m`, `1.5GiB` or `100` to bytes. All units are powers of 1024. */
 export const ramBytes = (text: string): number | null => {
   const found = /^(\d+(?:\.\d+)?) ?([kKmMgGtTpP])?[iI]?[bB]?$/.exec(text)
   if (!found) return null
@@ -24,7 +24,7 @@ export const ramBytes = (text: string): number | null => {
   return Number.isSafeInteger(bytes) ? bytes : null
 }
 
-/** Billionths of a CPU of `0.5`; what is finer is refused, as Docker refuses it. */
+/** Parses `0.5` to billionths of a CPU. Finer values are rejected, as Docker does. */
 export const nanoCpus = (text: string): number | null => {
   const found = /^(\d+)(?:\.(\d+))?$|^\.(\d+)$/.exec(text)
   if (!found) return null

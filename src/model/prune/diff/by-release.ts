@@ -1,9 +1,9 @@
-/** What was observed, taken apart by release once, so that many releases do not each look through everything. */
+/** Indexes the observed objects once, so that each release does not scan them all. */
 import type { JsonMap } from '../document.ts'
 import { namespaceLabel, uidLabel } from '../swarm/stamp.ts'
 import { labelOf, nameIn, type Observed, type Seen, type SeenNetwork, type SeenObject, type SeenTask } from './observed.ts'
 
-/** Which objects may concern a release: those of its uid, those that carry its name, and those that have a name that it wants or uses. */
+/** Selects the objects relevant to a release: by its uid, by its stack label, and by the names that it declares or uses. */
 export interface Concern {
   release: string
   uid: string | null
@@ -13,7 +13,7 @@ export interface Concern {
 export interface ByRelease {
   of: (concern: Concern) => Observed
   tasksOf: (serviceIds: readonly string[]) => Seen<SeenTask>
-  /** The id itself where it is not known. */
+  /** Returns an unknown id unchanged. */
   networkName: (id: string) => string
 }
 

@@ -1,12 +1,12 @@
 /**
- * One form for a service that is wanted and for one that an Engine tells of: names instead of ids, the Engine's defaults written out, what has no
- * order sorted, what is empty left out. Two that mean the same are the same in it.
+ * A canonical form for declared and live services, so that equivalent specs are equal: names replace ids, the Engine's defaults are filled
+ * in, unordered lists are sorted, and empty values are dropped.
  */
 import { byText } from '../compose/shapes.ts'
 import { isMap, type Json, type JsonMap } from '../document.ts'
 
 const second = 1_000_000_000
-/** What an Engine counts or adds by itself. */
+/** Fields that the Engine sets itself. */
 const notOurs: ReadonlySet<string> = new Set(['ForceUpdate', 'Runtime'])
 
 /** `networkName` maps a network id to its name, and returns an unknown id unchanged. */

@@ -1,7 +1,7 @@
 import { holdsSecret, redact } from '../../../lib/redact.ts'
 import { isMap, type Json, type JsonMap } from '../document.ts'
 
-/** One field that differs. Null: it is not there. Values that look like secrets are masked. */
+/** One field that differs. Null means absent. Values that look like secrets are masked. */
 export interface Change {
   field: string
   from: string | null
@@ -9,7 +9,7 @@ export interface Change {
 }
 
 const hushed = /pass|_pwd|secret|token|credential|private|api_?key|auth|_key$|^key$|dsn|salt/i
-/** Whether what has this name is shown to nobody. */
+/** Whether a value with this name must be masked. */
 export const isHushed = (name: string): boolean => hushed.test(name)
 const longest = 200
 
@@ -18,7 +18,7 @@ const commands: ReadonlySet<string> = new Set(['Command', 'Args', 'Test'])
 const namesIn = (word: string): string[] =>
   word.split(/\s+/).flatMap((part) => (part.startsWith('-') || part.includes('=') ? part.split('=', 1) : []))
 
-/** If the field is a command line: with `mask` in the place of each word that holds a secret, or follows an option that names one. */
+/** In a command line, applies `mask` to each word that contains a secret or follows an option with a sensitive name. */
 export const hushCommand = (field: string, value: Json, mask: (word: string) => string): Json => {
   if (!commands.has(field) || !Array.isArray(value)) return value
   const announces = (word: Json | undefined): boolean => typeof word === 'string' && /^-[^\s=]+$/.test(word) && isHushed(word)
@@ -28,7 +28,7 @@ export const hushCommand = (field: string, value: Json, mask: (word: string) => 
   })
 }
 
-/** Every leaf that differs, by the path to it, in order. */
+/** Every leaf that differs, sorted by path. */
 export const changesBetween = (from: Json | undefined, to: Json | undefined, path: readonly string[] = []): Change[] => {
   if (isMap(from) || isMap(to)) {
     const before: JsonMap = isMap(from) ? from : {}
@@ -40,7 +40,7 @@ export const changesBetween = (from: Json | undefined, to: Json | undefined, pat
   return [{ field: fieldName(path), from: shown(from, path), to: shown(to, path) }]
 }
 
-/** As a person calls it: the nesting of the Engine's API says nothing. */
+/** The field's name for display, without the nesting of the Engine's API. */
 const fieldName = (path: readonly string[]): string =>
   path.filter((step) => step !== 'TaskTemplate' && step !== 'ContainerSpec' && step !== 'there').join('.')
 

@@ -1,4 +1,4 @@
-/** One wanted object beside the one that is there: what differs, and whether that can be changed. */
+/** Compares a declared object with the live one: what differs, and whether an update can change it. */
 import { compareDigests } from '../digest.ts'
 import { isMap, type Json, type JsonMap } from '../document.ts'
 import { encryptedNames } from '../swarm/encrypted.ts'
@@ -10,11 +10,11 @@ import { labelsIn, type SeenObject } from './observed.ts'
 
 export interface Compared {
   changes: Change[]
-  /** Not null: it can't be changed into what is wanted. */
+  /** Why the object cannot be updated to the declared state; null if it can. */
   why: string | null
-  /** How that is called; `blocked` unless it is said. */
+  /** The plan action in that case. Default: `blocked`. */
   refusal?: 'rolled-back'
-  /** Where nothing differs: what could not be compared. */
+  /** What could not be compared, if no difference was found. */
   doubt?: string
 }
 
@@ -27,13 +27,13 @@ export const serviceChanges = (seen: JsonMap, want: JsonMap, networkName: (id: s
   )
 }
 
-/** The Swarm put back, or is putting back, the spec that it had before its last update (prune 2.4). */
+/** Whether the Swarm has restored, or is restoring, the spec from before the last update. */
 export const wasRolledBack = ({ UpdateStatus: status }: SeenObject): boolean => status?.State.startsWith('rollback_') === true
 
 export const rolledBackText = ({ UpdateStatus: status }: SeenObject): string =>
   `Swarm rolled back the update (${status?.Message === undefined || status.Message === '' ? status?.State : status.Message}); it is not retried until the service definition changes`
 
-/** An image that was resolved to a digest is still the image that was asked for. */
+/** An image that was resolved to a digest still counts as the declared image. */
 const withImage = (before: JsonMap, after: JsonMap): JsonMap => {
   const image = (of: JsonMap): Json | undefined =>
     ((of['TaskTemplate'] as JsonMap | undefined)?.['ContainerSpec'] as JsonMap | undefined)?.['Image']
@@ -92,8 +92,8 @@ export const compareConfig = (want: FileObjectSpec, seen: JsonMap): Compared => 
 }
 
 /**
- * An Engine never tells what a secret holds: what it was made with is compared, by a digest that only this controller can make. It stands on the secret; for one
- * that was made under another key, in the records.
+ * The Engine never returns a secret's content, so this compares keyed digests of the content. The digest comes from the secret's label, or
+ * from the records if that label was made with another key.
  */
 export const compareSecret = (want: FileObjectSpec, seen: JsonMap, recorded: string | undefined): Compared => {
   const [before, after] = [fileObject(seen), fileObject(want as unknown as JsonMap)]

@@ -1,7 +1,7 @@
-/** What an Engine tells of the objects of a Swarm, as far as a plan needs it. Unknown fields are kept: they may be a difference. */
+/** The Swarm objects that an Engine reports, as far as a plan needs them. Unknown fields are kept, because they may be a difference. */
 import { isMap, valueAt, type JsonMap } from '../document.ts'
 
-/** What an Engine calls it; '': it does not say. */
+/** '' if the spec has no name. */
 export const nameIn = (spec: JsonMap): string => (typeof spec['Name'] === 'string' ? spec['Name'] : '')
 export const labelsIn = (spec: JsonMap): JsonMap => (isMap(spec['Labels']) ? spec['Labels'] : {})
 
@@ -17,9 +17,9 @@ export type Seen<T> = { ok: true; list: readonly T[] } | { ok: false; why: strin
 export interface SeenObject {
   ID: string
   Spec: JsonMap
-  /** What an update of it is bound to. */
+  /** An update is conditional on this version. */
   Version?: { Index: number }
-  /** Of a service: how its last update went; missing where there was none. */
+  /** The status of a service's last update; missing if it had none. */
   UpdateStatus?: { State: string; Message: string }
   /** The spec that a rollback of the service restores. */
   PreviousSpec?: JsonMap
@@ -37,16 +37,16 @@ export interface SeenTask {
   nodeId: string
   /** Missing: it has no container yet. */
   containerId?: string
-  /** Of a replicated service: which of its replicas; 0: it has none. */
+  /** The replica number in a replicated service; otherwise 0. */
   slot: number
   /** `running`, `failed`, `pending`, … */
   state: string
   desiredState: string
-  /** What the node says of it; for people. */
+  /** The node's status message, for display. */
   message: string
-  /** Of a job: which run of it. */
+  /** Which run of a job the task belongs to. */
   jobIteration: number | null
-  /** What it was made of: the task template of its service, as that was then. */
+  /** The service's task template when the task was created. */
   spec: JsonMap
 }
 

@@ -1,20 +1,20 @@
-/** What exactly a plan would do, as one text of 64 hex digits: whoever approves it approves that, and nothing that came to be since (prune 7.1, P5). */
+/** Hashes exactly what a plan would do into 64 hex digits, so that an approval covers no later change. */
 import { sha256 } from '../../../lib/sha256.ts'
 import { canonical } from '../canonical.ts'
 import type { ReleasePlan } from './plan.ts'
 
 export interface HashedPlan {
   clusterId: string
-  /** The owner id that the release would be stamped with. */
+  /** The owner id for the release's ownership labels. */
   owner: string
-  /** Null: the release is not on record yet. */
+  /** Null if the release has no records yet. */
   uid: string | null
-  /** SHA-256 of what is declared, secrets' contents by their keyed digests. */
+  /** SHA-256 of the manifest, in which keyed digests replace the contents of secrets. */
   manifestHash: string
   plan: ReleasePlan
 }
 
-/** Of what would be written the version that was read is in it; of what would not, only that it is there. */
+/** Includes the live version of each object that would be updated or adopted, and only the identity of the others. */
 export const planHash = ({ clusterId, owner, uid, manifestHash, plan }: HashedPlan): string =>
   sha256(
     canonical({
@@ -23,7 +23,7 @@ export const planHash = ({ clusterId, owner, uid, manifestHash, plan }: HashedPl
       release: plan.release,
       uid,
       manifestHash,
-      // What is dropped is prune's business: with `pruneFirst` it goes while an approved apply waits.
+      // Undeclared objects are left out: with `pruneFirst`, prune deletes them while an approved apply waits.
       entries: plan.entries
         .filter(({ action }) => action !== 'delete')
         .map(({ kind, name, action, id, version }) => [kind, name, action, id, action === 'update' || action === 'adopt' ? version : null]),
@@ -32,6 +32,6 @@ export const planHash = ({ clusterId, owner, uid, manifestHash, plan }: HashedPl
     }),
   )
 
-/** Of all releases of one application, in any order. */
+/** Combines the hashes of an application's releases, in any order. */
 export const applicationPlanHash = (hashes: readonly { release: string; hash: string }[]): string =>
   sha256(canonical(hashes.map(({ release, hash }) => `${release} ${hash}`).toSorted((a, b) => (a < b ? -1 : 1))))

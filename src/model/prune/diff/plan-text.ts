@@ -1,4 +1,4 @@
-/** A plan for people: what changes first, one line an object, one line a field. */
+/** Formats a plan: changes first, with one line per object and one per changed field. */
 import { encryptedLabel } from '../swarm/encrypted.ts'
 import type { PlanAction, PlanEntry, ReleasePlan } from './plan.ts'
 

@@ -1,6 +1,6 @@
 /**
- * What would have to change so that a Swarm holds what a release declares: shown before anything is done, and the ground that an apply stands on.
- * It gives no permission to delete: what it calls `delete` is a candidate, whose proof is another's work (prune R56).
+ * Computes the changes that make a Swarm match a release. The plan is shown before anything is done, and an apply is based on it. It never
+ * authorizes a deletion: a `delete` entry is only a candidate, which a sweep must verify.
  */
 import { adoptHint, adoptionNotes, isAdoptable, isLeftoverSecret, labelsFor } from '../adoption.ts'
 import type { SwarmKind } from '../names.ts'
@@ -13,17 +13,17 @@ import { type Compared, compareConfig, compareNetwork, compareSecret, rolledBack
 import { labelsIn, nameIn, type Observed, type Seen, type SeenNetwork, type SeenObject } from './observed.ts'
 
 export type PlannedKind = SwarmKind
-/** The kinds that a manager lists. A volume is a node's. */
+/** The kinds that a manager can list. Volumes are local to each node. */
 export type ListedKind = Exclude<SwarmKind, 'volume'>
 
 /**
- * - `adopt`: an object of a stack that was deployed by hand becomes the release's, and keeps its id.
- * - `blocked`: what is there can't become what is wanted: `why` says it. Nothing is written.
- * - `taken`: the name is there and is not of this release. It is never touched.
- * - `unmanaged`: it carries the release's name, and nothing proves that we made it. It is never touched.
- * - `rolled-back`: the Swarm put the service back from exactly what is wanted. It is not pushed again (prune 2.4).
+ * - `adopt`: an object of a manually deployed stack joins the release and keeps its id.
+ * - `blocked`: the live object cannot be updated to the declared state, as `why` explains. Nothing is written.
+ * - `taken`: an object outside this release has the name. It is never modified.
+ * - `unmanaged`: it has the release's stack label, but no record shows that this controller created it. It is never modified.
+ * - `rolled-back`: the Swarm rolled the service back from exactly the declared spec, which is not applied again.
  * - `kept`: no longer declared and not deleted: a volume, or an object that a rollback needs.
- * - `unknown`: its kind could not be listed, or nobody can tell. Nothing is concluded.
+ * - `unknown`: its kind could not be listed, or its state cannot be determined.
  */
 export type PlanAction =
   | 'create'
@@ -42,9 +42,9 @@ export interface PlanEntry {
   kind: PlannedKind
   name: string
   action: PlanAction
-  /** Of what is there; null: nothing is, or it is not known. */
+  /** The live object's id; null if it is absent or unknown. */
   id: string | null
-  /** As it was read: what an update is bound to. Null: it has none, or is not there. */
+  /** The version that was read, on which an update is conditional. Null if the object has none or is absent. */
   version: number | null
   changes: Change[]
   why: string | null
@@ -59,23 +59,23 @@ export interface ReleasePlan {
   unknown: { kind: ListedKind; why: string }[]
 }
 
-/** What is known of a release beside what an Engine shows: from its records. */
+/** What a release's records add to the Engine's listings. */
 export interface OnRecord {
-  /** Of each volume that it claims: whether its making was finished, or only begun. Null: the records could not be read. */
+  /** For each claimed volume, whether its deploy finished or only began. Null if the records could not be read. */
   volumes: ReadonlyMap<string, 'made' | 'begun'> | null
-  /** The Swarm's id of what was made under that name; null: not known. */
+  /** The Swarm's id of the object that was created under that name; null if unknown. */
   objectId: (kind: ListedKind, name: string) => string | null
   /** Whether the Swarm has any record, valid or not, of the release with this uid. */
   hasRecords: (uid: string) => boolean
-  /** The keyed digest of what a secret was declared with when it was last on record. */
+  /** The keyed digest of a secret's last recorded content. */
   secretDigest: (name: string) => string | undefined
-  /** Whether a service was pushed already with exactly what is wanted of it. */
+  /** Whether exactly the declared spec was already applied to the service. */
   wasPushed: (service: string, seen: SeenObject) => boolean
-  /** Of a network's id, where it is not among those observed. */
+  /** Resolves the id of a network that is not among the observed ones. */
   networkName: (id: string) => string
 }
 
-/** `uid` is the release's; null: it has none yet, so nothing there is ours. */
+/** A null `uid` means that the release has no records yet, so it owns no live object. */
 export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: string | null, record?: OnRecord): ReleasePlan => {
   const names = new Map(observed.networks.ok ? observed.networks.list.map((one) => [one.Id, one.Name]) : [])
   const nameOf = (id: string): string => names.get(id) ?? record?.networkName(id) ?? id
@@ -108,7 +108,7 @@ export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: str
   })
   const missing = (['network', 'config', 'secret'] as const).flatMap((kind) => {
     const list = lists[kind]
-    // A network of one node alone is none that services can be in.
+    // Services cannot use a node-local network.
     const there = new Set(list.ok ? list.list.filter(({ Spec }) => Spec['Scope'] !== 'local').map(({ Spec }) => Spec['Name']) : [])
     return list.ok
       ? wanted.external[`${kind}s`].filter((name) => !there.has(name) && !nodeNetworks.has(name)).map((name) => ({ kind, name }))
@@ -117,7 +117,7 @@ export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: str
   return { release: wanted.release, entries, missing, unknown }
 }
 
-/** Every node has these by itself. */
+/** Predefined on every node. */
 const nodeNetworks: ReadonlySet<string> = new Set(['host', 'bridge', 'none'])
 
 interface About {
@@ -180,7 +180,7 @@ const entriesOf = <Want extends { Name: string; Labels: Labels }>(
     why,
   })
   if (!seen.ok) return wanted.map((one) => entry(one.Name, 'unknown', null, [], seen.why))
-  // Swarm compares names without case.
+  // Swarm names are case-insensitive.
   const there = new Map(seen.list.map((one) => [nameIn(one.Spec).toLowerCase(), one]))
   const carriesOurs = (one: SeenObject): boolean => uid !== null && labelsIn(one.Spec)[uidLabel] === uid
   // Labels can be copied, but Swarm never reuses an id. An adopted network has only its recorded id.

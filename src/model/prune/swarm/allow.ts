@@ -1,4 +1,4 @@
-/** What a release reaches outside of itself, held against what its application may (prune 2.2): nothing unless it is named there. */
+/** Checks what a release uses outside itself against its application's `allow` lists. By default, nothing is allowed. */
 import type { Allow } from '../app-set.ts'
 import type { Compose, Problem, VolumeDef } from '../compose/types.ts'
 
@@ -11,7 +11,7 @@ export const reachProblems = (release: string, compose: Compose, allow: Allow): 
   for (const section of sections) {
     for (const [key, { external, name }] of Object.entries(compose[section])) {
       if (name === undefined || allow[section].includes(name)) continue
-      // Of the other kinds a plan sees that the name is taken; a node just mounts the volume that has it.
+      // For other kinds, the plan detects a name that is taken. A node would simply mount the existing volume.
       if (!external && (section !== 'volumes' || name.startsWith(`${release}_`))) continue
       blame(
         [section, key],
@@ -37,7 +37,7 @@ export const reachProblems = (release: string, compose: Compose, allow: Allow): 
 
 const notOfTheNode: ReadonlySet<string> = new Set(['nfs', 'nfs4', 'cifs', 'smb3', 'ceph', 'tmpfs'])
 
-/** What of a node the `local` driver would mount, whose options are those of mount(8). `/`: it could be anything. Null: nothing. */
+/** The host path that the `local` driver would mount, given its mount(8) options. `/` if it could be any path; null if there is none. */
 const hostPathOf = ({ driver = '', driver_opts: options = {} }: VolumeDef): string | null => {
   const { device, type = '', o: flags = '' } = options
   if (!['', 'local'].includes(driver) || device === undefined) return null

@@ -1,11 +1,11 @@
-/** Releases of one Swarm that would make the same object: the later one would fail half-way, or take the earlier one's for its own (prune R54, R80). */
+/** Finds releases on one Swarm that declare the same object. The later one would fail midway or take over the earlier one's object. */
 import { swarmKinds, type SwarmKind } from '../names.ts'
 import type { ReleaseObjects } from './types.ts'
 
 export interface Collision {
   kind: SwarmKind
   name: string
-  /** The release that has it already, and the one that wants it too. */
+  /** The first release that declares it. */
   first: string
   second: string
 }
@@ -15,7 +15,7 @@ export const collisions = (releases: readonly ReleaseObjects[]): Collision[] => 
   return releases.flatMap((objects) =>
     swarmKinds.flatMap((kind) =>
       objects[`${kind}s`].flatMap(({ Name: name }) => {
-        // A Swarm compares its names without case; a volume is a node's, which does not.
+        // Swarm names are case-insensitive. Volume names are local to a node and case-sensitive.
         const key = `${kind} ${kind === 'volume' ? name : name.toLowerCase()}`
         const first = owners.get(key)
         if (first === undefined) owners.set(key, objects.release)

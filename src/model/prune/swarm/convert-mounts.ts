@@ -1,4 +1,4 @@
-/** The mounts of one service. A volume takes its labels from here: the node that first needs it makes it with them. */
+/** Converts a service's mounts. A volume gets its labels from the mount, when a node first needs it and creates it. */
 import { compact } from '../compose/shapes.ts'
 import type { Blame, MountDef, VolumeDef } from '../compose/types.ts'
 import { scopedName } from '../names.ts'

@@ -147,7 +147,7 @@ const healthOf = (health: HealthCheckDef | undefined, blame: Blame): ContainerSp
   })
 }
 
-/** What is added is not dropped; ALL makes the rest of its list pointless. */
+/** An added capability is not dropped, and ALL replaces the rest of its list. */
 export const capabilities = (add: readonly string[], drop: readonly string[]): { add: string[]; drop: string[] } => {
   const plain = (list: readonly string[]): string[] => {
     const upper = list

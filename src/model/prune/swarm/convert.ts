@@ -1,6 +1,6 @@
 /**
- * From merged Compose files to the objects of a Swarm: what `docker stack deploy` would create, object by object, with the stamp on each. What that
- * command would find wrong only half-way is found here, before any change.
+ * Converts merged Compose files to the Swarm objects that `docker stack deploy` would create, each with ownership labels. Errors that would
+ * stop that command midway are found here, before any change.
  */
 import type { Path } from '../document.ts'
 import { caseTwins, nameProblem, scopedName, type SwarmKind } from '../names.ts'
@@ -23,7 +23,7 @@ export interface ConvertInput {
   release: string
   compose: Compose
   stamp: Stamp | null
-  /** The content of a file as written at a config or secret; undefined: it could not be read, which is said elsewhere. */
+  /** The content of a config's or secret's file, by its path as written. Undefined if it could not be read, which is reported elsewhere. */
   content: (file: string) => Uint8Array | undefined
 }
 
@@ -168,7 +168,7 @@ const checkLabels = (compose: Compose, blame: Blame): void => {
   }
 }
 
-/** prune R79, R80: names that a Swarm would refuse half-way through. */
+/** Finds names that a Swarm would reject midway through a deploy. */
 const checkNames = (objects: ReleaseObjects, compose: Compose, blame: Blame): void => {
   const sections = { service: 'services', network: 'networks', config: 'configs', secret: 'secrets', volume: 'volumes' } as const
   for (const [kind, section] of Object.entries(sections) as [SwarmKind, (typeof sections)[SwarmKind]][]) {
@@ -180,7 +180,7 @@ const checkNames = (objects: ReleaseObjects, compose: Compose, blame: Blame): vo
       const problem = nameProblem(kind, name)
       if (problem) blame([section, keyOf(name)], problem, 'Choose a shorter or simpler name')
     }
-    // A volume belongs to a node, and a node compares with case.
+    // Volume names are local to a node and case-sensitive.
     for (const { name, twin } of kind === 'volume' ? [] : caseTwins(names)) {
       blame(
         [section, keyOf(name)],

@@ -1,17 +1,17 @@
-/** The stamp on objects that were rendered without one: a release is rendered before it is known which uid it has, or will have. */
+/** Adds ownership labels to rendered objects. This is a separate step, because a release is rendered before its uid is known. */
 import type { Digest } from '../digest.ts'
 import { contentLabel, stamped, type Stamp } from './stamp.ts'
 import type { FileObjectSpec, Mount, ReleaseObjects, ServiceSpec } from './types.ts'
 
-/** What a secret's digest is made for; the same in its label and in the manifest. */
+/** A secret's digest, which is the same in its label and in the manifest. */
 export const secretDigest = (release: string, { Name, Data }: FileObjectSpec, digest: Digest): string =>
   digest(`secret ${release}/${Name}`, Data.reveal())
 
-/** The same objects, each with the labels that it carries from its creation on (prune 7.1). */
+/** Gives each object the labels that it is created with. */
 export const stampObjects = (objects: ReleaseObjects, stamp: Stamp, digest: Digest): ReleaseObjects => {
   const { release } = objects
   const mount = (one: Mount): Mount => {
-    // An external volume has no labels of ours.
+    // An external volume gets no ownership labels.
     if (one.Type !== 'volume' || one.Source === undefined || one.VolumeOptions?.Labels === undefined) return one
     return {
       ...one,
@@ -27,7 +27,7 @@ export const stampObjects = (objects: ReleaseObjects, stamp: Stamp, digest: Dige
       TaskTemplate: { ...one.TaskTemplate, ContainerSpec: { ...container, ...mounts } },
     }
   }
-  // What a driver makes is not known here.
+  // The content of a secret that a driver provides is unknown.
   const content = (one: FileObjectSpec): Record<string, string> =>
     one.Driver === undefined ? { [contentLabel]: secretDigest(release, one, digest) } : {}
   return {

@@ -1,6 +1,6 @@
 /**
- * What every object of a release carries from its creation on (prune 7.1): only what never changes, because a network and a volume can never be
- * given other labels. Who owns the release today stands in its record.
+ * The ownership labels that every object of a release is created with. They contain only immutable values, because networks and volumes
+ * cannot be relabelled. The release's current owner is in its record.
  */
 import { sha256 } from '../../../lib/sha256.ts'
 import type { SwarmKind } from '../names.ts'
@@ -13,22 +13,22 @@ export const claimLabel = 'leasehold.claim'
 /** Prune deletes a config or secret only with this label: this controller created it, or adopted a config whose content equals git's. */
 export const createdLabel = 'leasehold.created'
 
-/** On secrets only: the keyed digest of what it was made with, written with it in one call. */
+/** On secrets only: the keyed digest of the content, written in the call that creates the secret. */
 export const contentLabel = 'leasehold.content'
 
-/** A person may write neither: they are how we and Docker tell whose a thing is. */
+/** Users may not set these labels, because Leasehold and Docker track ownership with them. */
 export const reservedPrefixes = ['leasehold.', 'leasehold_', 'com.docker.stack.'] as const
 export const isReserved = (label: string): boolean => reservedPrefixes.some((one) => label.toLowerCase().startsWith(one))
 
 export interface Stamp {
-  /** Of the release: random, and its for ever. */
+  /** The release's permanent random id. */
   uid: string
 }
 
-/** Names one object of one release for ever: the same in every revision, so that a stamp alone never restarts a task. */
+/** Identifies one object of one release. It is the same in every revision, so that the label never causes a task restart. */
 export const claimId = (uid: string, kind: SwarmKind, name: string): string => sha256(JSON.stringify([uid, kind, name])).slice(0, 24)
 
-/** Null stamps nothing but the release's name, as `docker stack deploy` does. */
+/** With a null stamp, adds only the stack label, as `docker stack deploy` does. */
 export const stamped = (labels: Labels | undefined, release: string, stamp: Stamp | null, kind: SwarmKind, name: string): Labels => ({
   ...labels,
   [namespaceLabel]: release,

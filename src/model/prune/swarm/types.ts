@@ -1,4 +1,7 @@
-/** Objects of a Swarm in the form that the Engine's API takes for their creation. Networks, configs and secrets are named; whoever sends them adds ids. */
+/**
+ * Swarm objects in the form that the Engine's API takes to create them. Networks, configs and secrets are referenced by name; the caller
+ * adds the ids.
+ */
 
 export type Labels = Record<string, string>
 
@@ -107,7 +110,7 @@ export interface NetworkSpec {
   IPAM?: { Driver?: string; Config?: { Subnet: string }[] }
 }
 
-/** The content of a secret or config. It shows in no text and no JSON: only `reveal` gives it out, to the call that creates the object. */
+/** The content of a secret or config. It never appears in text or JSON. Only the call that creates the object uses `reveal`. */
 export interface Content {
   reveal(): Uint8Array
   readonly bytes: number
@@ -122,14 +125,14 @@ export interface FileObjectSpec {
   Templating?: { Name: string }
 }
 
-/** A volume is made by the node that first needs it, from what the mount says. */
+/** The first node that needs a volume creates it from the mount's options. */
 export interface VolumeUse {
   Name: string
   Labels: Labels
   services: string[]
 }
 
-/** What is used and not made here. */
+/** Objects that the release uses but does not create. */
 export interface External {
   networks: string[]
   configs: string[]

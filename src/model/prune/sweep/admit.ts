@@ -1,4 +1,6 @@
-/** Which units begin now, and which wait for a person: by the quarantine, limits, canaries and approvals that all sweeps share (I8; cases C6, C7). */
+/**
+ * Decides which units start now and which need approval, using the quarantine, limits, canaries and approvals that all sweeps share (I8).
+ */
 import {
   allowedPerSweep,
   canariesOf,
@@ -17,15 +19,15 @@ import { releaseKey, swarmProvider, type PruneRemoval, type PruneRule, type Unit
 export interface Watched extends PlanEntry {
   unit: Unit
   finding: string
-  /** ms: when its finding was opened. Unlike the quarantine, this does not begin again when the unit changes. */
+  /** When its finding was opened, in ms. Unlike the quarantine, this does not restart when the unit changes. */
   foundAt: number
   quarantine: Quarantine
-  /** A hold, freeze or stop, as `heldBy` says it; null: none. */
+  /** The hold, freeze or stop that blocks it; null if there is none. */
   heldBy: string | null
 }
 
 const kindOf = (rule: PruneRule) => ({ provider: swarmProvider, kind: rule === 'undeclared' ? 'objects' : 'release', rule })
-/** The finding is part of it: what was declared again and dropped once more is another plan, which no earlier approval covers (case C7). */
+/** The entry includes the finding, so that an earlier approval does not cover a unit that was declared again and then dropped again. */
 export const entryOf = (unit: Unit, finding: string): PlanEntry => ({
   ...kindOf(unit.rule),
   target: releaseKey(unit),
@@ -33,11 +35,11 @@ export const entryOf = (unit: Unit, finding: string): PlanEntry => ({
   states: `undeclared (${finding})`,
 })
 
-/** A hold is a person's "not this"; a freeze or a stop only says "not now". */
+/** A hold excludes a unit from deletion. A freeze or a stop only postpones it. */
 export const isHold = (heldBy: string | null): boolean => heldBy?.startsWith('hold ') === true
 
 export interface AdmitInput extends Omit<PlanContext, 'canaries'> {
-  /** In the order in which they are to go. */
+  /** In deletion order. */
   watched: readonly Watched[]
   approved: readonly ApprovedPlan[]
   /** Earlier removals on this Swarm. */
@@ -52,7 +54,7 @@ export interface AdmitInput extends Omit<PlanContext, 'canaries'> {
 export interface Admitted {
   granted: Granted<Watched>[]
   begin: { one: Watched; plan: string; by: 'person' | 'limits' }[]
-  /** What begins only when a person approves it. */
+  /** The units that start only after approval. */
   waiting: { id: string; entries: readonly Watched[]; why: string } | null
 }
 
@@ -62,7 +64,7 @@ const canariesAfter = ({ past, graceMs, now }: AdmitInput): PlanContext['canarie
       ...kindOf(body.rule),
       openedAt,
       gone: state === 'gone',
-      // One that is overdue and waits for no clock, but for a person or an apply, holds no other back.
+      // An overdue canary that waits for an operator or an apply, not for a timer, does not block other removals.
       stopped: state === 'withdrawn' || state === 'residual' || (body.until === null && now > openedAt + 2 * graceMs),
       failed: body.failures > 0,
     })),

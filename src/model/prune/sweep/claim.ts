@@ -1,6 +1,6 @@
-/** Which of several objects one revision proves to be ours (prune R57): one revision at a time, and one kind at a time (R58, R59). */
+/** Splits candidates by whether a revision claims them. It is called for one revision and one kind at a time. */
 
-/** Keeps the order. No candidates: nothing is claimed, and nothing is left. */
+/** Keeps the order. */
 export const claim = <T extends { name: string }>(
   candidates: readonly T[],
   declared: ReadonlySet<string>,

@@ -1,14 +1,17 @@
-/** Whether a removal that has begun goes on, waits, or is taken back: asked anew by every sweep, so that nothing is deleted on the strength of an earlier one. */
+/**
+ * Decides whether a started removal continues, waits or is cancelled. Every sweep decides again, so that no deletion relies on an earlier
+ * sweep.
+ */
 import { isHold } from './admit.ts'
 import type { Read } from './facts.ts'
 import { isReversible, type PruneRemoval, type Unit } from './unit.ts'
 
 export interface CourseInput {
   removal: PruneRemoval
-  /** An application that declares it again; null: none. */
+  /** An application that declares the release again; null if there is none. */
   declaredBy: string | null
   heldBy: string | null
-  /** What this sweep makes of its release. */
+  /** This sweep's classification of the release. */
   now: Read<Pick<Unit, 'application' | 'rule' | 'mode' | 'volumes' | 'waitsFor' | 'objects'>>
   /** All open removals on its Swarm. */
   others: readonly PruneRemoval[]
@@ -16,7 +19,7 @@ export interface CourseInput {
 
 export type Course = { kind: 'withdraw' | 'wait'; why: string } | { kind: 'go'; volumes: 'keep' | 'delete' }
 
-/** A release is scaled down after those of later waves are, and deleted after they are gone (prune R43). */
+/** A release is scaled down after those of later waves, and deleted after they are gone. */
 const goesBefore = (other: PruneRemoval, removal: PruneRemoval): boolean =>
   other.application === removal.application &&
   other.body.rule !== 'undeclared' &&
@@ -41,6 +44,6 @@ export const courseOf = ({ removal, declaredBy, heldBy, now, others }: CourseInp
   if (unit.waitsFor !== null) return { kind: 'wait', why: unit.waitsFor }
   const before = whole ? others.find((other) => goesBefore(other, removal)) : undefined
   if (before !== undefined) return { kind: 'wait', why: `waiting for ${before.release}, which is in a later wave and is deleted first` }
-  // Volumes go only if that was planned, and is still wanted.
+  // Volumes are deleted only if that was planned and is still enabled.
   return { kind: 'go', volumes: body.volumes === 'delete' ? unit.volumes : 'keep' }
 }

@@ -1,4 +1,4 @@
-/** What is said of the volumes of a release that went: exactly what was covered, and what was not (prune R37, R45, R46, R50, R51). */
+/** Reports exactly which nodes were and were not checked for the volumes of a pruned release. */
 import { isComplete, isCovered, type CoverageRow } from './coverage.ts'
 import { nodeText, type Read } from './facts.ts'
 
@@ -13,8 +13,9 @@ const openText = (one: CoverageRow): string =>
   `${nodeText({ id: one.nodeId, hostname: one.hostname })} (${one.coverage}${one.why === null ? '' : `: ${one.why}`})`
 
 /**
- * Empty: every node was asked and none had anything (prune R51).
- * @param nodes the ids of all that the Swarm has by its own word; not read is not one (R46), and ids are compared, not counted (R52)
+ * Empty if every node was checked and none had a volume.
+ * @param nodes the ids of all nodes that the Swarm lists. They are compared by id, not counted, and a failed listing is never assumed to be
+ * one node
  */
 export const coverageLines = (release: string, rows: readonly CoverageRow[], nodes: Read<readonly string[]>): CoverageLine[] => {
   const done = rows.filter((one) => one.deleted.length > 0)
@@ -31,7 +32,7 @@ export const coverageLines = (release: string, rows: readonly CoverageRow[], nod
   const ids = new Set(rows.map((one) => one.nodeId))
   const unlisted = nodes.read ? nodes.value.filter((id) => !ids.has(id)) : []
   if (nodes.read && unlisted.length === 0 && isComplete(rows)) {
-    // One that has left was not asked: then it is not said of every node (prune R50, R52).
+    // A node that left the Swarm was not checked, so "all nodes" is reported only if none was acknowledged.
     if (deleted.length === 0) return given
     const every: CoverageLine[] =
       acknowledged.length > 0 || rows.length === 1

@@ -1,16 +1,17 @@
 /**
- * On which nodes the volumes of a release were taken away, and on which nobody could look (prune R46-R52; 7.4). Nodes are compared by their ids, never counted:
- * one that was taken out of the Swarm between deploy and removal lets a count be right and the data stay (R52).
+ * Tracks on which nodes a release's volumes were deleted, and which nodes could not be checked. Nodes are compared by id, never counted: if
+ * a node left the Swarm between deploy and removal, the count could match while data remains.
  *
- * The rows are kept with the release as a residual, over restarts, and `coverageOf` is asked again in every pass, and when a node comes back.
+ * The rows are stored with the residual release and survive restarts. `coverageOf` runs again in every reconciliation and when a node
+ * returns.
  */
 import { nodeText, type Read, type SwarmNode } from './facts.ts'
 
 /**
- * - `done`: its volumes of the release are deleted. `nothing`: it has none.
- * - `drained`, `down`: it is there and can't be reached by a task. `left`: it is in the Swarm no more.
- * - `refused`: it was asked, and kept a volume: in use, or in doubt. `failed`: it was asked, and it went wrong.
- * - `unreached`: it was not asked.
+ * - `done`: the release's volumes on the node were deleted. `nothing`: it has none.
+ * - `drained`, `down`: it is in the Swarm but cannot run a task. `left`: it has left the Swarm.
+ * - `refused`: it was checked and kept a volume that is in use or unverified. `failed`: the check failed.
+ * - `unreached`: it was not checked.
  */
 export type Coverage = (typeof coverages)[number]
 export const coverages = ['done', 'nothing', 'drained', 'down', 'left', 'refused', 'failed', 'unreached'] as const
@@ -20,7 +21,7 @@ export interface RecordedNode {
   hostname: string | null
 }
 
-/** A person says that nobody will see the volumes of a node again that has left (prune 7.4). */
+/** An operator's acknowledgement that the volumes of a node that left the Swarm will not be checked. */
 export interface Acknowledged {
   by: string
   reason: string
@@ -30,23 +31,23 @@ export interface CoverageRow {
   nodeId: string
   hostname: string | null
   coverage: Coverage
-  /** Names of volumes that were deleted there, by this answer or an earlier one. */
+  /** The volumes deleted on the node, in this check or an earlier one. */
   deleted: readonly string[]
-  /** Names of volumes that are known to be there still. */
+  /** The volumes known to remain on the node. */
   left: readonly string[]
   /** One sentence; null: there is nothing to add. */
   why: string | null
   acknowledged: Acknowledged | null
 }
 
-/** What a node said in this pass. */
+/** A node's result in this reconciliation. */
 export type NodeAnswer =
   | { kind: 'asked'; deleted: readonly string[]; kept: readonly { name: string; why: string }[] }
   | { kind: 'failed'; deleted: readonly string[]; why: string }
 
 export type Targets = { read: true; nodes: readonly (RecordedNode & { now: SwarmNode | null })[] } | { read: false; why: string }
 
-/** The nodes on record as having run the release, and all that the Swarm has now. No node at all is no answer (prune R49). */
+/** The nodes recorded as having run the release, plus all current nodes. An empty node list counts as a failed read. */
 export const targetNodes = (recorded: readonly RecordedNode[], current: Read<readonly SwarmNode[]>): Targets => {
   if (!current.read) return { read: false, why: `the nodes could not be listed: ${current.why}` }
   if (current.value.length === 0) return { read: false, why: 'the Swarm lists no nodes, so none was checked' }
@@ -74,8 +75,8 @@ export const isCovered = ({ coverage, acknowledged }: CoverageRow): boolean =>
   coverage === 'done' || coverage === 'nothing' || (coverage === 'left' && acknowledged !== null)
 
 /**
- * @param before the rows of the pass before; what was done stays done, and is not forgotten when a node leaves
- * @param answers by node id; a node without one was not asked
+ * @param before the previous rows; a finished node stays finished, even after it leaves the Swarm
+ * @param answers by node id; a node without one was not checked
  */
 export const coverageOf = (
   targets: Extract<Targets, { read: true }>['nodes'],
@@ -84,7 +85,7 @@ export const coverageOf = (
 ): CoverageRow[] => {
   const earlier = new Map(before.map((one) => [one.nodeId, one]))
   const ids = new Set(targets.map((one) => one.id))
-  // A node of an earlier row that is neither listed nor on record any more has left with what it had.
+  // A node of an earlier row that is neither listed nor recorded has left the Swarm with its volumes.
   const lost = before.filter((one) => !ids.has(one.nodeId)).map(({ nodeId, hostname }) => ({ id: nodeId, hostname, now: null }))
   return [...targets, ...lost].map((target) => rowOf(target, answers.get(target.id), earlier.get(target.id)))
 }
@@ -99,7 +100,7 @@ const rowOf = (
   if (answer === undefined) {
     if (before?.coverage === 'done' || before?.coverage === 'nothing') return { ...before, ...row }
     const { coverage, why } = notAsked(now)
-    // What was acknowledged of a node that had left is open again once that node is back.
+    // An acknowledgement lapses when the node rejoins.
     const acknowledged = coverage === 'left' ? (before?.acknowledged ?? null) : null
     return { ...row, coverage, deleted, left: before?.left ?? [], why, acknowledged }
   }
@@ -109,14 +110,14 @@ const rowOf = (
   return { ...row, coverage: 'refused', deleted, left: answer.kept.map((one) => one.name), why }
 }
 
-/** Every target was asked and has nothing left (prune 7.4). Of no rows nothing is said: nothing was looked at. */
+/** Whether every node is covered. Without rows, nothing was checked, so the result is false. */
 export const isComplete = (rows: readonly CoverageRow[]): boolean => rows.length > 0 && rows.every(isCovered)
 
 export const openRows = (rows: readonly CoverageRow[]): CoverageRow[] => rows.filter((one) => !isCovered(one))
 
 export type Acknowledgement = { ok: true; rows: CoverageRow[] } | { ok: false; why: string }
 
-/** Only of a node that has left: every other row ends by the node being asked (prune 7.4). A reason is required. */
+/** Only a node that left the Swarm can be acknowledged; any other must be checked. A reason is required. */
 export const acknowledge = (rows: readonly CoverageRow[], nodeId: string, said: Acknowledged): Acknowledgement => {
   const row = rows.find((one) => one.nodeId === nodeId)
   if (row === undefined) return { ok: false, why: `node ${nodeId} has no pending volume cleanup` }

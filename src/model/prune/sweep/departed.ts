@@ -1,9 +1,9 @@
 /**
- * Which releases on one Swarm nobody declares any more (prune R13-R17, R72, R76, R77). Found out anew by every sweep from what is on record, remembered
- * nowhere (R14), so a failure costs one sweep (R28).
+ * Finds the releases on one Swarm that are no longer declared. Every sweep derives this from the records and stores nothing, so a failure
+ * costs only one sweep.
  *
- * Called with the ground of a gate, and with one reading of the Swarm's records; a listing that failed never comes here (R24). A candidate is no permission:
- * each object of it needs its verdict, and the engine its quarantine, plan, limits and removal.
+ * It takes the result of an open gate and one successful read of the Swarm's records. A candidate is not yet deletable: each of its objects
+ * needs a verdict, and the quarantine, plan and limits still apply.
  */
 import type { LeftReason } from '../application.ts'
 import { byText } from '../compose/shapes.ts'
@@ -12,27 +12,27 @@ import type { HeadState } from '../records.ts'
 import type { SweepGround } from './gate.ts'
 import { handoverOf } from './handover.ts'
 
-/** A release on record, with what its records say of it. */
+/** A release as its records describe it. */
 export interface OwnedRelease extends Place {
   uid: string
-  /** By the stamp of its newest verified revision (prune R8), see `stampForSweep`; null: none of this controller's (R5). */
+  /** From the stamp of its newest verified revision (see `stampForSweep`); null if it is not this controller's. */
   application: string | null
   state: HeadState
-  /** The wave that it was deployed in; null: not on record. */
+  /** The wave that it was deployed in; null if that is not recorded. */
   wave: number | null
-  /** ms: when its head was made. */
+  /** When its head was created, in ms. */
   createdAt: number
-  /** Why nothing may be deleted on the word of its records (prune R78); empty: they are whole. */
+  /** Why its records cannot justify a deletion; empty if they are intact. */
   doubts: readonly string[]
 }
 
-/** What the app set and its applications say beside where they go. */
+/** An application's prune settings and status. */
 export interface ApplicationPolicy {
   application: string
   automated: boolean
   prune: boolean
   pruneVolumes: boolean
-  /** All that it declares is deployed and runs, where it goes now (prune R77). */
+  /** Everything that it declares is deployed and running on its current destination. */
   converged: boolean
 }
 
@@ -40,9 +40,9 @@ export interface DepartedInput {
   ground: SweepGround
   owned: readonly OwnedRelease[]
   policies: readonly ApplicationPolicy[]
-  /** The opt-in of the controller (prune R13, R44). Without it everything is shown, and nothing is for deletion. */
+  /** The controller's opt-in. Without it, candidates are only reported. */
   optIn: { prune: boolean; pruneVolumes: boolean }
-  /** The stack that the controller itself runs as on this Swarm; null: it runs as none (prune R27). */
+  /** The controller's own stack on this Swarm; null if it does not run as one. */
   ownStack: string | null
 }
 
@@ -51,22 +51,22 @@ export interface Candidate extends Place {
   application: string
   reason: LeftReason
   state: HeadState
-  /** `report`: whoever decides that has not opted in. */
+  /** `report`: the controller or application that decides has not opted in. */
   mode: 'report' | 'delete'
   volumes: 'keep' | 'delete'
 }
 
-/** Which of these a person should hear of is said by `warn`. */
+/** Why a release is not a candidate. `warn` marks the cases that need attention. */
 export type SparedCode =
   | 'declared'
   | 'handover'
   | 'contested'
   | 'unowned'
-  /** Something about who may declare it is not known. */
+  /** It is unknown whether an application declares it. */
   | 'unknown'
-  /** Its new place has not converged yet (prune R77). */
+  /** Its application has not converged on the new Swarm yet. */
   | 'not-converged'
-  /** Its records are not whole. */
+  /** Its records are incomplete. */
   | 'doubtful'
   | 'own-stack'
 
@@ -84,8 +84,8 @@ export interface Departed {
 }
 
 /**
- * The stamp that says whose a release is. That of its newest revision (prune R8); of a release that is being taken back its revisions go before its head, and
- * the head's signed stamp says it to the end, or a crash there would leave a head that is nobody's (R31).
+ * The stamp that decides ownership is that of the newest revision. A removal deletes the revisions before the head, so the head's signed
+ * stamp is the fallback during one. Otherwise a crash at that point would leave an unowned head.
  */
 export const stampForSweep = (newest: string | undefined, head: { stamp: string; state: HeadState } | null): string | undefined =>
   newest ?? (head !== null && head.state !== 'active' ? head.stamp : undefined)
@@ -131,7 +131,7 @@ const judge = (one: OwnedRelease, { ground, policies, optIn, ownStack }: Departe
   const policy = policyOf(application)
   if (standing === 'moved' && policy?.converged !== true)
     return spared('not-converged', `${application} moved to another Swarm and has not converged there yet`)
-  // What a declared application drops is its own to decide; what left the set, or a Swarm, is the controller's (prune R13).
+  // An application's own policy covers the releases that it drops. The controller's covers applications that left the set or the Swarm.
   const optedIn = standing === 'orphaned' ? { prune: policy?.prune === true, pruneVolumes: policy?.pruneVolumes === true } : optIn
   return {
     kind: 'candidate',
@@ -150,10 +150,10 @@ const judge = (one: OwnedRelease, { ground, policies, optIn, ownStack }: Departe
 
 const byName = (a: Place & { uid: string }, b: Place & { uid: string }): number => byText(a.release, b.release) || byText(a.uid, b.uid)
 
-/** The reverse of a deploy: last wave first, and what was made last of those whose wave nobody knows (prune R43). */
+/** The reverse of deploy order: last wave first, then newest first. An unknown wave counts as 0. */
 const reverseWave = (a: OwnedRelease, b: OwnedRelease): number => (b.wave ?? 0) - (a.wave ?? 0) || b.createdAt - a.createdAt || byName(a, b)
 
-/** Applications in the order of their first release by name (prune R19); in each, its releases from the last wave to the first (R43). */
+/** Orders applications by the name of their first release, and each application's releases from the last wave to the first. */
 export const departed = (input: DepartedInput): Departed => {
   const named = input.owned.toSorted(byName)
   const place = new Map<string | null, number>()
@@ -166,6 +166,6 @@ export const departed = (input: DepartedInput): Departed => {
   }
 }
 
-/** Why the two opt-ins of a controller can't be had together; null: they can (prune R44). Never half obeyed. */
+/** Why the controller's two opt-ins conflict; null if they do not. A conflict is rejected, never partly applied. */
 export const optInProblem = ({ prune, pruneVolumes }: DepartedInput['optIn']): string | null =>
   pruneVolumes && !prune ? 'volumes are deleted only with their release: enable prune too, or disable volume pruning' : null

@@ -1,41 +1,42 @@
 /**
- * Whether the containers of services that were taken away are gone (prune R41, R42). A service is off the list at once, while its containers may run for their
- * whole grace; its tasks stay on the list until they are gone, and on a node that is down for up to a day (docker facts 3.6).
+ * Decides whether the containers of deleted services have stopped. A deleted service disappears from the listing at once, while its
+ * containers may run for their whole stop grace period. Its tasks stay listed until they are gone, or for up to a day on a node that is
+ * down.
  */
 import type { SeenTask } from '../diff/observed.ts'
 import { nodeText, type Read, type SwarmNode } from './facts.ts'
 
 export interface DrainInput {
-  /** Ids of the services, on the list or not. */
+  /** The ids of the services, whether or not they are still listed. */
   services: readonly string[]
   tasks: Read<readonly SeenTask[]>
   nodes: Read<readonly SwarmNode[]>
-  /** ms: the longest grace that any of them gives its containers. */
+  /** The longest stop grace period among them, in ms. */
   graceMs: number
-  /** ms of one's own clock: when the last of them was taken away, and now. */
+  /** When the last of them was deleted, in ms of the controller's clock. */
   removedAt: number
   now: number
 }
 
 export type Drain =
   | { kind: 'drained' }
-  /** Nothing is left but what nodes that are down had: nobody can say that it stopped. */
+  /** Only tasks on nodes that are down remain, and it cannot be verified that they stopped. */
   | { kind: 'on-down-nodes'; nodes: readonly SwarmNode[]; tasks: number }
-  /** `until`: when the last grace and the margin are over. Later than that it is `late`, and still waits (case prune 12). */
+  /** `until` is the end of the last grace period plus the margin. After that the drain is `late`, and the removal keeps waiting. */
   | { kind: 'draining'; tasks: number; until: number; late: boolean }
   | { kind: 'unknown'; why: string }
 
-/** ms: between the end of a container and that of its task and its hold on a volume; measured 3 s (docker facts 3.6). */
+/** The time between a container's exit and the end of its task and volume references, in ms. Measured: 3 s. */
 export const drainMarginMs = 10_000
 
-/** @returns `unknown` where a list could not be read: that no task is left is never concluded from it */
+/** @returns `unknown` if a listing failed, which never counts as drained */
 export const drainOf = ({ services, tasks, nodes, graceMs, removedAt, now }: DrainInput): Drain => {
   if (!tasks.read) return { kind: 'unknown', why: `the tasks could not be listed: ${tasks.why}` }
   const ids = new Set(services)
   const left = tasks.value.filter((one) => ids.has(one.serviceId))
   if (left.length === 0) return { kind: 'drained' }
   if (!nodes.read) return { kind: 'unknown', why: `the nodes could not be listed: ${nodes.why}` }
-  // Only the Swarm's own word that a node is down counts; one that it does not know, or lists no more, is waited for.
+  // Only nodes that the Swarm reports as down count. Tasks on a node that is unknown or no longer listed are waited for.
   const down = new Map(nodes.value.filter((one) => one.state === 'down').map((one) => [one.id, one]))
   if (left.every((one) => down.has(one.nodeId))) {
     const held = new Set(left.map((one) => one.nodeId))

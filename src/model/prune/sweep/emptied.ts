@@ -1,25 +1,25 @@
-/** What a sweep tells of applications that left the set, once their releases went: half gone is not gone (prune R17, R25, R29, R40). */
+/** Summarizes the applications that left the app set. One counts as pruned only when all its releases are deleted. */
 import type { Candidate, SparedRelease } from './departed.ts'
 
 export type ReleaseOutcome =
   | 'gone'
-  /** What could be taken is gone; rows are open for the rest. */
+  /** Everything deletable is gone, and open rows track the rest. */
   | 'residual'
   | 'under-way'
   | 'failed'
 
 export interface Emptied {
-  /** All that it had on this Swarm is gone. */
+  /** All its releases on this Swarm are gone. */
   pruned: readonly string[]
-  /** All of it is gone or a residual; at least one is a residual: "pruned (residual)". */
+  /** All its releases are gone or residual, and at least one is residual: "pruned (residual)". */
   residual: readonly string[]
-  /** Still has something here that a sweep may take. Never one that is in another list. */
+  /** It still has releases here that a sweep may delete. The three lists never overlap. */
   orphaned: readonly string[]
 }
 
 /**
- * @param outcomes by uid; a candidate without one was not begun
- * @param spared only those that the application still has here count against it being emptied
+ * @param outcomes by uid; a candidate without one has not been started
+ * @param spared only those that the application still owns here keep it from counting as pruned
  */
 export const emptiedBy = (
   candidates: readonly Pick<Candidate, 'uid' | 'application' | 'reason'>[],
@@ -28,7 +28,7 @@ export const emptiedBy = (
 ): Emptied => {
   const lists = { pruned: [] as string[], residual: [] as string[], orphaned: [] as string[] }
   const left = new Set(spared.filter(({ code }) => code !== 'handover' && code !== 'contested').map((one) => one.application))
-  // One that is still in the set, or back in it, is in none of these lists.
+  // An application that is in the app set, or has returned to it, is in none of the lists.
   const gone = candidates.filter(({ reason }) => reason === 'departed')
   for (const [application, group] of Map.groupBy(gone, (one) => one.application)) {
     const ends = group.map((one) => outcomes.get(one.uid))

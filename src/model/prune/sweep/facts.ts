@@ -1,4 +1,6 @@
-/** What the decisions of a sweep stand on: what was read, or why it was not. A failed read never looks like emptiness, nor like "no". */
+/**
+ * The inputs of a sweep's decisions: each is a value or the reason why it could not be read. A failed read never looks like empty or false.
+ */
 import type { ListedKind } from '../diff/plan.ts'
 
 export type Read<T> = { read: true; value: T } | { read: false; why: string }
@@ -9,15 +11,15 @@ export const unread = (why: string): Read<never> => ({ read: false, why })
 export const listedKinds: readonly ListedKind[] = ['service', 'network', 'config', 'secret']
 export type ByKind<T> = Readonly<Record<ListedKind, T>>
 
-/** An object that is on the Swarm now, by what a listing says of it. */
+/** A live object, as a listing reports it. */
 export interface RunningObject {
   kind: ListedKind
-  /** The Swarm's own id: no other object ever has it. */
+  /** The Swarm's id, which is never reused. */
   id: string
   name: string
-  /** Label `leasehold.uid`; null: it carries none. */
+  /** The label `leasehold.uid`; null if it is missing. */
   uid: string | null
-  /** Label `leasehold.created`: only on what this controller made itself (prune R64). */
+  /** The label `leasehold.created`, which marks objects that this controller created. */
   created: boolean
 }
 
@@ -29,16 +31,16 @@ export interface SwarmNode {
   availability: 'active' | 'pause' | 'drain'
 }
 
-/** People know a node by its host's name; that is no key (prune R51). */
+/** Shows a node by its hostname, which is never used as a key. */
 export const nodeText = ({ id, hostname }: { id: string; hostname: string | null }): string =>
   hostname === null || hostname === '' ? id : hostname
 
 /**
- * How far a finding has come on its way to a removal, by the engine that all findings share.
- * - `watching`: in its quarantine, which only watches.
- * - `waiting`: eligible, and a limit, a hold or a person is in the way.
- * - `begun`: its removal has begun.
- * - `withdrawn`: it was begun, and is not to go on: it is declared again, or a person took it back.
+ * A finding's progress towards a removal.
+ * - `watching`: in quarantine; nothing is modified.
+ * - `waiting`: eligible, but blocked by a limit, a hold or a pending approval.
+ * - `begun`: its removal has started.
+ * - `withdrawn`: its removal was cancelled, by an operator or because it is declared again.
  */
 export type FindingStage =
   | { stage: 'watching'; eligibleAt: number }

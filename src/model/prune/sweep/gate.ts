@@ -1,32 +1,32 @@
 /**
- * Whether a sweep of one Swarm may conclude anything from what is not declared (prune R20). One snapshot gives the gate and the list of what is declared, so
- * that neither is older than the other (R22). Each Swarm has a gate of its own, and one that can't be reached holds only itself (7.2).
+ * Decides whether a sweep of one Swarm may treat a release as undeclared. The gate and the list of declared releases come from one
+ * snapshot, so neither is staler than the other. Each Swarm has its own gate, and an unreachable one blocks only itself.
  *
- * Called anew in every pass, with nothing remembered: after a restart all hold that have no plan which still counts (R21, R30). A caller says the holds of
- * each pass, and sweeps with `ground` alone.
+ * Every reconciliation evaluates the gate again and stores nothing. After a restart, every application without a valid plan blocks it. The
+ * caller reports the blockers, and sweeps only with the result of the gate.
  */
 import { planChange, type DeclaredFrom } from '../holds.ts'
 import { placeKey, type DeclaredRelease, type Desired } from '../places.ts'
 import type { Read } from './facts.ts'
 
-/** What its last successful plan was made from, and what it declared. A failed attempt is no plan. */
+/** The inputs and releases of an application's last successful plan. */
 export interface LastPlan extends DeclaredFrom {
   releases: readonly string[]
 }
 
-/** One application of the set that is loaded. */
+/** An application in the loaded app set. */
 export interface GateApplication {
   application: string
-  /** Where it goes; null: that Swarm is not reached, and nothing says which one it is. */
+  /** Its destination; null if that Swarm is unreachable and its id is unknown. */
   clusterId: string | null
-  /** Of its spec as the set has it now. */
+  /** The hash of its current app set entry. */
   specHash: string
-  /** What its revision is in this pass; null: this pass could not find it out. */
+  /** The commit that this reconciliation resolved its revision to; null if that failed. */
   commit: string | null
   plan: LastPlan | null
 }
 
-/** A person lets one application's hold pass, exactly as it was shown (prune R30). */
+/** An operator's override of one application's block, valid only for the state that was shown. */
 export interface HoldOverride {
   id: string
   application: string
@@ -35,17 +35,17 @@ export interface HoldOverride {
   commit: string | null
 }
 
-/** An application whose work has not ended: it left the set, or goes to another Swarm now. */
+/** An application that left the set or moved to another Swarm, and still has operations in progress. */
 export interface Draining {
   application: string
-  /** Where that work is; null: not known. */
+  /** The Swarm of those operations; null if unknown. */
   clusterId: string | null
 }
 
 export interface GateSnapshot {
-  /** Of the app set, in this pass. A set that was loaded before and still runs is none. */
+  /** Whether this reconciliation loaded the app set. An earlier load that is still in use does not count. */
   load: Read<true>
-  /** Applications that this pass failed to begin, change or end. */
+  /** Applications that this reconciliation failed to start, update or stop. */
   failed: readonly { application: string; why: string }[]
   applications: readonly GateApplication[]
   draining: readonly Draining[]
@@ -55,32 +55,32 @@ export interface GateSnapshot {
 export type HoldCode = 'load-failed' | 'diff-failed' | 'never-planned' | 'plan-outdated' | 'draining'
 export interface GateHold {
   code: HoldCode
-  /** Whose it is; null: the whole set's. */
+  /** Null if the block concerns the whole app set. */
   application: string | null
-  /** One sentence, for people. */
+  /** One readable sentence. */
   why: string
-  /** What a person would let pass; null: nobody can. */
+  /** The override that would lift the block; null if it cannot be overridden. */
   overridable: Omit<HoldOverride, 'id'> | null
 }
 
-/** What a sweep of one Swarm stands on. */
+/** The declarations that a sweep of one Swarm is based on. */
 export interface SweepGround {
   clusterId: string
-  /** What the last plans of all applications declare, each place once for each application. Outranks every stamp (prune R16). */
+  /** The releases in every application's last plan, once per application. A declaration overrides any stamp. */
   declared: readonly DeclaredRelease[]
-  /** Which applications there are, and where each goes. */
+  /** All applications, with their destinations. */
   desired: readonly Desired[]
-  /** The overrides that it stands on. */
+  /** The overrides that were used. */
   overridden: readonly HoldOverride[]
 }
 
 export type Gate =
   | { kind: 'open'; ground: SweepGround }
-  /** Everything would be left over: the plan is shown, and exactly it is run once a person approved its hash (prune R18, case C6). */
+  /** Every release would be undeclared. The plan is shown, and runs only after an operator approves its hash. */
   | { kind: 'needs-approval'; reason: 'empty set'; ground: SweepGround }
   | { kind: 'held'; by: readonly GateHold[] }
 
-/** A stored list counts as a plan only while the spec, the commit and the Swarm are those that it was planned from (prune R30). */
+/** A stored plan is valid only while the spec, the commit and the Swarm are unchanged. */
 export const countsAsPlan = ({ plan, ...now }: Omit<GateApplication, 'application'>): boolean =>
   plan !== null && planChange(plan, now) === null
 
@@ -112,7 +112,7 @@ const sameHold = (override: HoldOverride, hold: Omit<HoldOverride, 'id'>): boole
   override.specHash === hold.specHash &&
   override.commit === hold.commit
 
-/** Of every application what it declared last, also where that is out of date: it may only spare more. */
+/** Every application's last declared releases. Outdated plans are included, because they can only spare more. */
 const declaredIn = (applications: readonly GateApplication[]): DeclaredRelease[] => {
   const seen = new Set<string>()
   return applications.flatMap(({ application, plan }) =>
@@ -126,7 +126,7 @@ const declaredIn = (applications: readonly GateApplication[]): DeclaredRelease[]
   )
 }
 
-/** May this application have to do with that Swarm? One that nobody can place may (prune R77: what went elsewhere holds only there). */
+/** Whether the application may affect this Swarm. One with an unknown destination may affect any. */
 const concerns = (one: { clusterId: string | null }, clusterId: string): boolean => one.clusterId === null || one.clusterId === clusterId
 
 const desiredOf = (one: GateApplication, waived: boolean): Desired => ({
@@ -135,7 +135,7 @@ const desiredOf = (one: GateApplication, waived: boolean): Desired => ({
   releases: countsAsPlan(one) || waived ? (one.plan?.releases ?? []) : null,
 })
 
-/** @param clusterId the Swarm to be swept (prune R18, R20-R22, R24, R30) */
+/** @param clusterId the Swarm to sweep */
 export const gateOf = (snapshot: GateSnapshot, clusterId: string): Gate => {
   const { applications, draining, failed, load, overrides } = snapshot
   const holds = applications.filter((one) => concerns(one, clusterId)).flatMap((one) => planHold(one) ?? [])
@@ -167,8 +167,8 @@ export const gateOf = (snapshot: GateSnapshot, clusterId: string): Gate => {
 const fixed = (code: HoldCode, application: string | null, why: string): GateHold => ({ code, application, why, overridable: null })
 
 /**
- * One line, for people, with the command to go on by (prune R18, R21; case C6).
- * @param plan the hash of what a sweep would do; null: it was not made yet
+ * One readable line, with the next command.
+ * @param plan the hash of the sweep's plan; null if there is none yet
  */
 export const gateText = (gate: Gate, plan: string | null): string => {
   switch (gate.kind) {

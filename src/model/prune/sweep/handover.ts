@@ -1,22 +1,22 @@
 /**
- * A release whose stamp names one application and that another one declares: handed over, not left behind (prune R23, case C10). The stamp is written anew
- * by the next deploy alone, so it may say the old name for as long as a person does not sync a manual application.
+ * A release that is stamped with one application and declared by another is being handed over, and is not pruned. Only the next deploy
+ * rewrites the stamp, so with manual sync it may name the old application indefinitely.
  */
 import { placeKey, type DeclaredRelease, type Place } from '../places.ts'
 
 export type Handover =
-  /** Nobody declares it. */
+  /** No application declares it. */
   | { kind: 'undeclared' }
-  /** The one that its stamp names declares it, or it carries no stamp of ours that could be another's (prune R9). */
+  /** The stamped application declares it, or it has no stamp of this controller. */
   | { kind: 'kept'; by: string }
-  /** Restamped by the next deploy of `to`: in its next pass, or once a person asks for it. */
+  /** The next deploy of `to` rewrites the stamp: at its next reconciliation or manual sync. */
   | { kind: 'pending'; from: string; to: string; restampedBy: 'next-pass' | 'person'; why: string }
-  /** Several declare it: none of them may have it (prune R69). */
+  /** Several applications declare it, so none may change it. */
   | { kind: 'contested'; applications: readonly string[]; why: string }
 
 /**
- * @param stamped the application by its newest stamp; null: none of this controller's
- * @param automated whether an application writes without being asked
+ * @param stamped the application in its newest stamp; null if it is not this controller's
+ * @param automated whether an application syncs automatically
  */
 export const handoverOf = (
   place: Place,

@@ -1,4 +1,4 @@
-/** From what specs mount and what a node reports, to what happens to each volume there (prune R52-R54, 7.4). */
+/** Decides what happens to each volume on a node, from the specs' mounts and the node's report. */
 import { fieldsOf } from '../records.ts'
 import { uidLabel } from '../swarm/stamp.ts'
 import type { CoverageRow } from './coverage.ts'
@@ -10,12 +10,12 @@ export interface NodeVolume {
   name: string
   createdAt: string
   driver: string
-  /** Its labels; null: it lacks that one. */
+  /** The ownership and stack labels; null if missing. */
   uid: string | null
   stack: string | null
   /** Containers that mount it, running or not. */
   mounting: string[]
-  /** By the Engine's own count, which can be wrong (case A7). */
+  /** By the Engine's reference count, which can be wrong. */
   unused: boolean
 }
 
@@ -25,7 +25,7 @@ export const isNodeVolume = (value: unknown): value is NodeVolume => {
   return Array.isArray(mounting) && typeof unused === 'boolean' && texts.concat(mounting).every((one) => typeof one === 'string')
 }
 
-/** The named volumes of a task template, each with the release whose label it would be made with. */
+/** The named volumes of a task template, each with the release uid that it would be labelled with. */
 const mountsOf = (template: unknown): { volume: string; uid: unknown }[] => {
   const mounts = fieldsOf(fieldsOf(template)['ContainerSpec'])['Mounts']
   return (Array.isArray(mounts) ? mounts : []).flatMap((mount) => {
@@ -40,7 +40,7 @@ export interface VolumePlace {
   volume: string
 }
 
-/** Of tasks in any state: one that failed may have made its volume first. */
+/** Includes tasks in any state, because a failed task may have created its volume first. */
 export const placesIn = (tasks: readonly { nodeId: string; spec: unknown }[]): VolumePlace[] =>
   tasks.flatMap(({ nodeId, spec }) =>
     mountsOf(spec).flatMap(({ volume, uid }) => (nodeId !== '' && typeof uid === 'string' ? [{ uid, nodeId, volume }] : [])),
@@ -65,7 +65,7 @@ export interface VolumeOwner extends Pick<VolumeFacts, 'release' | 'uid' | 'poli
   adopted: readonly string[]
 }
 
-/** `kept`: the release's own, so its node stays open. `reported`: not provably its own, so a person is told and nothing waits for it. */
+/** `kept`: the release owns it, so its node stays open. `reported`: ownership is not verified, so it is reported and blocks nothing. */
 export type VolumeFate = { kind: 'delete' } | { kind: 'kept' | 'reported'; why: string }
 
 export const fateOf = (owner: VolumeOwner, volume: NodeVolume, services: readonly string[]): VolumeFate => {
@@ -87,8 +87,11 @@ export const fateOf = (owner: VolumeOwner, volume: NodeVolume, services: readonl
 
 const longestRestMs = 900_000
 
-/** ms: when nodes that refused or failed are asked again. The pause doubles up to 15 minutes, so that a shared volume does not cost a job in every sweep. */
+/**
+ * When to retry nodes that refused or failed, in ms. The delay doubles up to 15 minutes, so that a shared volume does not cost a job in
+ * every sweep.
+ */
 export const askAgainAt = (begunAt: number, askedAt: number): number => askedAt + Math.min(askedAt - begunAt, longestRestMs)
 
-/** Whether a node was asked and still has something open. */
+/** Whether the node was checked and needs a retry. */
 export const isRetry = ({ coverage }: CoverageRow): boolean => coverage === 'refused' || coverage === 'failed'

@@ -1,18 +1,18 @@
 /**
- * What an apply with `pruneFirst` waits for (prune R42, R67): that nothing of what is dropped runs any more when the new begins. So it waits for the quarantine,
- * for whatever holds the removal, and for the tasks; and says so. It makes nothing go faster, and skips no proof.
+ * Decides what an apply with `pruneFirst` waits for, so that no dropped service still runs when the new ones start: the quarantine,
+ * anything that blocks the removal, and the tasks. It speeds nothing up and skips no check.
  */
 import { drainText, type Drain } from './drain.ts'
 import { nodeText, type FindingStage, type Read, type SwarmNode } from './facts.ts'
 import type { SeenTask } from '../diff/observed.ts'
 
-/** A service that is proved to be dropped; also one that is gone already, for as long as its removal says that tasks of it are left. */
+/** A service that is verified as dropped. A deleted one counts while its removal still has tasks. */
 export interface DroppedService {
   id: string
   name: string
   /** Whether the Swarm still lists it. */
   there: Read<boolean>
-  /** Null: nothing was found out about it yet. */
+  /** Null if it has no finding yet. */
   finding: FindingStage | null
 }
 
@@ -20,15 +20,15 @@ export interface PruneFirstInput {
   dropped: Read<readonly DroppedService[]>
   tasks: Read<readonly SeenTask[]>
   nodes: Read<readonly SwarmNode[]>
-  /** Of the dropped services together. */
+  /** The drain of all dropped services together. */
   drain: Drain
 }
 
 export type PruneFirst =
   | { kind: 'apply' }
-  /** `until`: ms; null: nobody knows. */
+  /** `until` is in ms; null if unknown. */
   | { kind: 'wait'; for: 'quarantine' | 'limit' | 'person' | 'hold' | 'removal' | 'tasks'; until: number | null; why: string }
-  /** A person must look: what runs on a node that is down can't be seen to end. */
+  /** Needs manual review: it cannot be verified that tasks on a node that is down have stopped. */
   | { kind: 'refuse'; why: string }
   | { kind: 'unknown'; why: string }
 
@@ -57,7 +57,7 @@ const waits = (one: DroppedService): Extract<PruneFirst, { kind: 'wait' }> => {
   }
 }
 
-/** A dropped service that stays for a proof that is missing has no finding, and is waited for: an overlap is what was to be avoided. */
+/** A dropped service that is kept for lack of proof has no finding. The apply waits for it too, since the goal is to avoid an overlap. */
 export const pruneFirst = ({ dropped, tasks, nodes, drain }: PruneFirstInput): PruneFirst => {
   if (!dropped.read) return { kind: 'unknown', why: `cannot determine which services are no longer declared: ${dropped.why}` }
   if (dropped.value.length === 0) return { kind: 'apply' }

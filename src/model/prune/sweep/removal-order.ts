@@ -1,24 +1,24 @@
 /**
- * Of what the removal of a release consists, and in which order (prune R31, R34, R41): services, configs, secrets, networks, volumes if they go too, and the
- * records last, because they alone say whose all the rest is.
+ * The members of a release's removal, in order: services, configs, secrets, networks, volumes if enabled, and records. Records come last,
+ * because only they prove who owns the rest.
  */
 import { byText } from '../compose/shapes.ts'
 import type { SwarmKind } from '../names.ts'
 import type { Place } from '../places.ts'
 import { parseRecordName, pretends } from '../record-names.ts'
 
-/** Records are no kind of a claim, and never among a stack's configs (prune R35). */
+/** Records are never claimed, and never count as a stack's configs. */
 export type RemovalKind = SwarmKind | 'record'
 export const removalOrder: readonly RemovalKind[] = ['service', 'config', 'secret', 'network', 'volume', 'record']
 
 export interface Member {
   kind: RemovalKind
   name: string
-  /** Null: a volume. */
+  /** Null for a volume. */
   id: string | null
 }
 
-/** A config by its name and labels; which of them are records of whom. */
+/** A config's name and labels, which show whether it is a record and of which release. */
 export interface ListedConfig {
   id: string
   name: string
@@ -27,7 +27,7 @@ export interface ListedConfig {
 
 export interface RemovalInput extends Place {
   uid: string
-  /** What got a verdict that it may go; without records. */
+  /** The objects with a `delete` verdict, without records. */
   objects: readonly { kind: SwarmKind; name: string; id: string | null; labels?: Readonly<Record<string, string>> }[]
   /** The configs that are this release's own records. */
   records: readonly ListedConfig[]
@@ -37,7 +37,7 @@ export interface RemovalInput extends Place {
 
 export type Removal = { kind: 'refused'; why: string } | { kind: 'members'; members: readonly Member[] }
 
-/** Folded claims, then revisions from the oldest, then the head: what says whose the release is goes last. */
+/** Folded claims, then revisions from the oldest, then the head, which proves ownership and is deleted last. */
 const recordRank = (name: string): number => {
   const parsed = parseRecordName(name)
   if (parsed?.type === 'revision') return parsed.number
@@ -49,13 +49,13 @@ const isOf = (record: ListedConfig, uid: string): boolean => {
   return parsed !== null && parsed.type !== 'controller' && parsed.uid === uid
 }
 
-/** A record of anybody, whatever stack it says to be of, is no member of a stack (prune R35). */
+/** A record is never a member of a stack, whatever its stack label says. */
 export const isStackMember = (one: RemovalInput['objects'][number]): boolean =>
   one.kind !== 'config' || !pretends({ name: one.name, labels: one.labels ?? {} })
 
 /**
- * @returns refused for an empty name, which as a label's value would mean every stack there is (prune R34), for the stack that the controller runs as (R27), and
- * for records of another release
+ * @returns refused for an empty name, which as a label filter would match every stack, for the controller's own stack, and for records of
+ * another release
  */
 export const removalOf = ({ release, uid, objects, records, volumes, ownStack }: RemovalInput): Removal => {
   if (release.trim() === '' || uid === '') return { kind: 'refused', why: 'the release has no name or uid, so it would match every stack' }
@@ -75,9 +75,9 @@ export const removalOf = ({ release, uid, objects, records, volumes, ownStack }:
 }
 
 /**
- * Networks that the Engine made because a release uses them as external: reported and left (prune R36).
- * @param recorded of all revisions together
- * @param existing names that are there; null: they could not be listed, and then all are reported
+ * Networks that were created because a release uses them as external. They are reported, not deleted.
+ * @param recorded from all revisions
+ * @param existing the live names; null if they could not be listed, and then all are reported
  */
 export const networksLeft = (recorded: readonly string[], existing: readonly string[] | null): string[] =>
   [...new Set(recorded)].filter((name) => existing === null || existing.includes(name)).toSorted(byText)

@@ -1,43 +1,46 @@
 /**
- * What the removal of a release does next (prune R31-R36, R40, R41): asked after every step, from what is there now, so that a controller killed after any
- * call goes on from where it was. Services first; the rest of the stack once their tasks are gone; volumes once nothing of the stack is left; records last.
+ * Decides the next stage of a release's removal. It runs after every step on the live state, so a controller that is killed after any call
+ * can resume. Services come first, the rest of the stack once their tasks are gone, then volumes, and records last.
  *
- * Called with fresh verdicts; what is handed back to delete is asked for its verdict once more, by its id, right before.
+ * It takes fresh verdicts. Each object that it returns is checked again by id just before its deletion.
  */
 import { drainText, type Drain } from './drain.ts'
 import type { Read } from './facts.ts'
 import type { Member, RemovalKind } from './removal-order.ts'
 
-/** What of ours can't go, and why; open until it can (prune R40). */
+/** An owned object that cannot be deleted yet, and why. */
 export interface ResidualRow {
   kind: 'service' | 'config' | 'secret' | 'network' | 'volume'
-  /** Of a volume: with its node. */
+  /** A volume's name includes its node. */
   name: string
   why: string
 }
 
 export interface StageInput {
-  /** What is still there and may go, in the order of `removalOf`; unread: a kind could not be listed. Of volumes, which no manager lists, `volumes` speaks. */
+  /**
+   * The remaining deletable objects, in the order of `removalOf`; unread if a kind could not be listed. Volumes are in `volumes`, because a
+   * manager cannot list them.
+   */
   left: Read<readonly Member[]>
-  /** Of the services that go, also of those that are gone already. */
+  /** The drain of the removal's services, including those already deleted. */
   drain: Drain
-  /** Ours, and kept: somebody else uses it. Strangers are none of it. */
+  /** Owned objects that are kept because something else uses them. Unmanaged objects are not included. */
   kept: readonly ResidualRow[]
-  /** Held for now: a proof is missing. */
+  /** Objects that are blocked for now by a missing proof. */
   held: readonly { kind: RemovalKind; name: string; why: string }[]
-  /** Of volumes: done, or with which open rows; unread: it could not be found out. `off`: they stay. */
+  /** The state of the volume stage: complete, its open rows, or unread. `off`: volumes are kept. */
   volumes: 'off' | 'not-begun' | { complete: true } | { complete: false; open: readonly ResidualRow[] } | { unread: string }
 }
 
 export type Stage =
   | { kind: 'delete'; what: RemovalKind; members: readonly Member[] }
-  /** `until`: ms; null: nobody knows. */
+  /** `until` is in ms; null if unknown. */
   | { kind: 'wait'; for: 'tasks'; until: number | null; why: string }
-  /** Each node is asked for its volumes. */
+  /** Check each node for its volumes. */
   | { kind: 'volumes' }
-  /** Nothing can be concluded, or something must be read again: nothing more is deleted in this pass. */
+  /** A read or a proof is missing, so nothing more is deleted in this sweep. */
   | { kind: 'held'; why: string }
-  /** All that can go is gone: the records stay, with these rows. */
+  /** Everything deletable is gone. The records stay, with these rows. */
   | { kind: 'residual'; open: readonly ResidualRow[] }
   | { kind: 'gone' }
 
@@ -53,7 +56,7 @@ export const nextStage = ({ left, drain, kept, held, volumes }: StageInput): Sta
   if (held.some((one) => one.kind === 'service')) return { kind: 'held', why: heldText }
   if (drain.kind === 'unknown') return { kind: 'held', why: drain.why }
   if (drain.kind === 'draining') return { kind: 'wait', for: 'tasks', until: drain.until, why: drainText(drain) }
-  // What nodes that are down had does not hold up the rest: the Swarm may not say for a day that it ended. Their volumes are open rows.
+  // Tasks on nodes that are down do not block the rest, because the Swarm may list them for a day. Those nodes' volumes become open rows.
   for (const what of stack) {
     const members = of(what)
     if (members.length > 0) return { kind: 'delete', what, members }
@@ -68,8 +71,8 @@ export const nextStage = ({ left, drain, kept, held, volumes }: StageInput): Sta
 }
 
 /**
- * After a failed step (prune R34): everything of the four kinds was attempted, and now they are listed again. Nothing left is success, whatever the errors said;
- * without that list all of them stand.
+ * Decides the result after failed deletes, from a new listing of all four kinds. If nothing remains, the step succeeded despite the errors.
+ * If the listing failed, all errors are reported.
  */
 export const afterFailures = (
   errors: readonly string[],

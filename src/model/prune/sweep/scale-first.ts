@@ -1,29 +1,29 @@
 /**
- * The first step of a removal that has begun: its services run nothing, are marked, and for one more grace everything can be had back; only then is anything
- * deleted (prune 7.1). A finding that still waits, for its quarantine, a limit, a hold or a person, changes nothing.
+ * The first step of a removal: its services are marked and scaled to zero, and for one more grace period that can be undone. Nothing is
+ * deleted before then. A finding that is in quarantine, or waits for a limit, a hold or an approval, changes nothing.
  *
- * When it was scaled stands in the removal's own row, not in the mark: a label is anybody's to write. The mark says for people, and to whoever takes it back,
- * what there was before.
+ * The time of the scale-down is stored in the removal's row, because anyone can write a label. The mark only records the previous replica
+ * count, for operators and for a cancellation.
  */
 import type { FindingStage, Read } from './facts.ts'
 
-/** On a service: the removal that scaled it, and what it ran before. */
+/** On a service: the removal that scaled it, and its previous replica count. */
 export const removingLabel = 'leasehold.removing'
-/** Nothing ever is such a node: a service with one task on each node runs none. */
+/** A constraint that matches no node, which stops all tasks of a global service. */
 export const nowhere = 'node.id==leasehold-removing'
 
-/** How a service is made to run nothing. Jobs that ended run nothing, and an update would run them once more. */
+/** Determines how a service is stopped. A job is not scaled: a finished one runs nothing, and an update would run it again. */
 export type ServiceMode = { kind: 'replicated'; replicas: number } | { kind: 'global'; nowhere: boolean } | { kind: 'job' }
 
 export interface Mark {
   removal: string
-  /** Of a replicated service; null: another mode. */
+  /** Null unless the service is replicated. */
   replicas: number | null
 }
 
 export const markText = ({ removal, replicas }: Mark): string => `${removal} ${replicas ?? '-'}`
 
-/** Null: it is none of ours. */
+/** Null if the text is not a valid mark. */
 export const readMark = (text: string): Mark | null => {
   const found = /^(\S+) (-|0|[1-9][0-9]{0,9})$/.exec(text)
   const [, removal, replicas] = found ?? []
@@ -35,15 +35,15 @@ export interface ScaledService {
   id: string
   name: string
   mode: ServiceMode
-  /** The text of its mark; null: it carries none. */
+  /** The value of its mark label; null if it has none. */
   mark: string | null
 }
 
 export interface ScaleInput {
   finding: FindingStage
-  /** ms: when all services were made to run nothing, by the removal's row; null: that was not finished. */
+  /** When all services were scaled to zero, from the removal's row, in ms; null if that has not finished. */
   scaledAt: number | null
-  /** Those that got a verdict that they may go, and are there. */
+  /** The live services with a `delete` verdict. */
   services: Read<readonly ScaledService[]>
   graceMs: number
   now: number
@@ -52,23 +52,23 @@ export interface ScaleInput {
 export type ScaleChange = {
   id: string
   name: string
-  /** Null: it is only marked. */
+  /** Null if the service is only marked. */
   to: { kind: 'replicas'; replicas: number } | { kind: 'constraint'; add: string } | { kind: 'without-constraint'; remove: string } | null
-  /** Null: the mark is taken off. */
+  /** Null removes the mark. */
   mark: string | null
 }
 
 export type ScaleStep =
-  /** It has not come to that. */
+  /** No removal is running, so nothing changes. */
   | { kind: 'leave'; why: string }
-  /** Bound to the version that was read, as every update. Afterwards, and where there is none, `scaledAt` is written down. */
+  /** Conditional on the version that was read, like every update. `scaledAt` is recorded afterwards, or at once if there are no changes. */
   | { kind: 'scale'; changes: readonly ScaleChange[] }
   | { kind: 'written-down' }
   | { kind: 'wait'; until: number }
-  /** Everything runs as before: it is withdrawn, and nothing was deleted. */
+  /** The removal was cancelled before any deletion, so the services are restored. */
   | { kind: 'restore'; changes: readonly ScaleChange[] }
   | { kind: 'delete' }
-  /** Somebody runs it again, or marked it otherwise: a person must look. */
+  /** A service was scaled up or marked by something else, which needs manual review. */
   | { kind: 'held'; why: string }
 
 export const runsNothing = (mode: ServiceMode): boolean =>
@@ -87,14 +87,14 @@ const scaling = ({ id, name, mode }: ScaledService, removal: string): ScaleChang
 })
 
 const restoring = ({ id, name, mode }: ScaledService, { replicas }: Mark): ScaleChange => {
-  // Whoever scaled it up meanwhile has said what is to run.
+  // If the service was scaled up meanwhile, that replica count is kept.
   const untouched = mode.kind === 'replicated' && mode.replicas === 0 && replicas !== null && replicas > 0
   if (untouched) return { id, name, to: { kind: 'replicas', replicas }, mark: null }
   const kept = mode.kind === 'global' && mode.nowhere
   return { id, name, to: kept ? { kind: 'without-constraint', remove: nowhere } : null, mark: null }
 }
 
-/** @returns `delete` only after all of it ran nothing for a whole grace */
+/** @returns `delete` only after all services have been at zero for a full grace period */
 export const scaleFirst = ({ finding, scaledAt, services, graceMs, now }: ScaleInput): ScaleStep => {
   switch (finding.stage) {
     case 'watching':
@@ -120,7 +120,7 @@ export const scaleFirst = ({ finding, scaledAt, services, graceMs, now }: ScaleI
   const fresh = marks.filter(({ mark }) => mark === null)
   if (fresh.length > 0) return { kind: 'scale', changes: fresh.map(({ service }) => scaling(service, removal)) }
   if (scaledAt === null) return { kind: 'written-down' }
-  // Of a clock that ran backwards nothing is known but that the grace is not over.
+  // A clock that ran backwards only prolongs the grace period.
   const until = scaledAt + graceMs
   return now >= until ? { kind: 'delete' } : { kind: 'wait', until }
 }

@@ -40,7 +40,7 @@ export const referencesTo = (object: UnitObject, services: readonly SeenObject[]
   ]
 }
 
-/** ms that its containers get to stop; Docker's default is 10 s. */
+/** The containers' stop grace period in ms. Docker's default is 10 s. */
 export const stopGraceMs = (spec: JsonMap): number => {
   const nanoseconds = mapOf(templateOf(spec)['ContainerSpec'])['StopGracePeriod']
   return typeof nanoseconds === 'number' ? Math.ceil(nanoseconds / 1e6) : 10_000
@@ -61,7 +61,7 @@ export const scaledService = ({ ID, Spec }: SeenObject): ScaledService => ({
   mark: labelOf(Spec, removingLabel),
 })
 
-/** The spec with that change, and otherwise as it was read. */
+/** Applies the change and keeps the rest of the spec as it was read. */
 export const scaledSpec = (spec: JsonMap, { to, mark }: ScaleChange): JsonMap => {
   const { [removingLabel]: _, ...labels } = labelsIn(spec)
   const marked = { ...spec, Labels: mark === null ? labels : { ...labels, [removingLabel]: mark } }

@@ -1,10 +1,10 @@
-/** Whose turn it is, the apply's or prune's, and when a person must agree whatever the limits say (prune R18, R67; 7.3). */
+/** Decides whether the apply or the prune runs first, and when a prune needs approval regardless of the limits. */
 import { objectText, type PruneRule, type Unit } from './unit.ts'
 
 /**
- * Where an application stands with its current commit.
- * - `applied`: all of it is deployed, and healthy where its policy says `wait`.
- * - `prune-first`: its apply would begin now, and waits for what was dropped to be gone.
+ * An application's progress at its current commit.
+ * - `applied`: fully deployed, and healthy if its policy sets `wait`.
+ * - `prune-first`: its apply is ready, and waits for the dropped objects to be deleted.
  * - `pending`: anything else.
  */
 export type Progress = 'applied' | 'prune-first' | 'pending'
@@ -22,7 +22,7 @@ const whyPerson = ({ rule, application, emptySet, appSetChanged, volumeNames }: 
   if (emptySet) return 'needs-approval(empty set): the app set is empty'
   if (appSetChanged) return "the controller's app set source has changed"
   if (rule === 'moved' && volumeNames.length > 0) return `the data in ${volumeNames.join(', ')} did not move with its application`
-  // Dropping a release changes nothing that a sync would write, so no person has seen it yet.
+  // Dropping a release gives a sync nothing to write, so no operator has reviewed it yet.
   const unseen = rule === 'orphaned' && application?.automated === false && application.progress !== 'prune-first'
   return unseen ? `${application.name} uses manual sync` : null
 }

@@ -1,9 +1,9 @@
 /**
- * What a release that is still declared does not declare any more (prune R55-R65, R69-R71): first what only might be, then what its own revisions prove.
+ * Finds the objects that a still-declared release has dropped: first the candidates, then those that its own revisions prove it owns.
  *
- * Called once the whole release is read: `undeclaredIn` gives the candidates, and if there are any (R58) the revisions are handed to `walk` newest first, each
- * read and converted once, until `isDone`; then, if something is left, what was folded of trimmed revisions to `walkFolded` (R71). `proved` are candidates for
- * deletion (R70 shows them first), and each needs its verdict; `unexpected` are reported and never touched (R60).
+ * `undeclaredIn` gives the candidates. If there are any, the revisions are passed to `walk`, newest first, until `isDone`. If candidates
+ * remain, the folded claims of trimmed revisions are passed to `walkFolded`. Each `proved` object still needs a verdict before deletion.
+ * `unexpected` objects are reported and never modified.
  */
 import { standing, type ClaimSource, type HeldClaim } from '../claims.ts'
 import { byText } from '../compose/shapes.ts'
@@ -12,7 +12,7 @@ import type { ListedKind } from '../diff/plan.ts'
 import { claim } from './claim.ts'
 import { listedKinds, type ByKind, type Read, type RunningObject } from './facts.ts'
 
-/** Names that run and are not declared, sorted; candidates, and no permission (prune R55, R56). A Swarm compares names without case (R80). */
+/** The sorted names that are live but not declared. They are only candidates. Swarm names are case-insensitive. */
 export const undeclared = (running: readonly string[], declared: readonly string[]): string[] => {
   const wanted = new Set(declared.map((name) => name.toLowerCase()))
   return [...new Set(running)].filter((name) => !wanted.has(name.toLowerCase())).toSorted(byText)
@@ -20,20 +20,20 @@ export const undeclared = (running: readonly string[], declared: readonly string
 
 export interface UndeclaredInput {
   release: string
-  /** What the plan of this pass would do with the release as a whole: of one that it would install nothing is old (prune R63). */
+  /** What this reconciliation's plan would do with the release. A release that would be installed has dropped nothing. */
   action: 'install' | 'upgrade' | 'unchanged'
-  /** Why nothing inside of it is to go, whatever the rest says: several applications declare it, its records are in doubt (prune R69, R78). */
+  /** Why nothing in the release may be pruned, for example because several applications declare it or its records are doubtful. */
   barred: string | null
-  /** Of its uid or its name, without records. */
+  /** The live objects with the release's uid or name, without records. */
   running: ByKind<Seen<RunningObject>>
-  /** What the release renders to now, with what it only uses as external (prune R65); by the names on the Swarm. */
+  /** The Swarm names that the release now declares, including external ones. */
   declared: Read<ByKind<readonly string[]>>
   history: Read<true>
 }
 
 export interface Undeclared {
   candidates: ByKind<readonly RunningObject[]>
-  /** What kept the whole of it, or one kind, from being looked at. */
+  /** Why the release, or one kind in it, could not be checked. */
   unknown: readonly { kind: ListedKind | null; why: string }[]
 }
 
@@ -45,7 +45,9 @@ export const byKind = <T>(of: (kind: ListedKind) => T): ByKind<T> => ({
   secret: of('secret'),
 })
 
-/** Services, the manifest or the history unread: nothing. Another kind unread: that kind alone drops out (prune R61). */
+/**
+ * If the services, the manifest or the history are unread, there are no candidates. If another kind is unread, only that kind is skipped.
+ */
 export const undeclaredIn = ({ release, action, barred, running, declared, history }: UndeclaredInput): Undeclared => {
   const nothing = (why: string): Undeclared => ({ candidates: noneOf(), unknown: [{ kind: null, why }] })
   if (action === 'install') return { candidates: noneOf(), unknown: [] }
@@ -69,15 +71,15 @@ export const undeclaredIn = ({ release, action, barred, running, declared, histo
   return { candidates: byKind(of), unknown }
 }
 
-/** One revision of the release, as it was read and converted, once. */
+/** One revision of the release, read and converted once. */
 export type WalkRevision =
-  | ({ read: true; /** By its stamp; null: none of this controller's. */ application: string | null } & ClaimSource)
+  | ({ read: true; /** From its stamp; null if it is not this controller's. */ application: string | null } & ClaimSource)
   | { read: false; number: number; why: string }
 
 export interface Proved {
   object: RunningObject
   claim: HeldClaim
-  /** The revision that claims it; null: a revision that was trimmed, by what was folded of it. */
+  /** The revision that claims it; null for a folded claim of a trimmed revision. */
   revision: number | null
 }
 export interface Unexpected {
@@ -86,7 +88,7 @@ export interface Unexpected {
 }
 
 export interface Walk {
-  /** Whose revisions are evidence (prune R58). */
+  /** Only this application's revisions count as evidence. */
   application: string
   rest: ByKind<readonly RunningObject[]>
   proved: readonly Proved[]
@@ -102,12 +104,12 @@ export const beginWalk = (application: string, candidates: ByKind<readonly Runni
   warnings: [],
 })
 
-/** Nothing is left to account for: no older revision is read. True at once where there is no candidate (prune R58). */
+/** Whether all candidates are accounted for, so that no older revision needs to be read. */
 export const isDone = ({ rest }: Walk): boolean => listedKinds.every((kind) => rest[kind].length === 0)
 
 const unmarked = 'adopted rather than created by this controller, so its earlier use is unknown'
 
-/** What a claim says of an object that has its name. */
+/** Checks a live object against the claim with its name. */
 const asClaimed = (object: RunningObject, claimed: HeldClaim, revision: number | null): Proved | Unexpected => {
   if (claimed.object !== null && claimed.object !== object.id)
     return { object, why: 'has the name of an object that this release created, but is a different object' }
@@ -115,7 +117,7 @@ const asClaimed = (object: RunningObject, claimed: HeldClaim, revision: number |
   return { object, claim: claimed, revision }
 }
 
-/** @param ended claims that these say to have ended: what has such a name now is not what was claimed */
+/** @param ended claims that have ended, so a live object with such a name is not the claimed one */
 const take = (
   walk: Walk,
   claims: readonly HeldClaim[],
@@ -145,7 +147,7 @@ const take = (
   return { ...walk, rest, proved: [...walk.proved, ...proved], unexpected: [...walk.unexpected, ...unexpected] }
 }
 
-/** The next older revision. The newest that speaks of a name decides, also when it says that it has ended. */
+/** Processes the next older revision. The newest one that mentions a name decides, even if its claim has ended. */
 export const walk = (state: Walk, revision: WalkRevision): Walk => {
   if (!revision.read)
     return {
@@ -157,7 +159,7 @@ export const walk = (state: Walk, revision: WalkRevision): Walk => {
   return take(state, standing(revision), ended, revision.number)
 }
 
-/** What stood in revisions that were trimmed (prune R71); after the oldest one. */
+/** Processes the claims of trimmed revisions. Call it after the oldest revision. */
 export const walkFolded = (state: Walk, folded: readonly HeldClaim[]): Walk => take(state, folded, [], null)
 
 export interface Walked {
@@ -166,7 +168,7 @@ export interface Walked {
   warnings: readonly string[]
 }
 
-/** What is still unaccounted for can't be proved ours (prune R60). */
+/** Ownership of the remaining candidates is not verified. */
 export const endWalk = ({ rest, proved, unexpected, warnings }: Walk): Walked => ({
   proved,
   unexpected: [

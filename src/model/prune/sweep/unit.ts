@@ -1,13 +1,16 @@
-/** What prune finds, plans and removes as one: a whole release, or the objects that a declared release dropped. Limits count these. */
+/**
+ * A unit is what prune finds, plans and removes together: a whole release, or the objects that a declared release dropped. Limits count
+ * units.
+ */
 import { resourceKey } from '../../removal/index.ts'
 import type { PlanApproval } from '../../removal/evidence.ts'
 import type { ListedKind } from '../diff/plan.ts'
 import type { Place } from '../places.ts'
 
 export const swarmProvider = 'swarm'
-/** What a freeze calls a Swarm. */
+/** A Swarm's scope, as freezes name it. */
 export const swarmScope = (clusterId: string): string => `${swarmProvider}:${clusterId}`
-/** What holds, plans and receipts call a release. */
+/** A release's key in holds, plans and receipts. */
 export const releaseKey = ({ clusterId, release }: Place): string => resourceKey(swarmProvider, clusterId, release)
 
 export const pruneRules = ['departed', 'moved', 'orphaned', 'undeclared'] as const
@@ -33,24 +36,24 @@ export interface Unit extends Place {
   uid: string
   application: string
   rule: PruneRule
-  /** Provably ours, in the order in which they go. */
+  /** The objects whose ownership is verified, in deletion order. */
   objects: readonly UnitObject[]
-  /** What is near it and stays, and why. */
+  /** Related objects that are kept, and why. */
   notes: readonly string[]
-  /** What it stands on, for people. */
+  /** The evidence, as readable text. */
   proof: readonly string[]
   fingerprint: string
   wave: number
-  /** ms: when the release was first deployed. */
+  /** When the release was first deployed, in ms. */
   createdAt: number
-  /** `report`: nobody opted in. */
+  /** `report`: pruning is not enabled for it. */
   mode: 'report' | 'delete'
   volumes: 'keep' | 'delete'
-  /** The volumes that are to go with it. They have no ids, and are found node by node. */
+  /** The volumes to delete with it. They have no ids, and are found node by node. */
   volumeNames: readonly string[]
   /** The secrets and volumes to delete that existed before the release was adopted. Missing in data from earlier versions. */
   adopted?: readonly { kind: 'secret' | 'volume'; name: string }[]
-  /** What must happen before it may go; null: nothing. */
+  /** What must happen before it may be deleted; null if nothing. */
   waitsFor: string | null
   /** Why it needs an approval even within the limits; null: it does not. */
   needsPerson: string | null
@@ -58,15 +61,15 @@ export interface Unit extends Place {
   first: boolean
 }
 
-/** Up to and including `scaled` nothing is deleted, and everything can be had back. */
+/** Up to and including `scaled`, nothing is deleted and the removal can be undone. */
 export const pruneStates = ['begun', 'scaled', 'deleting', 'draining', 'residual', 'gone', 'withdrawn'] as const
 export type PruneState = (typeof pruneStates)[number]
 export const isReversible = (state: PruneState): boolean => state === 'begun' || state === 'scaled'
 
 export interface BoundObject extends UnitObject {
-  /** Intents on record for it. */
+  /** How many delete intents are recorded for it. */
   calls: number
-  /** Proved absent, on record. */
+  /** Its deletion is verified and recorded. */
   gone: boolean
 }
 
@@ -82,14 +85,14 @@ export interface PruneRemovalBody extends Pick<
   timesSeen: number
   plan: string
   approval: PlanApproval | null
-  /** Whether it is this removal that marked the release's head as `removing`. */
+  /** Whether this removal marked the release's head as `removing`. */
   markedHead: boolean
   scaledAt: number | null
   servicesGoneAt: number | null
-  /** The longest that a service of it gives its containers to stop. */
+  /** The longest stop grace period among its services. */
   stopGraceMs: number
   failures: number
-  /** Where it stands, for people. */
+  /** Its current status, as readable text. */
   why: string
   until: number | null
 }

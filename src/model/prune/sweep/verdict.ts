@@ -1,6 +1,10 @@
 /**
- * Whether one object may be deleted (prune 7.1): all of P1 to P5, or not. Asked for the plan, and again for each object right before its deletion, with what
- * was read seconds ago. What was not read holds; what is known to speak against it spares. The proof goes with the deletion, for `explain`.
+ * Decides whether one object may be deleted. That takes five proofs, numbered in `ProofName`: (1) the live object is the planned one, (2)
+ * the release's records claim it, (3) no application declares it, (4) nothing uses it, and (5) the controller lease, the plan and the read
+ * are current.
+ *
+ * It runs for the plan, and again with fresh reads just before each deletion. A failed read blocks the deletion, and contrary evidence
+ * spares the object. The proof is stored with the deletion, for `explain`.
  */
 import { mayDelete } from '../controller-lease.ts'
 import type { HeldClaim } from '../claims.ts'
@@ -8,17 +12,17 @@ import type { SwarmKind } from '../names.ts'
 import type { Place } from '../places.ts'
 import type { Read } from './facts.ts'
 
-/** An object that is to go, as the plan names it. */
+/** An object to delete, as the plan names it. */
 export interface Target extends Place {
-  /** Of the release. */
+  /** The release's uid. */
   uid: string
   kind: SwarmKind
   name: string
-  /** The Swarm's own id, read in this pass (prune R66); null: a volume, which has none. */
+  /** The Swarm's id, read in this sweep; null for a volume, which has none. */
   id: string | null
 }
 
-/** As it was read by its id, seconds ago. */
+/** The object as it was just read by id. */
 export interface Inspected {
   id: string | null
   name: string
@@ -35,39 +39,40 @@ export interface Reference {
 
 export interface ObjectFacts {
   target: Target
-  /** Null: the Swarm says that it is not there. */
+  /** Null if the Swarm reports that it does not exist. */
   inspected: Read<Inspected | null>
-  /** ms of one's own monotonic clock: when it was inspected, and now. */
+  /** When it was inspected, in ms of the controller's monotonic clock. */
   inspectedMs: number
   nowMs: number
-  /** P2: what the verified records of the release claim under this kind and name. Records in doubt are not read (prune R12, R78). Null: nothing. */
+  /** The claim for this kind and name in the release's verified records; null if there is none. Doubtful records count as unread. */
   claim: Read<HeldClaim | null>
-  /** Some revision of the release uses it as external: it was there before, or others have it too (prune R36, R65). */
+  /** Some revision of the release uses it as external, so it existed before or is shared. */
   external: Read<boolean>
   /**
-   * P3: the applications that declare it, by the fresh plan and by the last plans of all. Of a whole release: whoever declares that release on this Swarm. Of an
-   * object inside of one: its own application if that declares the object, and any other that declares the release (prune R69).
+   * The applications that declare it, by the fresh plan and by every application's last plan. For a whole release, these are the
+   * applications that declare the release on this Swarm. For one object, they are its own application if that declares the object, and any
+   * other that declares the release.
    */
   freshPlan: Read<readonly string[]>
   lastPlans: Read<readonly string[]>
-  /** P4. Volumes: from every service's spec on the Swarm, whatever it is scaled to (prune R53). */
+  /** For a volume, this includes every service spec on the Swarm, at any replica count. */
   references: Read<readonly Reference[]>
-  /** Ids of services of this same removal: what they use is free once they are gone. For a plan; empty when something is to be deleted now. */
+  /** The ids of the services in the same removal, whose references end with them. Only for planning: empty just before a deletion. */
   leaving: ReadonlySet<string>
   /** It is an adopted secret that may be deleted. */
   evenIfAdopted?: boolean
-  /** P5: null: another process or nobody has it. `renewedMs` of one's own monotonic clock. */
+  /** Null if this process does not own the controller lease. `renewedMs` is by its monotonic clock. */
   lease: Read<{ renewedMs: number; ttlMs: number; epoch: number } | null>
-  /** P5: the plan that was shown, and what it would be now. */
+  /** The hash of the plan that was shown, and that of the current plan. */
   plan: { shown: string; now: Read<string> }
 }
 
-/** P1 to P4: what a plan can know, before anything is about to be deleted. */
+/** The facts for the first four proofs, which are available when planning. */
 export type StandingFacts = Omit<ObjectFacts, 'inspected' | 'inspectedMs' | 'nowMs' | 'lease' | 'plan'>
 
 export type ProofName = 'P1' | 'P2' | 'P3' | 'P4' | 'P5'
 
-/** Why it could go; kept with its deletion. */
+/** The evidence for a deletion, which is stored with it. */
 export interface Proof extends Target {
   by: 'object-id' | 'uid-label'
   claim: string
@@ -78,25 +83,25 @@ export interface Proof extends Target {
 export type VerdictSparedCode =
   /** An application declares it. */
   | 'declared'
-  /** Nothing of ours says that we made it. */
+  /** No record shows that the release created it. */
   | 'stranger'
-  /** It was there before, and was taken over (prune R40, R64). */
+  /** It existed before the release adopted it. */
   | 'adopted'
-  /** Its labels and its records say different things: a person should look. */
+  /** Its labels and its records disagree, which needs manual review. */
   | 'contradicted'
-  /** Something that stays uses it. */
+  /** Something that is not being deleted uses it. */
   | 'shared'
   | 'external'
 
 export type ObjectVerdict =
   | { kind: 'deletable'; proof: Proof }
-  /** It is not there: nothing is left to do (prune R34, R66). */
+  /** It does not exist, so there is nothing to do. */
   | { kind: 'gone' }
   | { kind: 'spared'; code: VerdictSparedCode; why: string }
-  /** Proofs that could not be had now; the next pass asks again. */
+  /** Some proofs are unavailable now. The next sweep retries. */
   | { kind: 'held'; missing: readonly { proof: ProofName; why: string }[] }
 
-/** ms: what was inspected longer ago is read again first. */
+/** An older read must be repeated before the deletion. */
 export const inspectedForMs = 10_000
 
 const marked: ReadonlySet<SwarmKind> = new Set(['config', 'secret'])
@@ -105,7 +110,7 @@ type Spared = Extract<ObjectVerdict, { kind: 'spared' }>
 const spare = (code: VerdictSparedCode, why: string): Spared => ({ kind: 'spared', code, why })
 const sparing = ({ name, by }: Reference): string => `the ${by} ${name}`
 
-/** What is known to speak against it, from what was read; null: nothing does. */
+/** The first known reason to spare the object; null if there is none. */
 export const against = (facts: StandingFacts, inspected: Inspected | null): Spared | null => {
   const { target, claim, external, freshPlan, lastPlans, references, leaving } = facts
   const declaring = [...new Set([freshPlan, lastPlans].flatMap((one) => (one.read ? one.value : [])))]
@@ -133,7 +138,7 @@ const leaseText = (lease: ObjectFacts['lease'], nowMs: number): string | null =>
   return mayDelete(lease.value.renewedMs, nowMs, lease.value.ttlMs) ? null : 'the controller lease must be renewed first'
 }
 
-/** Everything that is not there of the five proofs. */
+/** The proofs that are missing. */
 const missing = (facts: ObjectFacts): { proof: ProofName; why: string }[] => {
   const { inspected, claim, external, freshPlan, lastPlans, references, lease, plan, inspectedMs, nowMs } = facts
   const list: { proof: ProofName; why: string }[] = []
@@ -149,13 +154,12 @@ const missing = (facts: ObjectFacts): { proof: ProofName; why: string }[] => {
   if (unleased !== null) list.push({ proof: 'P5', why: unleased })
   need('P5', plan.now, 'the plan')
   if (plan.now.read && plan.now.value !== plan.shown) list.push({ proof: 'P5', why: 'the plan has changed since it was shown' })
-  // Of a clock that ran backwards nothing is known.
+  // A clock that ran backwards makes the age of the read unknown.
   if (!(nowMs - inspectedMs >= 0 && nowMs - inspectedMs <= inspectedForMs))
     list.push({ proof: 'P5', why: "the object's state is stale and must be read again" })
   return list
 }
 
-/** prune 7.1, R12, R40, R53, R54, R64, R66, R69, R78 */
 export const objectVerdict = (facts: ObjectFacts): ObjectVerdict => {
   const { target, inspected, claim, lease, plan } = facts
   const seen = inspected.read ? inspected.value : null
@@ -163,7 +167,7 @@ export const objectVerdict = (facts: ObjectFacts): ObjectVerdict => {
   if (spared !== null) return spared
   if (inspected.read && inspected.value === null) return { kind: 'gone' }
   const held = missing(facts)
-  // Read, all of them, or they would be among the missing.
+  // An unread fact is already in the list. The other conditions only narrow the types.
   if (held.length > 0 || seen === null || !claim.read || claim.value === null || !lease.read || lease.value === null)
     return { kind: 'held', missing: held }
   const by = claim.value.object === null ? 'uid-label' : 'object-id'

@@ -1,44 +1,45 @@
 /**
- * Which volumes of a release that goes may go with it (prune R44, R53, R54; case A7). Docker refuses only while a container is there, and says nothing of a
- * service that is scaled to zero: so every service's spec is asked. Named by its mounts on record and by our label; by one of both it is reported.
+ * Decides which volumes may be deleted with their release. Docker protects a volume only while a container exists, not for a service that
+ * is scaled to zero, so every service spec is checked. Ownership needs both a recorded mount and the ownership label; a volume with only
+ * one of them is reported.
  *
- * Asked before the nodes are, and again on each node with what that node sees.
+ * It runs before the nodes are contacted, and again with each node's own data.
  */
 import type { Read } from './facts.ts'
 
-/** Volumes are gone for ever: the opt-in alone is not enough (prune R44; 7.1). */
+/** Deleting a volume is irreversible, so the opt-in alone is not enough. */
 export type VolumePolicy =
   | { kind: 'off' }
-  /** A person confirmed the volumes of just this release. */
+  /** An operator confirmed the deletion of this release's volumes. */
   | { kind: 'confirmed' }
-  /** Without being asked, once the release has been undeclared for so long. */
+  /** Automatic, once the release has been undeclared for this long. */
   | { kind: 'after'; minAgeMs: number }
 
 export interface VolumeFacts {
   release: string
-  /** Of the release. */
+  /** The release's uid. */
   uid: string
   name: string
-  /** Whether a verified record of the release says that its services mount it. */
+  /** Whether a verified record of the release shows that its services mount the volume. */
   recorded: Read<boolean>
-  /** Its labels on that node: the uid, and the stack (docker facts 3.1). Volumes that were there before carry none. */
+  /** Its uid and stack labels on that node. A volume that existed before has neither. */
   labels: Read<{ uid: string | null; stack: string | null }>
-  /** Names of services of other releases whose specs mount it (prune R53). */
+  /** The services of other releases whose specs mount it. */
   services: Read<readonly string[]>
-  /** On that node: the containers that mount it by their own word, and how many its Engine counts; null: it does not count. */
+  /** On that node: the containers that list the mount, and the Engine's reference count, or null if it has none. */
   containers: Read<{ mounting: readonly string[]; counted: number | null }>
   policy: VolumePolicy
-  /** ms since the release was first seen to be declared by nobody. */
+  /** The ms since the release was first seen undeclared. */
   undeclaredForMs: number
 }
 
 export type VolumeVerdict =
   | { kind: 'delete' }
-  /** It is a person's to look at: one fact says ours, and the other does not. */
+  /** The evidence conflicts, which needs manual review. */
   | { kind: 'report'; why: string }
-  /** It stays. */
+  /** The volume is kept. */
   | { kind: 'spared'; code: 'off' | 'stranger' | 'shared' | 'in-use'; why: string }
-  /** Not now: it is asked again. */
+  /** Blocked for now, and retried later. */
   | { kind: 'held'; why: string }
 
 export const volumeVerdict = (facts: VolumeFacts): VolumeVerdict => {
