@@ -1,4 +1,4 @@
-/** The audit and receipts over HTTP: every answer is held to the published document by `call`. */
+/** The audit trail and receipts over HTTP. `call` validates every response against the OpenAPI document. */
 import { afterEach, expect, test } from 'vitest'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import { chainHash, chainStart } from '../../src/model/audit-chain.ts'
@@ -12,7 +12,7 @@ import { makeBench, root, type Bench } from './support.ts'
 eachStore('the audit over HTTP', (open) => {
   let bench: Bench
   afterEach(() => bench.close())
-  /** Two leases of `default` and one of `other`, all taken back and sealed. */
+  /** Two leases in `default` and one in `other`, all deleted and sealed. */
   const start = async (): Promise<string[]> => {
     const store = await open()
     await setClock(store, Date.UTC(2026, 5, 1, 12))
@@ -33,7 +33,7 @@ eachStore('the audit over HTTP', (open) => {
     (await bench.call<{ records: AuditRecordView[] }>('GET', `/v1/admin/audit${query}`, undefined, token === undefined ? {} : { token }))
       .body.records
 
-  test('the records are listed newest first, and whoever has them can work every hash out', async () => {
+  test('records are listed newest first, with everything needed to recompute their hashes', async () => {
     await start()
     const records = await list('?limit=500')
     expect(records.map((one) => one.kind)).toEqual([
@@ -75,7 +75,7 @@ eachStore('the audit over HTTP', (open) => {
     expect(status).toBe(404)
   })
 
-  test('the chain is verified in one call or in parts, and a break is an answer that names its place', async () => {
+  test('the chain is verified in one call or in parts, and a break is reported with its position', async () => {
     await start()
     const whole = await verify()
     expect(whole).toMatchObject({ ok: true, complete: true, checked: 9, problem: null, to: whole.head, unsealed: { count: 0 } })
@@ -90,7 +90,7 @@ eachStore('the audit over HTTP', (open) => {
     expect(await verify()).toMatchObject({ ok: false, complete: false, problem: { what: 'gap', seq: 5 }, to: { seq: 4 } })
   })
 
-  test('a receipt is read by any key, and is not there for others', async () => {
+  test('a receipt is found by any key, and is hidden from other projects', async () => {
     const [, mine = '', other = ''] = await start()
     const read = (key: string, token?: string) =>
       bench.call<{ receipt: ReceiptView }>(
@@ -111,7 +111,7 @@ eachStore('the audit over HTTP', (open) => {
     expect((await read('no-such-thing')).status).toBe(404)
   })
 
-  test('what a sweep took back has a receipt that is what the document says', async () => {
+  test('an orphan deleted by a sweep has a receipt that matches the schema', async () => {
     const store = await open()
     await setClock(store, Date.UTC(2026, 5, 1, 12))
     bench = await makeBench(store)

@@ -5,8 +5,8 @@ import { eachStore } from '../support/stores.ts'
 import { gate } from '../support/scripted-provider.ts'
 import { openOffice, root } from '../engine/admin/support.ts'
 
-eachStore('what the API remembers of tokens', (open) => {
-  test('a token is looked up once, and then known for a while', async () => {
+eachStore('the token cache', (open) => {
+  test('a token is looked up once, then cached for a while', async () => {
     const store = await open()
     const { context } = await openOffice(store)
     const { secret } = await createToken(context, root, { name: 'ann', role: 'user', project: 'default' })
@@ -22,7 +22,7 @@ eachStore('what the API remembers of tokens', (open) => {
     expect(await again).toEqual(actor)
   })
 
-  test('a look-up that a revocation overtook is not remembered', async () => {
+  test('a lookup that raced with a revocation is not cached', async () => {
     const store = await open()
     const { context } = await openOffice(store)
     const { token, secret } = await createToken(context, root, { name: 'ann', role: 'user', project: 'default' })

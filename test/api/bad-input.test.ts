@@ -55,7 +55,7 @@ describe('the API refuses bad input', () => {
     expect({ status, error: body['error'] }).toEqual({ status: 415, error: 'unsupported_media_type' })
   })
 
-  test('a number beyond all counting is the default, as a number of 0 or less is (leases R14)', async () => {
+  test('a non-finite number selects the default, as does a number of 0 or less', async () => {
     for (const ttl of ['1e999', '0', '-5', 'null']) {
       const { status, body } = await bench().call('POST', '/v1/leases', `{"ttlSeconds":${ttl}}`, { headers: { prefer: 'respond-async' } })
       expect({ status, ttl: body['lease'].ttlSeconds }).toEqual({ status: 202, ttl: 5400 })
@@ -75,7 +75,7 @@ describe('the API refuses bad input', () => {
     ['GET', '/v1/status?verbose=1', /^unknown query parameter "verbose"; no/],
     ['PUT', '/v1/leases/mine', 'id: must be lh_ and 12 lower-case hex digits, not "mine"'],
     ['DELETE', '/v1/tokens/tk_1', 'this route does not accept a body'],
-  ])('%s %s says what would be right', async (method, path, message) => {
+  ])('%s %s names the valid input', async (method, path, message) => {
     const { status, body } = await bench().call(method, path, method === 'GET' ? undefined : {})
     expect({ status, error: body['error'] }).toEqual({ status: 400, error: 'bad_request' })
     expect(body['message']).toEqual(typeof message === 'string' ? message : expect.stringMatching(message))
@@ -138,7 +138,7 @@ describe('the API refuses bad input', () => {
       }
   })
 
-  test('every answer, an error too, carries an id of its own, is not stored by anybody, and has the security headers', async () => {
+  test('every response, including errors, has its own id, forbids caching, and has the security headers', async () => {
     const replies = [
       await bench().call('GET', '/v1/health'),
       await bench().call('GET', '/v1/leases', undefined, { token: null }),

@@ -1,4 +1,4 @@
-/** What only a real connection shows. */
+/** Behaviour that needs a real connection. */
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { connect, type AddressInfo } from 'node:net'
@@ -41,7 +41,7 @@ describe('connections', () => {
   test.each([
     ['what is no HTTP', 'GARBAGE\r\n\r\n', 400],
     ['headers beyond all measure', `GET /v1/health HTTP/1.1\r\nHost: localhost\r\nX: ${'a'.repeat(20_000)}\r\n\r\n`, 431],
-  ])('%s is answered in the form of every error', async (_name, text, status) => {
+  ])('%s gets the standard error format', async (_name, text, status) => {
     const { answer, closed } = await send(text)
     await closed
     const [head = '', body = ''] = answer().split('\r\n\r\n')
@@ -58,7 +58,7 @@ describe('connections', () => {
     expect(response.headers.get('x-request-id')).toMatch(/^rq_/)
   })
 
-  test('a client that goes away in the middle of its body is its own trouble: no failure of ours, and none of the database', async () => {
+  test('a client that disconnects mid-body is not reported as a server or database failure', async () => {
     const head = `POST /v1/leases HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${bench().admin}\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{`
     const arrived = once(bench().api.server, 'request') as Promise<[IncomingMessage]>
     const { end } = await send(head)

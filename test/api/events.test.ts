@@ -3,13 +3,13 @@ import type { EventView } from '../../src/model/wire/index.ts'
 import { eachStore } from '../support/stores.ts'
 import { makeBench, type Bench } from './support.ts'
 
-eachStore('the feed of events over HTTP', (open) => {
+eachStore('the event feed over HTTP', (open) => {
   let bench: Bench
   afterEach(() => bench.close())
   const read = async (query: string, token = bench.admin): Promise<{ events: EventView[]; next: number }> =>
     (await bench.call<{ events: EventView[]; next: number }>('GET', `/v1/events${query}`, undefined, { token })).body
 
-  test('read in pages it is the same as at once, without a gap and without a repetition', async () => {
+  test('paging gives the same events as one read, without gaps or repeats', async () => {
     bench = await makeBench(await open())
     await bench.lease()
     await bench.lease()
@@ -26,7 +26,7 @@ eachStore('the feed of events over HTTP', (open) => {
     expect(paged.map((event) => event.seq)).toEqual(all.events.map((event) => event.seq))
   })
 
-  test('target finds the events of a lease by id and by name, also after its end (orphans R84)', async () => {
+  test("target finds a lease's events by id and by name, even after it has ended", async () => {
     bench = await makeBench(await open())
     const { lease } = await bench.lease({ slug: 'findable' })
     await bench.lease({ slug: 'another' })
@@ -39,7 +39,7 @@ eachStore('the feed of events over HTTP', (open) => {
     }
   })
 
-  test('backwards it is the newest ones, in the order of time, page after page', async () => {
+  test('paging backwards returns the newest events, in chronological order', async () => {
     bench = await makeBench(await open())
     const { lease } = await bench.lease({ slug: 'findable' })
     await bench.lease()
@@ -54,7 +54,7 @@ eachStore('the feed of events over HTTP', (open) => {
     for (const wrong of ['before=x', 'before=5&after=2']) expect((await bench.call('GET', `/v1/events?${wrong}`)).status, wrong).toBe(400)
   })
 
-  test('a cursor moves on past events of others, so that nobody reads them over and over', async () => {
+  test('a cursor advances past events that are filtered out, so they are not read again', async () => {
     bench = await makeBench(await open())
     await bench.lease()
     const { next: end } = await read('')
@@ -73,7 +73,7 @@ eachStore('the feed of events over HTTP', (open) => {
     expect(events.map((event) => event.code)).toEqual(['project.created'])
   })
 
-  test('a waiting reader is not woken for good by events that are not for it, and is answered empty at the end of its time', async () => {
+  test('a long poll keeps waiting through unrelated events, and returns empty at its timeout', async () => {
     bench = await makeBench(await open(), { start: false })
     const token = await bench.token('user', 'default')
     const { next } = await read('', token)

@@ -11,7 +11,7 @@ const passes = (bind: string, header: string | undefined): boolean => {
   }
 }
 
-describe('the name by which the coordinator is asked (DNS rebinding)', () => {
+describe('the Host header (DNS rebinding)', () => {
   test.each(['localhost', 'LOCALHOST:7400', '127.0.0.1', '127.0.0.1:7400', '[::1]', '[::1]:7400'])(
     'on a loopback bind %s is answered',
     (header) => {
@@ -34,7 +34,7 @@ describe('the name by which the coordinator is asked (DNS rebinding)', () => {
     expect(passes('127.0.0.1', header)).toBe(false)
   })
 
-  test('the address of the bind itself is a name too, and a public bind answers to every name', () => {
+  test('the bind address is a valid host too, and a public bind accepts every host', () => {
     expect(passes('127.0.0.5', '127.0.0.5:7400')).toBe(true)
     expect(passes('127.0.0.1', '127.0.0.5:7400')).toBe(false)
     expect(passes('0.0.0.0', 'build.example:7400')).toBe(true)
@@ -56,7 +56,7 @@ describe('the name by which the coordinator is asked (DNS rebinding)', () => {
 
   describe('in the server', () => {
     const bench = benchForAll({ start: false })
-    test('a foreign name is 400 before the token is looked at, also with a valid one', async () => {
+    test('a foreign host is 400 before authentication, even with a valid token', async () => {
       for (const token of [bench().admin, null]) {
         const { status, body } = await bench().call('GET', '/v1/health', undefined, { token, headers: { host: 'evil.example' } })
         expect({ status, error: body['error'] }).toEqual({ status: 400, error: 'bad_request' })

@@ -50,7 +50,7 @@ eachStore('leases over HTTP', (open) => {
     )
   })
 
-  test('null is as good as missing, and what is above the cap is capped with a warning (leases R14, R15)', async () => {
+  test('null counts as missing, and values above the cap are capped with a warning', async () => {
     bench = await makeBench(await open())
     const body = {
       leaseID: null,
@@ -83,7 +83,7 @@ eachStore('leases over HTTP', (open) => {
     expect(body['message']).toContain('no room left')
   })
 
-  test('a backend or project that is not there is bad input, with those that there are', async () => {
+  test('an unknown backend or project is bad input, and the error lists the known ones', async () => {
     bench = await makeBench(await open(), { start: false })
     for (const [input, message] of [
       [{ backend: 'moon' }, 'backend: project "default" has no backend "moon"; available: local'],
@@ -94,7 +94,7 @@ eachStore('leases over HTTP', (open) => {
     }
   })
 
-  test('the same request key answers the same lease and token: 202 while provisioning, 200 when active (leases R10)', async () => {
+  test('the same idempotency key returns the same lease and token: 202 while provisioning, 200 when active', async () => {
     bench = await makeBench(await open())
     const hanging = gate()
     bench.provider.onCreate = async () => {
@@ -126,7 +126,7 @@ eachStore('leases over HTTP', (open) => {
     })
   })
 
-  test('PUT makes a lease under its own id, answers 200 to the same again, and 409 to another or once it has ended (leases R11)', async () => {
+  test('PUT creates a lease under the given id, and answers 200 to a replay and 409 to a different request or once it has ended', async () => {
     bench = await makeBench(await open())
     const id = `lh_${hex(6)}`
     const put = (body: object) => bench.call('PUT', `/v1/leases/${id}`, body)
@@ -142,7 +142,7 @@ eachStore('leases over HTTP', (open) => {
     expect(bench.provider.count('create')).toBe(1)
   })
 
-  test('a lease that is released while its create waits is 409 lease_state_changed (leases R34)', async () => {
+  test('a lease that is released while its create waits is 409 lease_state_changed', async () => {
     bench = await makeBench(await open())
     const [called, hanging] = [gate<string>(), gate()]
     bench.provider.onCreate = async (request) => {
@@ -161,7 +161,7 @@ eachStore('leases over HTTP', (open) => {
     hanging.open()
   })
 
-  test('cancel-create leaves a tombstone that a create which arrives later can not pass (leases R10)', async () => {
+  test('cancel-create leaves a tombstone that blocks a later create', async () => {
     bench = await makeBench(await open())
     const [id, key] = [`lh_${hex(6)}`, `cat_${hex(16)}`]
     const cancelled = await bench.call('POST', `/v1/leases/${id}/cancel-create`, { createAttemptID: key })
@@ -171,7 +171,7 @@ eachStore('leases over HTTP', (open) => {
     expect(bench.provider.count('create')).toBe(0)
   })
 
-  test('a heartbeat moves the end and takes no body, an idle time of its own, or the provider that it expects', async () => {
+  test('a heartbeat moves the expiry, and accepts no body, a new idle timeout or the expected provider', async () => {
     bench = await makeBench(await open())
     const { lease } = await bench.lease({ idleTimeoutSeconds: 600 })
     const beat = (body?: unknown) => bench.call('POST', `/v1/leases/${lease.id}/heartbeat`, body)
@@ -186,7 +186,7 @@ eachStore('leases over HTTP', (open) => {
     expect((await beat({ expectedProvider: 'A W S' })).status).toBe(400)
   })
 
-  test('a release without a body keeps a kept box, with delete: true it goes, and repeating either is safe (leases R30-R32)', async () => {
+  test('a release without a body retains a kept box, delete: true deletes it, and both are idempotent', async () => {
     bench = await makeBench(await open())
     const { lease } = await bench.lease({ keep: true })
     const release = async (body?: object): Promise<LeaseView> =>
@@ -224,7 +224,7 @@ eachStore('leases over HTTP', (open) => {
     expect((await bench.call('GET', `/v1/leases/${first.lease.slug}`)).body['lease'].id).toBe(first.lease.id)
   })
 
-  test('an administrator deletes a kept lease of somebody and is answered when its box is gone', async () => {
+  test("an admin deletes another user's kept lease, and gets the response when its box is gone", async () => {
     bench = await makeBench(await open())
     const { lease } = await bench.lease({ keep: true }, { token: await bench.token('user', 'default', 'ann') })
     const { status, body } = await bench.call('POST', `/v1/admin/leases/${lease.id}/delete`)
@@ -235,7 +235,7 @@ eachStore('leases over HTTP', (open) => {
     })
   })
 
-  test('a server that closes answers those who wait with what it knows: 202', async () => {
+  test('a closing server answers waiting requests with 202 and the current state', async () => {
     bench = await makeBench(await open())
     const [called, hanging] = [gate(), gate()]
     bench.provider.onCreate = async () => {

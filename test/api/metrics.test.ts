@@ -13,7 +13,7 @@ eachStore('the metrics', (open) => {
     return { status: statusCode, type: got['content-type'], lines: body.split('\n').filter((line) => !line.startsWith('#')) }
   }
 
-  test('show the state of all replicas, what was called, and how long it took from being given up to proved gone (case E3)', async () => {
+  test('show the state of all replicas, provider calls, and the time from release to verified deletion', async () => {
     bench = await makeBench(await open())
     const kept = await bench.lease()
     const { lease } = await bench.lease()
@@ -37,7 +37,7 @@ eachStore('the metrics', (open) => {
     )
   })
 
-  test('are for those who sign in; a project sees its own, and nothing of what the process did for others', async () => {
+  test('need authentication; a project sees only its own metrics', async () => {
     bench = await makeBench(await open())
     const mine = await bench.lease()
     await bench.lease({ project: 'other' })

@@ -31,7 +31,7 @@ describe('/openapi.json', () => {
       Object.entries(methods).map(([method, operation]) => ({ path, method, operation })),
     )
 
-  test('is OpenAPI 3.1 with the names of the contract, and the same twice', async () => {
+  test("is OpenAPI 3.1 with the contract's names, and is deterministic", async () => {
     const document = await read()
     expect(document).toMatchObject({ openapi: '3.1.0', info: { title: 'Leasehold', version: 'test' } })
     expect(await read()).toEqual(document)
@@ -145,7 +145,7 @@ describe('/openapi.json', () => {
     )
   })
 
-  test('gives every operation an id of its own, a summary, a described answer with a schema, and the error form', async () => {
+  test('gives every operation a unique id, a summary, a described response with a schema, and the error format', async () => {
     const all = operations(await read())
     expect(new Set(all.map(({ operation }) => operation.operationId)).size).toBe(all.length)
     for (const { path, method, operation } of all) {

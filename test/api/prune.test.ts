@@ -1,4 +1,4 @@
-/** The routes of applications, on real ones: an app set in a file, repositories in a folder, and a Swarm that is played. */
+/** The application routes, with an app set in a file, repositories in a folder and a fake Swarm. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { Store } from '../../src/store/store.ts'
 import type { ApplicationPlanView, ApplicationView, PlanAnswerView, PruneStatusView } from '../../src/prune/wire.ts'
@@ -49,7 +49,7 @@ const refused = async (method: string, path: string, body?: unknown, token = ben
 }
 
 describe('the routes of applications', () => {
-  test('before an app set loaded, nothing is said of applications, and a name is not called unknown (prune R20)', async () => {
+  test('before an app set has loaded, no applications are reported, and no name is called unknown', async () => {
     expect(await status()).toMatchObject({ holder: null, appSet: { mode: 'file', loadedAt: null }, applications: [], updatedAt: null })
     expect(await refused('GET', '/v1/prune/applications/edge')).toMatchObject({ status: 503, error: 'not_ready' })
   })
@@ -106,16 +106,16 @@ describe('the routes of applications', () => {
     expect(await names('?swarm=west')).toEqual([])
   })
 
-  test('a plan that can not be made says so, and is no empty plan', async () => {
+  test('a failed plan is reported as failed, not as empty', async () => {
     await controller.round()
     scratch.repository('repo').commit({ 'web.yml': 'services: {app: {image: x, pid: host}}' })
-    // What was fetched a moment ago is not fetched again.
+    // A recent fetch is not repeated.
     controller.clock.ms += 2000
     const { body } = await bench.call<{ plans: PlanAnswerView[] }>('POST', '/v1/prune/plans', {})
     expect(body.plans).toMatchObject([{ kind: 'failed', application: 'edge', faults: [{ file: 'web.yml', line: 1 }] }])
   })
 
-  test('bad input is refused with what is wrong and what would be right', async () => {
+  test('bad input is refused with the error and the valid input', async () => {
     await controller.round()
     const cases = [
       ['GET', '/v1/prune/applications/nobody', undefined, 404, /application "nobody" is not in/],
@@ -149,7 +149,7 @@ describe('the routes of applications', () => {
     }
   })
 
-  test('a Swarm that does not answer is unknown, and its history is refused rather than empty (prune R24)', async () => {
+  test('an unreachable Swarm is unknown, and its history is an error rather than empty', async () => {
     await controller.round()
     fake.plan('die-before', 1)
     await controller.later(60_000)
@@ -159,7 +159,7 @@ describe('the routes of applications', () => {
     expect(body.plans).toMatchObject([{ kind: 'failed', error: expect.stringMatching(/cannot reach the Swarm/) as string }])
   })
 
-  test('no more than four plans are made at once; a fifth is told when to come again', async () => {
+  test('at most four plans run at once; a fifth gets a retry time', async () => {
     await controller.round()
     const all = await Promise.all(Array.from({ length: 6 }, () => bench.call('POST', '/v1/prune/plans', {})))
     expect(all.map((one) => one.status).toSorted((a, b) => a - b)).toEqual([200, 200, 200, 200, 429, 429])
@@ -168,7 +168,7 @@ describe('the routes of applications', () => {
     expect((await bench.call('POST', '/v1/prune/plans', {})).status).toBe(200)
   })
 
-  test('a controller id that another installation holds: who holds it is shown, and a person takes it (prune R74, 7.3)', async () => {
+  test('a controller id owned by another installation shows its owner, and an operator can take it over', async () => {
     await controller.round()
     const database = sqliteDatabase()
     const second = await database.open()
@@ -196,7 +196,7 @@ describe('the routes of applications', () => {
     }
   })
 
-  test('releases of another controller id move to this one by a person’s word, object for object as they are (prune R75)', async () => {
+  test('an operator moves the releases of another controller id to this one, with their objects unchanged', async () => {
     scratch.appSet({ name: 'edge' })
     await controller.later(10_000)
     await controller.later(180_000)
@@ -235,7 +235,7 @@ describe('a coordinator without an app set', () => {
     ['POST', '/v1/prune/plans', {}],
     ['POST', '/v1/prune/applications/edge/apply', {}],
     ['POST', '/v1/prune/controller/reclaim', { instance: 'x', reason: 'x' }],
-  ])('%s %s says that it follows no applications, and what to set', async (method, path, body) => {
+  ])('%s %s says that it syncs no applications, and what to set', async (method, path, body) => {
     const answer = await without().call(method, path, body)
     expect(answer).toMatchObject({ status: 409, body: { error: 'applications_disabled' } })
     expect(answer.body['message']).toMatch(/--appset-file, --appset-dir or --appset-repo/)

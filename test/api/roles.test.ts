@@ -1,4 +1,4 @@
-/** Who may what: every route, asked by every role of one project and of all (decisions, Roles). */
+/** Authorization: every route, requested by every role, both project-scoped and global. */
 import { beforeAll, describe, expect, test } from 'vitest'
 import { roles } from '../../src/model/wire/index.ts'
 import { benchForAll } from './support.ts'
@@ -11,7 +11,7 @@ const operators: readonly Who[] = ['operator', 'admin', 'all-operator', 'all-adm
 const overAll: readonly Who[] = ['all-user', 'all-operator', 'all-approver', 'all-admin']
 const admins: readonly Who[] = ['admin', 'all-admin']
 
-/** An allowed request may still be refused for what it asks; never with 401 or 403. */
+/** An allowed request may still be refused for its content, but never with 401 or 403. */
 const matrix: readonly [method: string, path: string, body: object | undefined, allowed: readonly Who[]][] = [
   ['GET', '/v1/leases', undefined, every],
   ['POST', '/v1/leases', { backend: 'no-such-backend' }, every],
@@ -161,7 +161,7 @@ describe('roles and routes', () => {
     ])
   })
 
-  test("a lease of another project is 404 for everybody of this one, and 403 for none: ids don't leak (decisions, Roles)", async () => {
+  test("another project's lease is 404 for every role, never 403, so ids do not leak", async () => {
     const theirs = await bench().lease({ project: 'other', slug: 'theirs' })
     for (const who of everybody) {
       const token = tokens.get(who) as string

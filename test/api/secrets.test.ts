@@ -1,4 +1,4 @@
-/** Canaries: a secret leaves in the answer to its making and nowhere else. */
+/** Canaries: a secret appears only in the response that creates it. */
 import { afterEach, expect, test } from 'vitest'
 import type { Log } from '../../src/engine/context.ts'
 import { eachStore } from '../support/stores.ts'
@@ -9,7 +9,7 @@ eachStore('secrets', (open) => {
   let bench: Bench
   afterEach(() => bench.close())
 
-  test('no token, lease token, backend secret, installation secret or key of the keyed tag is in any other answer, event or line of the log', async () => {
+  test('no token, lease token, backend secret, installation secret or tag signing key is in any other response, event or log line', async () => {
     const lines: unknown[] = []
     const keep = (fields: object, message: string): void => void lines.push({ ...fields, message })
     const log: Log = { debug: keep, info: keep, warn: keep, error: keep }
@@ -72,7 +72,7 @@ eachStore('secrets', (open) => {
     answers.push(await bench.call('POST', `/v1/leases/${lease.id}/release`, {}, { token: leaseToken }))
     answers.push(await bench.call('POST', '/v1/installation/adopt', { reason: 'a canary' }))
     answers.push(await bench.call('POST', '/v1/installation/fork', { reason: 'a canary' }))
-    // A failure that nobody foresaw, with secrets in its text.
+    // An unexpected failure with secrets in its message.
     const { createHash } = await import('node:crypto')
     const broken = async (): Promise<never> => {
       throw new Error(`select failed for ${token} of postgres://me:canary-two@db/x`)
@@ -92,7 +92,7 @@ eachStore('secrets', (open) => {
       expect(logged).not.toContain(secret)
       expect(written).not.toContain(createHash('sha256').update(secret).digest('hex'))
     }
-    // The masks are there, and what is no secret is shown: the canaries were looked for in the right place.
+    // The masks and the non-secret values are present, so the right output was searched.
     expect(written).toContain('"config":{"apiToken":"***","nested":{"Password":"***","list":[{"secretAccessKey":"***"}]},"region":"here"}')
   })
 })

@@ -30,7 +30,7 @@ eachStore('the service itself', (open) => {
     expect((await ready()).status).toBe(200)
   })
 
-  test('its status names this replica, counts by state, and shows what concerns the asker only', async () => {
+  test('its status names this replica, counts by state, and shows only what the caller may see', async () => {
     bench = await makeBench(await open())
     await bench.lease()
     await bench.lease({ project: 'other' })
@@ -48,7 +48,7 @@ eachStore('the service itself', (open) => {
   })
 })
 
-describe('errors of a database that is not there', () => {
+describe('database outage errors', () => {
   const withCode = (code: string, more: object = {}): Error => Object.assign(new Error('x'), { code, ...more })
   test.each([
     ['a refused connection', withCode('ECONNREFUSED')],
@@ -60,7 +60,7 @@ describe('errors of a database that is not there', () => {
     ['a busy file', withCode('ERR_SQLITE_ERROR', { errcode: 5 })],
     ['a full disk', withCode('ERR_SQLITE_ERROR', { errcode: 13 })],
     ['a read error with its extended code', withCode('ERR_SQLITE_ERROR', { errcode: 266 })],
-  ])('%s is one', (_name, error) => expect(isDatabaseUnavailable(error)).toBe(true))
+  ])('%s is an outage', (_name, error) => expect(isDatabaseUnavailable(error)).toBe(true))
 
   test.each([
     ['a violated constraint', withCode('ERR_SQLITE_ERROR', { errcode: 1555 })],
@@ -68,5 +68,5 @@ describe('errors of a database that is not there', () => {
     ['a violated key', withCode('23505', { severity: 'ERROR' })],
     ['a fault of ours', new TypeError('x is not a function')],
     ['what is no error', 'ECONNREFUSED'],
-  ])('%s is none', (_name, error) => expect(isDatabaseUnavailable(error)).toBe(false))
+  ])('%s is not an outage', (_name, error) => expect(isDatabaseUnavailable(error)).toBe(false))
 })

@@ -9,7 +9,7 @@ eachStore('signing in', (open) => {
   let bench: Bench
   afterEach(() => bench.close())
 
-  test('no token, one that is malformed, and one that nobody made are 401 with WWW-Authenticate; the right one is let in', async () => {
+  test('a missing, malformed or unknown token is 401 with WWW-Authenticate; a valid one is accepted', async () => {
     bench = await makeBench(await open(), { start: false })
     const none = await bench.call('GET', '/v1/leases', undefined, { token: null })
     expect({ status: none.status, error: none.body['error'], header: none.headers['www-authenticate'] }).toEqual({
@@ -48,7 +48,7 @@ eachStore('signing in', (open) => {
     expect({ status, message: answer['message'] }).toEqual({ status: 401, message: 'the token is revoked' })
   })
 
-  test('a token that another replica revoked is refused once it was not used here for a while', async () => {
+  test('a token revoked on another replica is refused once its cache entry here has expired', async () => {
     bench = await makeBench(await open(), { start: false })
     const token = await bench.token('user', 'default', 'ann')
     const [ann] = (await listTokens(bench.engine.context, root)).filter((one) => one.name === 'ann')
@@ -56,7 +56,7 @@ eachStore('signing in', (open) => {
     expect((await bench.call('GET', '/v1/leases', undefined, { token })).status).toBe(401)
   })
 
-  test('a token is good until its end and not a moment longer, used a moment ago or not', async () => {
+  test('a token is valid until exactly its expiry, even if it was just used', async () => {
     const store = await open()
     bench = await makeBench(store, { start: false })
     await setClock(store, await store.now())
@@ -65,7 +65,7 @@ eachStore('signing in', (open) => {
     await advance(store, 59_999)
     expect((await bench.call('GET', '/v1/leases', undefined, { token })).status).toBe(200)
     await advance(store, 1)
-    // It was remembered for the millisecond that it had left.
+    // It was cached for its one remaining millisecond.
     await expect.poll(async () => (await bench.call('GET', '/v1/leases', undefined, { token })).status).toBe(401)
   })
 
@@ -127,14 +127,14 @@ eachStore('signing in', (open) => {
 })
 
 test.each(['proxy.example', '10.0.0', '10.0.0.0/33', '0.0.0.0/0', '010.0.0.1', 'fd00:::1', '10.0.0.1,'])(
-  '%s is no trusted proxy',
+  '%s is not a valid trusted proxy',
   (value) => {
     expect([readNetworks(value).ok, readNetworks('10.0.0.0/8, fd00::/8').value]).toEqual([false, '10.0.0.0/8,fd00::/8'])
   },
 )
 
 describe('the count of failed sign-ins', () => {
-  test('20 at once pass, then 10 a minute, for each address by itself', () => {
+  test('allows a burst of 20, then 10 a minute, per address', () => {
     let now = 0
     const failures = createSignInFailures(() => now)
     for (let i = 0; i < 20; i++) expect(failures.count('a')).toBe(0)

@@ -1,4 +1,4 @@
-/** The API on a real store with a real engine and a scripted provider, and a way to call it that holds every answer to the published document. */
+/** The API on a real store and engine with a scripted provider, and a client that validates every response against the OpenAPI document. */
 import { Compile, type Validator } from 'typebox/compile'
 import type { TSchema } from 'typebox'
 import { afterAll, beforeAll, expect } from 'vitest'
@@ -24,7 +24,7 @@ export interface Reply<T = Record<string, unknown>> {
   headers: Record<string, unknown>
 }
 export interface Call {
-  /** null: none is sent. */
+  /** Null sends no token. */
   token?: string | null
   headers?: Record<string, string>
 }
@@ -33,10 +33,10 @@ export interface Bench {
   engine: Engine
   store: Store
   provider: Scripted
-  /** The admin of every project. */
+  /** A global admin token. */
   admin: string
   token(role: Role, project: string | null, name?: string): Promise<string>
-  /** A body that is a text is sent as it is. */
+  /** A string body is sent as is. */
   // oxlint-disable-next-line typescript/no-explicit-any -- the published document has checked it
   call<T = Record<string, any>>(method: string, path: string, body?: unknown, options?: Call): Promise<Reply<T>>
   lease(body?: object, options?: Call): Promise<LeaseAnswer & { leaseToken: string }>
@@ -48,7 +48,7 @@ interface Document {
   components: { schemas: Record<string, object> }
 }
 
-/** References resolved, and every object closed that does not say otherwise: an answer shows what is published and nothing else. */
+/** Resolves references and closes every object by default, so a response may contain only published fields. */
 const strict = (node: unknown, components: Record<string, object>): unknown => {
   if (Array.isArray(node)) return node.map((one) => strict(one, components))
   if (typeof node !== 'object' || node === null) return node
@@ -69,7 +69,7 @@ const createContract = (api: Api) => {
   }))
   return (method: string, url: string, status: number, body: unknown): void => {
     const [pathname = ''] = url.split('?')
-    // A literal path goes before one with a parameter.
+    // A literal path takes precedence over one with a parameter.
     const found = templates
       .filter(({ pattern }) => pattern.test(pathname))
       .toSorted((a, b) => a.path.split('{').length - b.path.split('{').length)[0]
@@ -88,9 +88,9 @@ export interface BenchOptions {
   log?: Log
   host?: string
   publicUrl?: string
-  /** false: the pipelines stand still. */
+  /** False leaves the pipelines stopped. */
   start?: boolean
-  /** The applications behind it; missing: there are none. */
+  /** The applications to serve. Omitted: none. */
   prune?: PruneDoor
   oidc?: ApiOptions['oidc']
   /** More options of the engine. */
@@ -100,7 +100,7 @@ export interface BenchOptions {
 /** Projects `default` and `other`, each with a backend of its own account. */
 export const makeBench = async (store: Store, options: BenchOptions = {}): Promise<Bench> => {
   const log = options.log ?? silentLog
-  // Under the name of the first backend's provider, so that the first start is the real one.
+  // Uses the default backend's provider name, so the real bootstrap runs.
   const provider = scriptedProvider('process')
   const metrics = createMetrics({ ofProcess: false })
   const engine = await createEngine({
@@ -180,7 +180,7 @@ export const makeBench = async (store: Store, options: BenchOptions = {}): Promi
   }
 }
 
-/** One bench on SQLite for a whole suite: for what has nothing to do with the database. */
+/** One SQLite bench for a whole suite, for tests that do not depend on the database. */
 export const benchForAll = (options: BenchOptions = {}): (() => Bench) => {
   let bench: Bench | undefined
   const database = sqliteDatabase()

@@ -1,4 +1,4 @@
-/** Sweeps, findings of sweeps and explanations over HTTP: every answer is held to the published document by `call`. */
+/** Sweeps, their findings and explanations over HTTP. `call` validates every response against the OpenAPI document. */
 import { afterEach, expect, test } from 'vitest'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import type { ExplanationView, FindingView, PlanView, SweepView } from '../../src/model/wire/index.ts'
@@ -31,7 +31,7 @@ eachStore('sweeps over HTTP', (open) => {
     return { id: lease.id, key: `process/${lease.location}/${lease.cloudID}` }
   }
 
-  test('a sweep is asked for, answered with its certificate, listed, and read', async () => {
+  test('a requested sweep returns its report, which can be listed and read', async () => {
     await start()
     const { key } = await orphan()
     const { status, body } = await sweep()
@@ -46,7 +46,7 @@ eachStore('sweeps over HTTP', (open) => {
     expect((await bench.call('GET', '/v1/sweeps/sw_none')).body['error']).toBe('not_found')
   })
 
-  test('what could be taken back is planned with its proof, read by the beginning of its hash, and in mode report not approved', async () => {
+  test('a plan has the proofs of its deletions, is found by a hash prefix, and cannot be approved in report mode', async () => {
     await start()
     const { key } = await orphan()
     for (let i = 0; i < 2; i++) {
@@ -64,7 +64,7 @@ eachStore('sweeps over HTTP', (open) => {
     expect({ status: refused.status, error: refused.body['error'] }).toEqual({ status: 409, error: 'plan_not_waiting' })
   })
 
-  test('a dry run is answered and not kept', async () => {
+  test('a dry run is returned but not stored', async () => {
     await start()
     await orphan()
     const { status, body } = await sweep({ dryRun: true, backend: 'local' })
@@ -72,7 +72,7 @@ eachStore('sweeps over HTTP', (open) => {
     expect((await bench.call('GET', '/v1/sweeps')).body['sweeps']).toEqual([])
   })
 
-  test('implausible counts are let pass by an operator, of one backend, with a reason (decisions, guard on counts)', async () => {
+  test('an operator overrides the inventory check of one backend, with a reason', async () => {
     await start()
     for (let i = 0; i < 5; i++) await bench.lease({ ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     bench.provider.onList = () => [
@@ -91,7 +91,7 @@ eachStore('sweeps over HTTP', (open) => {
     expect((await sweep()).body.sweeps[0]?.guard).toMatch(/^tripped/)
   })
 
-  test('an account behind a backend that changed is told, not judged', async () => {
+  test('a backend whose account changed is reported, and nothing is classified', async () => {
     await start()
     bench.provider.scope = async () => ({ kind: 'known', scope: 'scripted:three' as never, description: 'another account' })
     const { body } = await bench.call<{ sweeps: SweepView[] }>('POST', '/v1/sweeps', { project: 'other' })

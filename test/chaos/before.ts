@@ -1,6 +1,6 @@
 /**
- * The program of the version before, as its users have it while they upgrade: of the last tag, and before there is one, of the commit that lacks this version's
- * newest migration. Taken from the history of this repository.
+ * Builds the previous version from this repository's history: the last tag or, without one, the last commit that lacks the newest
+ * migration.
  */
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
@@ -36,7 +36,7 @@ const withoutMigration = (file: string): Before => {
   }
 }
 
-/** Where the version before is to be had, if at all: a shallow clone or an unpacked archive has no history. */
+/** Finds the previous version. A shallow clone or an unpacked archive has no history. */
 export const findBefore = (): Before => {
   const newest = migrations.findLast((one) => one.mark === 'expand')
   if (newest === undefined) return { kind: 'missing', why: 'no migration is marked expand' }
@@ -49,7 +49,7 @@ export const findBefore = (): Before => {
   }
 }
 
-/** Unpacks it beside this checkout's dependencies. @returns where its program is, and how to take it away again */
+/** Unpacks it beside this checkout's dependencies. @returns the program's path and a cleanup function */
 export const unpackBefore = (before: Before & { kind: 'found' }): { program: string; remove(): void } => {
   const at = mkdtempSync(join(tmpdir(), 'leasehold-before-'))
   mkdirSync(at, { recursive: true })

@@ -33,7 +33,7 @@ serviceOr(
       before.kind === 'missing' ? before.why : '',
     )('of two versions', () => {
       it(
-        'end each lease exactly once and none early, leave nothing, and lose and repeat no event, while they are killed, stand still, are cut off, and have a wrong clock (cases H8, M11)',
+        'end each lease exactly once and none early, leak nothing, and neither lose nor repeat an event, despite kills, stalls, partitions and clock skew',
         { timeout },
         () => holds(planOf(1, 50_000), 'npm run chaos -- --seed 1 --seconds 50', 30),
       )
@@ -41,8 +41,8 @@ serviceOr(
   })
 })
 
-describe.runIf(before.kind === 'found')('the version before', () => {
-  it('is unpacked with its program, and taken away again', () => {
+describe.runIf(before.kind === 'found')('the previous version', () => {
+  it('is unpacked with its program, and cleaned up', () => {
     if (before.kind !== 'found') return
     expect(before.commit).toMatch(/^[0-9a-f]{40}$/)
     const unpacked = unpackBefore(before)

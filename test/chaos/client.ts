@@ -1,29 +1,26 @@
-/** Requests of a client that lives with replicas that die, stand still and hang: each is asked for briefly, then another is asked the same. */
+/** A client for replicas that die, stall and hang: each request has a short timeout, and is then retried on another replica. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Chance } from '../simulation/engine/random.ts'
 import type { Answer } from '../support/coordinator.ts'
 
 export interface Caller {
-  /**
-   * Asks one replica after the other until one answers with something that stands.
-   * @returns null: the run is over, and nobody answered
-   */
+  /** Tries replicas in turn until one gives a final response. @returns null if the run ended without one */
   call<T>(method: string, path: string, body?: unknown): Promise<Answer<T> | null>
 }
 
-/** Sent again: not there, not reachable, busy, or full for now. */
+/** Statuses that are retried: unavailable, unreachable, busy or temporarily full. */
 const passing = new Set([429, 500, 502, 503, 504])
 const patienceMs = 4_000
-/** Who did not answer is left alone for so long. */
+/** How long an unresponsive replica is avoided. */
 const avoidMs = 10_000
 
 export interface Callers {
   urls: readonly string[]
   token: string
   chance: Chance
-  /** No more is asked for. */
+  /** True once no more requests should be sent. */
   over: () => boolean
-  /** An answer that is passed over: which status, of what. */
+  /** Called for each response that is retried. */
   passedOver: (status: number, what: string, body: unknown) => void
 }
 
@@ -52,7 +49,7 @@ export const createCaller = ({ urls, token, chance, over, passedOver }: Callers)
           if (!passing.has(answer.status)) return answer
           passedOver(answer.status, `${method} ${path}`, answer.body)
         } catch (error) {
-          // It died, stands still, or was cut off: what it did of this is not known, so the same is asked again.
+          // The replica died, stalled or was cut off. The outcome is unknown, so the request is repeated.
           if ((error as Error).name === 'TimeoutError') avoided.set(url, performance.now() + avoidMs)
         }
         if (over()) return null

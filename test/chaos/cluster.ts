@@ -1,4 +1,4 @@
-/** A PostgreSQL of its own and three coordinators on it, each with a network of its own in between. */
+/** A private PostgreSQL server and three coordinators, each connected through its own proxy. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -23,7 +23,7 @@ export interface Cluster {
 
 const sweepEvery = { LEASEHOLD_ORPHAN_CLEANUP_INTERVAL_SECONDS: '10', LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: '10' }
 
-/** @param before where the version before is; only asked for if the plan has a replica of it */
+/** @param before locates the previous version; called only if the plan has a replica of it */
 export const startCluster = async (plan: Plan, before: Before): Promise<Cluster> => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-chaos-'))
   const [data, logs] = [join(folder, 'data'), join(folder, 'logs')]
@@ -47,7 +47,7 @@ export const startCluster = async (plan: Plan, before: Before): Promise<Cluster>
     const proxies: Proxy[] = []
     const replicas: Replica[] = []
     undo.push(() => Promise.all(replicas.map((one) => one.stop())))
-    // The one of the version before comes first: it makes the schema that the others then bring forward while it runs.
+    // The previous version starts first and creates the schema, which the others migrate while it runs.
     const order = plan.replicas
       .map((_, i) => i)
       .toSorted((a, b) => Number(plan.replicas[b]?.version === 'before') - Number(plan.replicas[a]?.version === 'before'))

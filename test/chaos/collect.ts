@@ -1,4 +1,4 @@
-/** Reads at the end what is on record: from the database itself, past every coordinator, and from what is left on this machine. */
+/** Collects the final state directly from the database and from this machine, without a coordinator. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import pg from 'pg'
@@ -41,7 +41,7 @@ export const readRows = async (url: string): Promise<Rows> => {
   }
 }
 
-/** How many rows still move: nothing ends before they stand still. */
+/** Counts the rows that are still changing. The run ends only when there are none. */
 export const countMoving = async (url: string): Promise<string | null> => {
   const client = await connect(url)
   try {

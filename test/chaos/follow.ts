@@ -4,7 +4,7 @@ import type { EventView } from '../../src/model/wire/index.ts'
 import type { Caller } from './client.ts'
 import type { History } from './history.ts'
 
-/** @param done nothing comes any more: it ends with the first empty page after that */
+/** @param done true once no more events will come; following ends at the next empty page */
 export const follow = async (caller: Caller, followed: History['followed'], done: () => boolean): Promise<void> => {
   let after = 0
   for (;;) {

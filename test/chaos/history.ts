@@ -1,24 +1,24 @@
-/** What is on record after a run of the chaos suite: what clients were told meanwhile, and what the database, the feed and the machine say at the end. */
+/** The record of a chaos run: the responses that clients got, and the final state of the database, the feed and the machine. */
 import type { UnaskedEnd } from './replica.ts'
 
-/** What one client asked for and was told, of one lease. Times are ISO 8601, as the coordinators answered them. */
+/** One client's requests and responses for one lease. Times are ISO 8601, as the coordinators returned them. */
 export interface Told {
   lease: string
-  /** A create was answered with the lease: it may not be forgotten any more. */
+  /** A create returned the lease, so it must not be lost. */
   created: boolean
-  /** It was answered as active. */
+  /** A response showed it as active. */
   active: boolean
-  /** The latest end that an answered beat, or an answered create, promised. */
+  /** The latest expiry that a heartbeat or create response promised. */
   aliveUntil: string | null
   released: boolean
   cancelled: boolean
-  /** Ids that its one request key was answered with. */
+  /** The ids returned for its idempotency key. */
   ids: string[]
-  /** It was answered as over. */
+  /** A response showed it as ended. */
   over: boolean
-  /** It was answered as live after that. */
+  /** A later response showed it as live. */
   revived: string | null
-  /** Its box was looked for right after it had been answered as active, and was not there. */
+  /** Its box was absent right after a response showed the lease as active. */
   boxMissing: string | null
 }
 
@@ -40,7 +40,7 @@ export interface EventFact {
   seq: number | null
   at: number
   code: string
-  /** Ids of what it is about. */
+  /** The ids of its targets. */
   targets: string[]
 }
 
@@ -75,13 +75,13 @@ export interface History {
   removals: RemovalFact[]
   /** The feed at the end, by number. */
   events: EventFact[]
-  /** What a follower of the feed was told meanwhile, page after page, by one replica after the other. */
+  /** The events that a follower received during the run, from changing replicas. */
   followed: { seq: number; id: string }[]
-  /** Whatever is still there of what was made, by name. */
+  /** The names of created resources that still exist. */
   left: string[]
-  /** What the verification of the audit's chain found; empty: it holds. */
+  /** Problems found by verifying the audit chain. */
   audit: string[]
-  /** Which of the calls that providers got came from no attempt on record. */
+  /** Provider calls that match no recorded attempt. */
   strangers: string[]
   ends: UnaskedEnd[]
   /** Answers that no fault explains. */

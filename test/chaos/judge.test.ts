@@ -5,7 +5,7 @@ import { judge } from './judge.ts'
 const t0 = Date.UTC(2026, 10, 30)
 const iso = (ms: number): string => new Date(t0 + ms).toISOString()
 
-/** Two leases: `lh_a` was beaten once and expired at its idle end, `lh_b` was released. */
+/** Two leases: `lh_a` had one heartbeat and expired when idle, and `lh_b` was released. */
 const sound = (): History => {
   const lease = (id: string, over: Partial<LeaseFact>): LeaseFact => ({
     id,
@@ -67,7 +67,7 @@ const sound = (): History => {
   }
 }
 
-/** The same, but the answer to the call for the box of `lh_a` died with its replica, and a person answered for it. */
+/** The same, but the response to the delete call for `lh_a` was lost with its replica, and an operator acknowledged the absence. */
 const answeredFor = (): History => {
   const history = sound()
   Object.assign(first(history.leases), { state: 'failed', failureCode: 'removal_needs_person' })
@@ -77,7 +77,7 @@ const answeredFor = (): History => {
 
 const first = <T>(all: readonly T[]): T => all[0] as T
 
-/** What is done to a sound history, and what is said of it then. */
+/** Corruptions of a valid history, each with the expected complaint. */
 const doctored: Record<string, [(history: History) => void, RegExp]> = {
   'a lease that never ended': [(h) => (first(h.leases).state = 'active'), /lh_a has not ended: it is active/],
   'a lease that ended twice': [
@@ -119,18 +119,18 @@ const doctored: Record<string, [(history: History) => void, RegExp]> = {
   'an answer that no fault explains': [(h) => void h.unexpected.push('500'), /unexpected: 500/],
 }
 
-describe('the judge of the chaos suite', () => {
-  it('finds nothing in a history in which everything holds', () => {
+describe("the chaos suite's checker", () => {
+  it('finds nothing in a valid history', () => {
     expect(judge(sound())).toEqual([])
   })
 
-  it('lets a coordinator end that could not reach the database at its start', () => {
+  it('allows a coordinator to exit if it could not reach the database at startup', () => {
     const history = sound()
     history.ends.push({ replica: 'replica 0', status: 1, signal: null, served: false, log: 'the database could not be opened' })
     expect(judge(history)).toEqual([])
   })
 
-  it('lets a lease fail whose removal a person had to answer for, when its time was over and its event says so; and no other (leases R46)', () => {
+  it('allows a lease to fail only if its removal needed an acknowledgement, it had expired and its event says so', () => {
     expect(judge(answeredFor())).toEqual([])
     const early = answeredFor()
     first(early.told).aliveUntil = iso(12_000)

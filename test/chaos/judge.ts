@@ -1,4 +1,4 @@
-/** Does a history hold? Pure, so that it can be shown what it finds: each doctored history of `judge.test.ts` breaks one promise. */
+/** Checks a history. It is pure so that it can be tested: each corrupted history in `judge.test.ts` breaks one guarantee. */
 import type { EventFact, History, LeaseFact, Told } from './history.ts'
 
 const terminal: Readonly<Record<string, string>> = { 'lease.released': 'released', 'lease.expired': 'expired', 'lease.failed': 'failed' }
@@ -29,7 +29,7 @@ const endings = (history: History, eventsOf: ReadonlyMap<string, EventFact[]>): 
     return problems
   })
 
-/** Nothing ends before its deadline but by its holder; nothing of a live lease is taken back. */
+/** Only its holder ends a lease before its deadline, and nothing of a live lease is deleted. */
 const earlyEnds = (history: History): string[] => {
   const leases = new Map(history.leases.map((lease) => [lease.id, lease]))
   const bound = new Set(history.instances.map((instance) => instance.attempt))
@@ -46,7 +46,7 @@ const earlyEnds = (history: History): string[] => {
   })
 }
 
-/** A call whose answer died with its replica leaves a group that stops until a person answers: its lease ends as failed then (leases R46, R80). */
+/** A response lost with its replica can stop a group's removal until it is acknowledged. The lease then fails with this code. */
 const needsPerson = 'removal_needs_person'
 
 const clientOf = (told: Told, lease: LeaseFact | undefined): string[] => {
@@ -66,7 +66,7 @@ const clientOf = (told: Told, lease: LeaseFact | undefined): string[] => {
   return problems
 }
 
-/** No event twice, none missing, and a follower saw the same feed as whoever reads it at the end. */
+/** No event is repeated or missing, and the follower saw the same feed as a final reader. */
 const feed = ({ events, followed }: History): string[] => {
   const problems: string[] = []
   const numbers = events.map((event) => event.seq)
@@ -83,7 +83,7 @@ const feed = ({ events, followed }: History): string[] => {
   return problems
 }
 
-/** Whatever was made is proved gone, once, and is gone. */
+/** Every created resource is gone, and its deletion was verified once. */
 const leaks = (history: History, eventsOf: ReadonlyMap<string, EventFact[]>): string[] => {
   const gone = new Set(history.removals.filter((removal) => removal.state === 'gone').map((removal) => removal.attempt))
   return [
@@ -105,7 +105,7 @@ const leaks = (history: History, eventsOf: ReadonlyMap<string, EventFact[]>): st
   ]
 }
 
-/** @returns what does not hold, one sentence each; empty: all of it holds */
+/** @returns one sentence per violation */
 export const judge = (history: History): string[] => {
   const eventsOf = new Map<string, EventFact[]>()
   for (const event of history.events) for (const target of event.targets) eventsOf.set(target, [...(eventsOf.get(target) ?? []), event])

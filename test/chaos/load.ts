@@ -1,4 +1,4 @@
-/** What holders do meanwhile: they create with request keys, beat, look, release, cancel, and walk away. */
+/** The clients' load: creates with idempotency keys, heartbeats, reads, releases, cancels and abandoned leases. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../../src/lib/ids.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
@@ -11,13 +11,13 @@ import type { Told } from './history.ts'
 export interface Load {
   caller: Caller
   chance: Chance
-  /** No new lease. */
+  /** True once no new lease should be created. */
   done: () => boolean
   told: Told[]
   unexpected: string[]
-  /** What leases are made on: `process` has real boxes, the other one is a simulated account. */
+  /** `process` has real boxes, and the other backend is a simulated account. */
   backends: readonly string[]
-  /** How long a holder thinks between two words, ms at most. */
+  /** A holder's longest pause between two requests, in ms. */
   pauseMs: number
 }
 
@@ -28,7 +28,7 @@ interface LeaseBody {
 
 const live = (state: string): boolean => state === 'provisioning' || state === 'active'
 
-/** A create's refusals that say how its lease ended, and a beat's. */
+/** Error codes of creates and heartbeats that mean that the lease has ended. */
 const ended = new Set(['lease_ended', 'lease_state_changed', 'create_failed', 'create_canceled', 'lease_expired'])
 
 const note = (told: Told, lease: LeaseView): void => {
@@ -40,7 +40,7 @@ const note = (told: Told, lease: LeaseView): void => {
   } else told.over = true
 }
 
-/** Only the box itself can say that it lives: looked for by its tag, unless its time is as good as over. */
+/** Looks for the box's process by its tag, unless the lease is about to expire. */
 const lookForBox = (told: Told, lease: LeaseView): void => {
   if (lease.provider !== 'process' || lease.state !== 'active' || Date.parse(lease.expiresAt) - Date.now() < 2_000) return
   if (processesWith('LEASEHOLD_REF', lease.ref).length > 0) return
@@ -78,7 +78,7 @@ const cancel = async (load: Load, told: Told, key: string): Promise<void> => {
   if (answer.body.lease && answer.body.lease.state === 'released') told.cancelled = true
 }
 
-/** Answered as active, or as over. */
+/** Waits until the lease is active or has ended. */
 const settled = async (load: Load, told: Told): Promise<LeaseView | null> => {
   for (;;) {
     const answer = await load.caller.call<LeaseBody>('GET', `/v1/leases/${told.lease}`)
@@ -115,13 +115,13 @@ const oneLease = async (load: Load): Promise<void> => {
     leaseID: told.lease,
     createAttemptID: key,
     backend,
-    // A simulated machine ends itself at the very end of its lifetime, and then it is a person who says whether that was it.
+    // A simulated machine ends itself exactly at its TTL, which would need an operator's acknowledgement.
     ttlSeconds: backend === 'local' && chance.chance(30) ? 8 + chance.pick(24) : 600,
     idleTimeoutSeconds: 6 + chance.pick(18),
   }
   const create = caller.call<LeaseBody>('POST', '/v1/leases', body)
   if (chance.chance(12)) {
-    // While it is being made: whichever comes first, the cancel counts.
+    // Cancels during the create. The cancel must win in either order.
     await sleep(chance.pick(300))
     await cancel(load, told, key)
     await create
@@ -145,7 +145,7 @@ const oneLease = async (load: Load): Promise<void> => {
     lease = answer
     lookForBox(told, lease)
   }
-  // The others walk away: their clocks end them.
+  // The other leases are abandoned and expire.
   if (chance.chance(60)) await release(load, told)
 }
 

@@ -1,12 +1,12 @@
 /**
- * The chaos suite: three coordinators as real processes on one PostgreSQL, under load, while they are killed, stand still for longer than their locks, are cut
- * off from the database without a word, run in two versions and by a wrong clock, and while the database itself is restarted. Then all of it stops, and
- * what is on record must say that each lease ended exactly once and not early, that nothing is left, and that no event is missing or there twice.
+ * The chaos suite: three coordinator processes under load on one PostgreSQL server. They are killed, stalled for longer than their locks,
+ * silently cut off from the database, and run in two versions and with a wrong clock. The database is restarted too. Afterwards each lease
+ * must have ended exactly once and not early, nothing may be left, and no event may be missing or repeated.
  *
- * - A **plan** follows from the seed (`schedule.ts`); what the operating system makes of it does not, so a failing seed may have to be played several times.
- * - A **history** is what is on record at the end (`history.ts`); `judge.ts` decides.
+ * - The seed determines the **plan** (`schedule.ts`) but not the operating system's timing, so a failure may need several replays.
+ * - The **history** is the final record (`history.ts`), which `judge.ts` checks.
  *
- * Not in here: a provider that lies. That is what `test/simulation` plays, far more often than real processes could.
+ * Faulty providers are covered by `test/simulation`, which runs far more cases than real processes could.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -33,10 +33,10 @@ export interface PlayOptions {
   before: Before
   /** Concurrent holders. */
   clients?: number
-  /** Goes on until so many leases were made, and spreads the faults over them: on a slow machine they would all hit the first few (case M11). */
+  /** Runs until this many leases exist, and spreads the faults over them. On a slow machine they would otherwise all hit the first few. */
   leases?: number
   pauseMs?: number
-  /** How long everything may take to stand still afterwards. */
+  /** How long settling may take afterwards. */
   settleMs?: number
   say?: (line: string) => void
 }
@@ -45,11 +45,11 @@ export interface Played {
   problems: string[]
   leases: number
   seconds: number
-  /** Where the replicas' logs and the history are; only kept where something does not hold. */
+  /** The folder of the replicas' logs and the history. Kept only after a violation. */
   logs: string
 }
 
-/** On a machine that is busy a start takes long; who never gets to serve proves nothing. */
+/** A start is slow on a busy machine, and a replica that never gets to serve tests nothing. */
 const onceItServes = async (replica: Replica | undefined): Promise<Replica> => {
   if (replica === undefined) throw new Error('there is no such replica')
   await until(() => replica.serves(), `${replica.name} serves`, 180_000)
@@ -79,8 +79,7 @@ const strike = async (cluster: Cluster, fault: Fault): Promise<void> => {
 }
 
 /**
- * Each replica's faults come one after the other; those of the database beside them.
- * @param reached whether the load has come so far, from 0 to 1
+ * Runs each replica's faults in order, and the database's concurrently. @param reached whether the load has reached this share, from 0 to 1
  */
 const strikeAll = async (
   cluster: Cluster,
@@ -123,7 +122,7 @@ const verifyAudit = async (cluster: Cluster): Promise<string[]> => {
   }
 }
 
-/** How the version before words a removal that it stopped at a missing member. */
+/** The previous version's message for a removal that stopped at a missing member. */
 const stoppedByBefore = /nothing of ours explains it|its group is incomplete/
 
 /** Acknowledges only the removals that the version before stopped. One that the current version stops never settles, and fails the run. */
@@ -143,7 +142,7 @@ const settle = async (cluster: Cluster, deadlineMs: number): Promise<void> => {
   }
 }
 
-/** Made here, so that its time is right whichever replica is the first to come. */
+/** Created here, so its time is right whichever replica uses it first. */
 const addCloud = async (cluster: Cluster): Promise<void> => {
   openCloud(defaultPath(cluster.data)).close()
   const body = { name: 'cloud', project: 'default', provider: 'simulated', config: { createDeadlineSeconds: 10 } }
@@ -170,7 +169,7 @@ const playOn = async (cluster: Cluster, plan: Plan, options: PlayOptions): Promi
       },
     })
   const startedAt = performance.now()
-  // A create that was cancelled before it came is no lease.
+  // A create that was cancelled before it arrived is not a lease.
   const reached = (share: number): boolean => told.filter((one) => one.ids.length > 0).length >= share * (options.leases ?? 0)
   const done = (): boolean => over && reached(1)
   const loads = Array.from({ length: options.clients ?? 8 }, (_, i): Load => {
@@ -202,7 +201,7 @@ const playOn = async (cluster: Cluster, plan: Plan, options: PlayOptions): Promi
   say((await countMoving(cluster.postgres.url)) ?? 'everything stands still')
   const rows = await until(async () => {
     const read = await readRows(cluster.postgres.url)
-    // The follower's next look numbers what was written since its last one.
+    // The follower's next poll numbers the events written since its last one.
     return read.events.every((event) => event.seq !== null) ? read : undefined
   }, 'every event has its number').catch(() => readRows(cluster.postgres.url))
   settled = true
@@ -211,7 +210,7 @@ const playOn = async (cluster: Cluster, plan: Plan, options: PlayOptions): Promi
     told,
     unexpected,
     ...rows,
-    // What came after the rows were read is in no row.
+    // Ignores events from after the rows were read.
     followed: followed.slice(0, rows.events.length),
     audit: await verifyAudit(cluster),
     ...(await readLeft(cluster.postgres.url, cluster.data, installation)),

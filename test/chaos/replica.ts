@@ -17,18 +17,18 @@ export interface ReplicaOptions {
   databaseUrl: string
   clockSkewSeconds: number
   environment: Record<string, string>
-  /** What it writes goes here, from all of its lives. */
+  /** The log file, shared across restarts. */
   logFile: string
 }
 
-/** An end that nobody asked for. */
+/** An unexpected exit. */
 export interface UnaskedEnd {
   replica: string
   status: number | null
   signal: string | null
-  /** It had been ready; who can't reach the database at its start may end, and is started again. */
+  /** Whether it had been ready. A replica that cannot reach the database at startup may exit, and is restarted. */
   served: boolean
-  /** The last that it wrote. */
+  /** The end of its log. */
   log: string
 }
 
@@ -40,12 +40,12 @@ export interface Replica {
   halt(): void
   /** SIGCONT. */
   go(): void
-  /** Killed, and started as another program from now on. */
+  /** Kills it, and restarts it as another program. */
   become(program: string): Promise<void>
-  /** In its present life it has said that it serves. */
+  /** Whether it has logged readiness since its last start. */
   serves(): boolean
   ready(): Promise<void>
-  /** SIGTERM, and no new life after it. @returns its exit status */
+  /** SIGTERM without a restart. @returns its exit status */
   stop(): Promise<number | null>
   unasked(): UnaskedEnd[]
 }
@@ -53,7 +53,7 @@ export interface Replica {
 const setpriv = '/usr/bin/setpriv'
 const restartMs = 300
 const stopMs = 25_000
-/** A start of the version before may hang, and can't be mended any more: it gets a supervisor's start timeout. This version gets none. */
+/** The previous version may hang at startup and cannot be fixed, so it gets a start timeout. The current version gets none. */
 const olderStartMs = 60_000
 
 export const startReplica = (options: ReplicaOptions): Replica => {
@@ -87,7 +87,7 @@ export const startReplica = (options: ReplicaOptions): Replica => {
       ...options.environment,
       ...fakeTime,
     })
-    // Whatever ends the suite ends its coordinators too.
+    // The coordinators die with the suite.
     const tied = existsSync(setpriv) ? [setpriv, '--pdeathsig', 'KILL', program] : [program]
     const started = spawn(tied[0] as string, [...tied.slice(1), 'serve'], { env, cwd: options.data, stdio: ['ignore', 'ignore', log] })
     closeSync(log)

@@ -1,6 +1,6 @@
 /**
- * `npm run chaos -- --seeds 20 [--first N]` plays so many seeds one after the other and stops at the first that does not hold; `--seed N` plays one again.
- * `--seconds S` is how long there is load, `--leases L --crashes C` plays case M11 instead.
+ * `npm run chaos -- --seeds 20 [--first N]` runs seeds in order and stops at the first violation. `--seed N` replays one. `--seconds S`
+ * sets the duration of the load. `--leases L --crashes C` runs only crashes instead.
  */
 import { parseArgs } from 'node:util'
 import { findBefore } from './before.ts'

@@ -5,12 +5,12 @@ import { lockMs as locksOfPipelines } from '../../src/engine/pipeline.ts'
 const plans = Array.from({ length: 300 }, (_, i) => planOf(i + 1))
 
 describe('the schedule of the chaos suite', () => {
-  it('is the same again for the same seed, and another for another', () => {
+  it('is determined by its seed', () => {
     expect(planOf(7)).toEqual(planOf(7))
     expect(new Set(plans.map(describePlan)).size).toBe(plans.length)
   })
 
-  it('has every kind of fault in every seed, one replica of the version before, and one with a clock that is five minutes wrong', () => {
+  it('has every kind of fault in every seed, one replica of the previous version, and one with a five-minute clock skew', () => {
     for (const plan of plans) {
       expect(new Set(plan.faults.map((fault) => fault.kind)), `seed ${plan.seed}`).toEqual(new Set(faultKinds))
       expect(plan.replicas.filter((one) => one.version === 'before')).toHaveLength(1)
@@ -22,7 +22,7 @@ describe('the schedule of the chaos suite', () => {
     }
   })
 
-  it('lets a replica stand still for longer than its locks, and does nothing else to it meanwhile', () => {
+  it('stalls a replica for longer than its locks, with no other fault on it meanwhile', () => {
     expect(lockMs).toBe(locksOfPipelines)
     for (const { faults, seed } of plans) {
       const long = faults.flatMap((fault) => (fault.kind === 'stand-still' || fault.kind === 'half-open' ? [fault] : []))
@@ -41,7 +41,7 @@ describe('the schedule of the chaos suite', () => {
     }
   })
 
-  it('kills as often as case M11 wants', () => {
+  it('kills as often as a crash run requests', () => {
     const plan = crashesOf(3, 200, 1_000)
     expect(plan.faults.map((fault) => fault.kind)).toEqual(Array.from({ length: 200 }, () => 'kill'))
     expect(plan.faults.every((fault) => fault.atMs <= plan.loadMs)).toBe(true)

@@ -1,21 +1,21 @@
-/** Which replicas there are and what is done to them when: all of it follows from the seed, so that a failing one can be played again. */
+/** Derives the replicas and their faults from the seed, so a failing run can be replayed. */
 import { chanceOf, type Chance } from '../simulation/engine/random.ts'
 
-/** A replica's lock stands for 30 s (decisions, Defaults): who stands still for longer has lost what it held. */
+/** The default lock duration. A replica that stalls for longer loses its locks. */
 export const lockMs = 30_000
 
 export const faultKinds = ['kill', 'stand-still', 'half-open', 'restart-database', 'upgrade'] as const
 
 /** `atMs` counts from the start of the load. */
 export type Fault =
-  /** `kill -9`, once it serves, and so long after that once more, in the middle of its start; null: only once. Its supervisor starts it again. */
+  /** `kill -9` once it serves, and again after the given delay, during its startup. Null: only once. Its supervisor restarts it. */
   | { kind: 'kill'; atMs: number; replica: number; againMs: number | null }
   /** SIGSTOP, and SIGCONT after so long. */
   | { kind: 'stand-still'; atMs: number; replica: number; forMs: number }
-  /** Its connections to the database stand and carry nothing; after so long they are reset. */
+  /** Its database connections stay open but carry nothing, and are reset after the given time. */
   | { kind: 'half-open'; atMs: number; replica: number; forMs: number }
   | { kind: 'restart-database'; atMs: number; how: 'fast' | 'immediate' }
-  /** The replica of the version before is killed, and started as one of this version. */
+  /** The replica of the previous version is killed, and restarted as the current version. */
   | { kind: 'upgrade'; atMs: number; replica: number }
 
 export interface ReplicaPlan {
@@ -26,14 +26,14 @@ export interface ReplicaPlan {
 
 export interface Plan {
   seed: number
-  /** How long there is load and faults. */
+  /** The duration of load and faults. */
   loadMs: number
   replicas: ReplicaPlan[]
-  /** By time. */
+  /** Sorted by time. */
   faults: Fault[]
   /** Real boxes, and a simulated account. */
   backends: ('boxes' | 'cloud')[]
-  /** Whether sweeps take back what they find, every few seconds, in the middle of all this. */
+  /** Whether the sweeps, which run every few seconds, delete orphans. */
   sweeps: 'report' | 'delete'
 }
 
@@ -48,7 +48,7 @@ const kills = (chance: Chance, replica: number, from: number, to: number): Fault
   return found
 }
 
-/** One replica stands still for longer than its locks, one is cut off from the database, one only dies, and that one is upgraded as well. */
+/** One replica stalls for longer than its locks, one is cut off from the database, and one is killed and upgraded. */
 export const planOf = (seed: number, loadMs = 60_000): Plan => {
   const chance = chanceOf(seed)
   const order = [0, 1, 2].map((replica) => ({ replica, rank: chance.next() })).toSorted((a, b) => a.rank - b.rank)
@@ -92,7 +92,7 @@ export const planOf = (seed: number, loadMs = 60_000): Plan => {
   }
 }
 
-/** Nothing but `kill -9`, so often, on replicas of this version (case M11). */
+/** Only `kill -9`, `crashes` times, on replicas of the current version. */
 export const crashesOf = (seed: number, crashes: number, everyMs: number): Plan => {
   const chance = chanceOf(seed)
   const faults = Array.from({ length: crashes }, (_, i): Fault => {
@@ -105,7 +105,7 @@ export const crashesOf = (seed: number, crashes: number, everyMs: number): Plan 
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 
-/** For people: one line each. */
+/** One readable line per fault. */
 export const describeFault = (fault: Fault): string => {
   const at = seconds(fault.atMs)
   switch (fault.kind) {

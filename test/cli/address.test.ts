@@ -1,4 +1,4 @@
-/** Where an address came from, and what `doctor` says when it leads nowhere or the token opens nothing. */
+/** Where the coordinator's address came from, and what `doctor` says if it is unreachable or the token is refused. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -35,7 +35,7 @@ describe('the address of the coordinator', () => {
     expect(await origin(only({ LEASEHOLD_PORT: '1' }))).toBe('port 1, environment LEASEHOLD_PORT')
   })
 
-  it('is named so where nobody answers', async () => {
+  it('is shown with its source if it is unreachable', async () => {
     served()
     await coordinator.close()
     expect((await box.run(['list'], only())).err).toContain(`(from file ${join(box.data, 'serve.url')})`)
@@ -59,7 +59,7 @@ describe('doctor', () => {
     [401, /^the token may have expired or been revoked: set LEASEHOLD_TOKEN/],
     [403, /operator or admin role/],
     [500, /log/],
-  ])('answered %i, advises on that and not on starting a coordinator', async (status, remedy) => {
+  ])('after HTTP %i, gives advice on that status and not on starting a coordinator', async (status, remedy) => {
     coordinator.override = () => ({ status, body: { error: 'x', message: 'no' } })
     const check = await trouble()
     expect(check.remedy).toMatch(remedy)

@@ -37,7 +37,7 @@ describe('audit and receipt', () => {
   })
   const json = async <T>(...argv: string[]): Promise<T> => JSON.parse((await box.run([...argv, '--json'])).out) as T
 
-  it('audit verify says that the chain is whole, and prints the head for a person to keep', async () => {
+  it('audit verify reports an intact chain, and prints the head to store elsewhere', async () => {
     const { head } = await json<AuditVerificationView>('audit', 'verify')
     const { status, out, err } = await box.run(['audit', 'verify'])
     expect([status, err]).toEqual([0, ''])
@@ -48,7 +48,7 @@ describe('audit and receipt', () => {
     expect((await box.run(['audit', 'verify', '--from', `3:${head.hash}`])).out).toMatch(/^verified +0 records/m)
   })
 
-  it('another head than was kept is exit 1, and one that is none is exit 2 and asks nobody', async () => {
+  it('a different head is exit 1, and a malformed one is exit 2 without a request', async () => {
     const { status, out, err } = await box.run(['audit', 'verify', '--expect', `3:${'0'.repeat(64)}`])
     expect(status).toBe(1)
     expect(out).toMatch(/^chain +broken at 3$/m)
@@ -56,7 +56,7 @@ describe('audit and receipt', () => {
     expect(await box.run(['audit', 'verify', '--expect', '3'])).toMatchObject({ status: 2, out: '' })
   })
 
-  it('a wrong hash to go on from is told as that, not as a change of the record after it', async () => {
+  it('a wrong starting hash is reported as such, not as a change of the next record', async () => {
     const { status, err } = await box.run(['audit', 'verify', '--from', `2:${'0a'.repeat(32)}`])
     expect(status).toBe(1)
     expect(err).toMatch(/^leasehold: record 2 .*starting hash.*not checked/)
@@ -110,7 +110,7 @@ describe('audit and receipt', () => {
     expect(JSON.parse(machine.out)).toMatchObject({ whole: false, removals: [{ verdict: 'unknown' }] })
   })
 
-  it('audit list says of a hold that was removed what it was on', async () => {
+  it('audit list shows the target of a removed hold', async () => {
     const { id } = await json<{ id: string }>('hold', 'add', 'default', '--type', 'project', '--reason', 'mine')
     await box.run(['hold', 'remove', id])
     expect((await box.run(['audit', 'list', '--limit', '1'])).out).toContain(`hold.remove ${id} on project default`)
@@ -118,7 +118,7 @@ describe('audit and receipt', () => {
 })
 
 describe('audit verify of a long chain', () => {
-  it('goes on from where each answer ends until the end, and shows its progress on a terminal only', async () => {
+  it('continues from each response to the end, and shows progress only on a terminal', async () => {
     const coordinator = await startCoordinator()
     const box = sandbox(coordinator.url)
     const hash = (seq: number): string => `${seq}`.padStart(64, '0')

@@ -39,7 +39,7 @@ describe('backend add --provider docker', () => {
     ])
   })
 
-  it('takes an image of digits for a text', async () => {
+  it('treats an all-digit image as a string', async () => {
     await add('--provider', 'docker', '--image', '7')
     expect(coordinator.seen[0]?.body).toMatchObject({ config: { image: '7' } })
   })
@@ -50,12 +50,12 @@ describe('backend add --provider docker', () => {
     [['--provider', 'docker', '--image', ''], '--image must not be empty'],
     [['--provider', 'docker', '--image', 'ci:7', '--set', 'image=ci:8'], '--image and --set image'],
     [['--image', 'ci:7'], '--provider PROVIDER'],
-  ])('%j is refused with exit 2, and nobody is asked', async (words, message) => {
+  ])('%j is refused with exit 2, without a request', async (words, message) => {
     expect(await add(...words)).toEqual({ status: 2, out: '', err: expect.stringContaining(message) })
     expect(coordinator.seen).toEqual([])
   })
 
-  it("ends with 2 and the coordinator's own words where a setting is wrong", async () => {
+  it("exits 2 with the coordinator's message if a setting is wrong", async () => {
     const message = 'config: an Engine over tcp:// without TLS obeys everybody'
     coordinator.override = () => ({ status: 400, body: { error: 'bad_request', message } })
     expect(await add('--provider', 'docker', '--image', 'ci:7', '--host', 'tcp://build:2375')).toEqual({

@@ -33,7 +33,7 @@ describe('which coordinator and which token', () => {
     expect(err).toMatch(/^leasehold: no coordinator: .*no admin\.token.*"leasehold serve"/)
   })
 
-  it('LEASEHOLD_URL=none means that there is none, whatever the data folder holds (leases R2)', async () => {
+  it('LEASEHOLD_URL=none means no coordinator, whatever is in the data folder', async () => {
     withAdminToken()
     const { status, err } = await box.run(['sweep'], { environment: { LEASEHOLD_URL: 'none', LEASEHOLD_DATA: box.data } })
     expect(status).toBe(1)
@@ -47,13 +47,13 @@ describe('which coordinator and which token', () => {
     expect(coordinator.seen[0]?.authorization).toBe('Bearer admin-secret')
   })
 
-  it('LEASEHOLD_TOKEN goes before admin.token', async () => {
+  it('LEASEHOLD_TOKEN takes precedence over admin.token', async () => {
     withAdminToken()
     await box.run(['list'])
     expect(coordinator.seen[0]?.authorization).toBe('Bearer canary-token')
   })
 
-  it('LEASEHOLD_TOKEN that is set and empty makes no admin of anybody: exit 2, and nothing is sent', async () => {
+  it('an empty LEASEHOLD_TOKEN does not fall back to the admin token: exit 2, and nothing is sent', async () => {
     withAdminToken()
     const { status, err } = await box.run(['list'], { environment: { LEASEHOLD_DATA: box.data, LEASEHOLD_TOKEN: '' } })
     expect([status, err]).toEqual([2, expect.stringMatching(/LEASEHOLD_TOKEN.* empty/)])
@@ -70,7 +70,7 @@ describe('which coordinator and which token', () => {
     expect(rows(own.out)['token']).toEqual({ value: '***', origin: `file ${box.data}/admin.token` })
   })
 
-  it('nobody listens: one line with the address, where it came from and what to run', async () => {
+  it('nothing is listening: one line with the address, its source and what to run', async () => {
     await coordinator.close()
     const { status, err } = await box.run(['list'])
     expect(status).toBe(1)
@@ -108,12 +108,12 @@ describe('which coordinator and which token', () => {
     if (http === 401) expect(err).toContain('the token is from environment LEASEHOLD_TOKEN')
   })
 
-  it('a message of others can not move the cursor of the terminal', async () => {
+  it("a server's message cannot move the terminal's cursor", async () => {
     coordinator.override = () => ({ status: 409, body: { error: 'x', message: 'a\u001b[2Jb\nleasehold: fine' } })
     expect((await box.run(['list'])).err).toBe('leasehold: a\\x1b[2Jb\\x0aleasehold: fine (x)\n')
   })
 
-  it('what is typed as an id stays one part of the path', async () => {
+  it('a typed id stays one path segment', async () => {
     await box.run(['lease', 'get', '../tokens'])
     await box.run(['lease', 'get', '..'])
     expect(coordinator.seen.map(({ path }) => path)).not.toContain('/v1/tokens')
@@ -142,7 +142,7 @@ describe('leasehold config', () => {
     expect((await box.run(['config'], { environment })).out).not.toContain('canary')
   })
 
-  it('warns of a variable that nobody reads, with the nearest name and without its value, as doctor does; serve refuses one that looks like a rule of what is deleted', async () => {
+  it('warns of an unknown variable with the nearest name and without its value, as doctor does; serve refuses one that looks like a deletion setting', async () => {
     const environment = { LEASEHOLD_ORPHAN_CLEANUP_MDOE: 'canary', LEASEHOLD_DATA: box.data, LEASEHOLD_URL: 'none' }
     const { LEASEHOLD_ORPHAN_CLEANUP_MDOE: _, ...right } = environment
     const said = 'unknown environment variable LEASEHOLD_ORPHAN_CLEANUP_MDOE: did you mean LEASEHOLD_ORPHAN_CLEANUP_MODE?'
@@ -155,7 +155,7 @@ describe('leasehold config', () => {
       err: expect.stringContaining(`leasehold: ${said}`) as string,
     })
     expect(serve.err).not.toContain('canary')
-    // The twin: another one is told, and no reason to refuse; a wrong setting stops serve here before it opens anything.
+    // Control: another unknown variable only gets a warning. An invalid setting stops serve here before it opens anything.
     const other = { ...right, LEASEHOLD_LOG_LEVLE: 'canary', LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: 'x' }
     const warned = await box.run(['serve'], { environment: other })
     expect(warned).toMatchObject({
@@ -168,7 +168,7 @@ describe('leasehold config', () => {
     expect((await checks(right)).find(({ name }) => name === 'local environment')).toMatchObject({ level: 'ok' })
   })
 
-  it('says whose the sweep settings are, and where those of the coordinator differ', async () => {
+  it("says whose sweep settings it shows, and where the coordinator's differ", async () => {
     const running = { provider: 'process', origin: 'environment X', intervalSeconds: 900, graceSeconds: 900, canList: true, backends: 1 }
     const status = (mode: string) => ({ status: 200, body: { status: { sweeps: [{ ...running, mode }] } } })
     coordinator.override = ({ path }) => (path === '/v1/status' ? status('delete') : null)
@@ -181,7 +181,7 @@ describe('leasehold config', () => {
     coordinator.override = () => null
   })
 
-  it('shows the settings of sweeps for each provider, with where each comes from (orphans R75a)', async () => {
+  it("shows each provider's sweep settings with their sources", async () => {
     const environment = {
       LEASEHOLD_ORPHAN_CLEANUP_MODE: 'report',
       LEASEHOLD_SIMULATED_ORPHAN_SWEEP_DELETE: 'on',
@@ -202,7 +202,7 @@ describe('leasehold config', () => {
   it.each([
     [{ LEASEHOLD_ORPHAN_CLEANUP_MODE: 'purge' }, /LEASEHOLD_ORPHAN_CLEANUP_MODE: must be report, delete or off, not "purge"/],
     [{ LEASEHOLD_SIMULATED_ORPHAN_SWEEP_GRACE_SECONDS: 'soon' }, /LEASEHOLD_SIMULATED_ORPHAN_SWEEP_GRACE_SECONDS/],
-  ])('refuses %j, in config and in serve, with exit 2 (orphans R74)', async (environment, message) => {
+  ])('refuses %j, in config and in serve, with exit 2', async (environment, message) => {
     for (const command of ['config', 'serve']) {
       const { status, out, err } = await box.run([command], { environment: { LEASEHOLD_DATA: box.data, ...environment } })
       expect([status, out]).toEqual([2, ''])
@@ -211,7 +211,7 @@ describe('leasehold config', () => {
     expect(existsSync(box.data)).toBe(false)
   })
 
-  it('says when serve refuses a grace of 0 in delete mode, and that --allow-zero-grace allows it', async () => {
+  it('says when serve refuses a grace period of 0 in delete mode, and that --allow-zero-grace allows it', async () => {
     const environment = { LEASEHOLD_DATA: box.data, LEASEHOLD_ORPHAN_CLEANUP_MODE: 'delete', LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: '0' }
     const { status, err } = await box.run(['config'], { environment })
     expect([status, err]).toEqual([0, expect.stringMatching(/^leasehold: warning: serve would fail.*: .*--allow-zero-grace/)])
@@ -264,7 +264,7 @@ describe('leasehold config', () => {
     expect((await box.run(['config'])).status).toBe(0)
   })
 
-  it('keeps a token of digits the text that it is', async () => {
+  it('keeps an all-digit token as a string', async () => {
     write(join(box.root, 'repository/leasehold.yml'), `token: 0123456789012345678901\nurl: ${coordinator.url}\n`)
     await box.run(['list'], { environment: {} })
     expect(coordinator.seen[0]?.authorization).toBe('Bearer 0123456789012345678901')

@@ -18,9 +18,9 @@ export interface FakeCoordinator {
   seen: Seen[]
   leases: Map<string, LeaseView>
   events: EventView[]
-  /** Asked before the routes of the contract; null: not mine. */
+  /** Tried before the standard routes. Null falls through to them. */
   override: Route
-  /** What becomes of the removal of a released lease with each read: the first state is the release's own answer. */
+  /** The successive cleanup states of a released lease, one per read. The first is the release's own response. */
   removal: CleanupView['state'][]
   /** The state that a create answers; `provisioning` becomes active with the first read. */
   created: 'active' | 'provisioning'
@@ -87,7 +87,7 @@ export const leaseView = (changes: Partial<LeaseView> = {}): LeaseView => ({
   ...changes,
 })
 
-/** Of this machine as far as a test's own door cares. */
+/** Local access, sufficient for a test's fake door. */
 const access: Access = { kind: 'session', folder: '/nowhere', machineID: 'm', bootID: 'b' }
 
 const bodyOf = async (request: IncomingMessage): Promise<unknown> => {

@@ -13,12 +13,12 @@ const edit = (change: Partial<Claim>) => (file: string) =>
   writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), ...change }))
 
 describe('cleanup', { timeout: 90_000 * patience }, () => {
-  it('gives the verdicts of the whole fixture, dry and for real, each with its reason (leases R94, R95, case leases 17)', async () => {
+  it('gives every verdict of the fixture with its reason, in a dry run and a real run', async () => {
     const world = directWorld()
     await world.json('backend add sim --provider simulated --set group=machine')
     const now = Math.floor(Date.now() / 1000) + 600
     const wanted = []
-    // A box without any label is not provably ours; the next test has it.
+    // A box without labels has no proof of ownership. The next test covers it.
     for (const { labels, action, reason } of tableCasesAt(now).filter((one) => one.reason !== 'labels_missing')) {
       const { id, cloudID } = await world.warmup()
       const fixed = Object.entries(world.cloud.get(cloudID)!.tags!).filter(([key]) => !movingKeys.some((one) => one === key))
@@ -49,7 +49,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect(world.claims.ids()).toEqual(left.map((one) => one.leaseID))
   })
 
-  it('leaves a claimed box whose labels are gone or name somebody else, and a copy of one (leases R96)', async () => {
+  it('leaves a claimed box whose labels are missing or name another owner, and a copy of one', async () => {
     const world = directWorld()
     const [bare, renamed, twin] = [await world.expired(), await world.expired(), await world.expired()]
     world.cloud.setTags(bare.cloudID, {})
@@ -75,7 +75,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     ['ready without an identity', 'claim_disagrees', edit({ cloudID: null, cloudImmutableID: null })],
     ["a coordinator's", 'claim_disagrees', edit({ coordinator: 'http://127.0.0.1:7400' })],
     ['missing', 'unclaimed', (file) => rmSync(file)],
-  ])('reports a claim that is %s, never obeys it, and goes on with the good one (leases R113, R115)', async (_, reason, spoil) => {
+  ])('reports a claim that is %s, never acts on it, and continues with the valid one', async (_, reason, spoil) => {
     const world = directWorld()
     const lease = await world.expired()
     await world.expired()
@@ -86,7 +86,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect(world.machines()).toEqual([lease.cloudID])
   })
 
-  it('goes on after a failure, exits 7, keeps that claim, and finishes it next time (leases R99)', async () => {
+  it('continues after a failure, exits 7, keeps that claim, and finishes it next time', async () => {
     const world = directWorld()
     for (let made = 0; made < 3; made++) await world.expired()
     world.fault('delete', 'denied', { count: 1 })
@@ -101,7 +101,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     })
   })
 
-  it('waits for a person where a part of a group is gone unexplained, and then goes on (leases R80)', async () => {
+  it('waits for an acknowledgement if a member is missing without explanation, then continues', async () => {
     const world = directWorld()
     await world.json('backend add sim --provider simulated --set onMissingMember=stop')
     const lease = await world.expired()
@@ -113,7 +113,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect([(await world.cleanup()).status, world.cloud.all(), world.claims.ids()]).toEqual([0, [], []])
   })
 
-  it('removes no claim for a box that is not found in another account (case leases 19)', async () => {
+  it('removes no claim for a box that is not found in another account', async () => {
     const world = directWorld()
     await world.json('backend add sim --provider simulated --set path=account.db')
     const lease = await world.warmup()
@@ -130,7 +130,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect(world.claims.ids()).toEqual([])
   })
 
-  it('forgets a claim only after a complete listing and an exact not-found (leases R100)', async () => {
+  it('drops a claim only after a complete listing and an exact not-found', async () => {
     const world = directWorld()
     const lease = await world.warmup()
     world.fault('list', 'empty-page')
@@ -149,7 +149,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect([world.cloud.all(), world.claims.ids()]).toEqual([[], []])
   })
 
-  it('does not take a box for gone while it is too new to be shown (I5)', async () => {
+  it('does not treat a box as gone within the consistency window (I5)', async () => {
     skipDirectWaits()
     const world = directWorld()
     await world.json('backend add sim --provider simulated --set group=machine --set visibilitySeconds=100')
@@ -162,7 +162,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect([(await world.cleanup()).status, world.claims.ids()]).toEqual([0, []])
   })
 
-  it('leaves a claim that is locked, or that changed after it was read (leases R114, case A5)', async () => {
+  it('leaves a claim that is locked, or that changed after it was read', async () => {
     const world = directWorld()
     const lease = await world.expired()
     expect((await world.claims.locked(lease.id, () => world.cleanup())).reasons).toEqual(['busy'])
@@ -178,7 +178,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect([(await world.cleanup()).reasons, world.machines()]).toEqual([['expired'], []])
   })
 
-  it('obeys a keep that is set after its verdict, and stop still ends that box (leases R96)', async () => {
+  it('respects a keep set after its verdict, and stop still ends that box', async () => {
     const world = directWorld()
     const lease = await world.expired()
     world.fault('get', 'slow', { lengthMs: 300 })
@@ -194,7 +194,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect(world.cloud.all()).toEqual([])
   })
 
-  it('removes nothing under a freeze or a hold, or from a copy of the data folder (I10, decisions 6)', async () => {
+  it('removes nothing under a freeze or a hold, or from a copy of the data folder (I10)', async () => {
     const world = directWorld()
     const lease = await world.expired()
     const copy = join(world.elsewhere, 'copy')
@@ -210,7 +210,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect([(await world.cleanup()).reasons, world.machines()]).toEqual([['removal_unfinished'], []])
   })
 
-  it('exits 2 and names the setting when a coordinator is configured and stopped, also with --direct (leases R2, R93)', async () => {
+  it('exits 2 and names the setting when a coordinator is configured and stopped, also with --direct', async () => {
     const world = directWorld()
     const lease = await world.expired()
     const url = 'http://127.0.0.1:1'
@@ -227,7 +227,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     expect([(await world.cleanup('--url none')).status, world.machines()]).toEqual([0, []])
   })
 
-  it('looks at one provider only if told to, and refuses one that is not there', async () => {
+  it('can be limited to one provider, and refuses an unknown one', async () => {
     const world = directWorld()
     const lease = await world.expired()
     expect([(await world.cleanup('--provider process')).reasons, world.machines()]).toEqual([[], [lease.cloudID]])

@@ -24,7 +24,7 @@ const reasons = async (world: World) => (await world.cleanup()).reasons
 const makeUnready = (file: string) => writeFileSync(file, readFileSync(file, 'utf8').replace('"ready"', '"provisioning"'))
 
 describe('a direct box with a command in it', slow, () => {
-  it('is running until the last of two runs ends (leases R98)', async () => {
+  it('is running until the last of two runs ends', async () => {
     const world = directWorld()
     await world.json('warmup --slug dev')
     const end = await start(world, '--id')
@@ -58,7 +58,7 @@ describe('a direct box with a command in it', slow, () => {
     expect([await reasons(world), readdirSync(locks)]).toEqual([['expired'], []])
   })
 
-  it('is not taken for an interrupted create because of an outdated claim (leases R114)', async () => {
+  it('is not mistaken for an interrupted create because of an outdated claim', async () => {
     const world = directWorld()
     const lease = await world.warmup()
     makeUnready(world.fileOf(lease))
@@ -70,7 +70,7 @@ describe('a direct box with a command in it', slow, () => {
 })
 
 describe('a direct lease', slow, () => {
-  it('survives a clock that was ahead for one command, and cleanup tells of it (I4)', async () => {
+  it('survives a clock that was ahead for one command, and cleanup reports it (I4)', async () => {
     const world = directWorld()
     const [live] = [await world.json<LeaseView>('warmup'), await world.expired()]
     world.sql(`update clock set newest = newest + ${twoDaysMs}`)
@@ -83,7 +83,7 @@ describe('a direct lease', slow, () => {
     expect((await world.cleanup()).decisions).toMatchObject([{ reason: 'not_expired', guard: { kind: 'armed' } }])
   })
 
-  it('is reported if it is kept and its create died (leases R112)', async () => {
+  it('is reported if it is kept and its create died', async () => {
     const world = directWorld()
     const lease = await world.warmup('--keep')
     expect(await world.cleanup()).toMatchObject({ status: 0, reasons: ['keep'] })
@@ -93,7 +93,7 @@ describe('a direct lease', slow, () => {
     expect(world.machines()).toEqual([])
   })
 
-  it('is not deleted by a release that asks to keep it (leases R37)', async () => {
+  it('is not deleted by a release that asks to keep it', async () => {
     const world = directWorld()
     for (const first of ['cleanup', 'stop']) {
       const lease = await world.expired()
@@ -105,7 +105,7 @@ describe('a direct lease', slow, () => {
     }
   })
 
-  it('is not handed out again by its id once its box is gone (leases R11)', async () => {
+  it('is not handed out again by its id once its box is gone', async () => {
     const world = directWorld()
     const { id, cloudID } = await world.warmup('--id lh_0123456789ab')
     world.cloud.end(cloudID)

@@ -16,7 +16,7 @@ const inBox = { door: () => import('../../src/providers/process/enter.ts') }
 const says = (status: number, text: string) => ({ status, err: expect.stringContaining(text) })
 
 describe('a direct lease', slow, () => {
-  it('runs a command in a real box, leaves nothing, and has a receipt without a server (leases R2, R92)', async () => {
+  it('runs a command in a real box, leaves nothing, and has a receipt without a server', async () => {
     const world = directWorld()
     expect((await world.run(['run', '--slug', 'once', '--', 'sh', '-c', 'exit 7'], inBox)).status).toBe(7)
     expect([boxFolders(join(world.data, 'direct')), world.claims.ids()]).toEqual([[], []])
@@ -40,7 +40,7 @@ describe('a direct lease', slow, () => {
     expect([boxFolders(join(world.data, 'direct')), world.claims.ids()]).toEqual([[], []])
   })
 
-  it('is refused to another repository until reclaimed, and then outlives the run that made it (leases R110, R114)', async () => {
+  it('is refused to another repository until reclaimed, and then outlives the run that made it', async () => {
     const world = directWorld()
     const there = { ...inBox, folder: world.elsewhere }
     const flag = join(world.elsewhere, 'flag')
@@ -57,7 +57,7 @@ describe('a direct lease', slow, () => {
     expect((await world.run('claims show dev')).status).toBe(4)
   })
 
-  it('moves its labels with each touch, never past its lifetime, and is not revived (leases R97, R98)', async () => {
+  it('updates its labels with each heartbeat, never past its TTL, and is not revived', async () => {
     const world = directWorld()
     const { id, cloudID } = await world.warmup('--ttl 1h --idle 10m')
     const tags = () => world.cloud.get(cloudID)!.tags!
@@ -75,7 +75,7 @@ describe('a direct lease', slow, () => {
     expect(tags()['keep']).toBe('true')
   })
 
-  it('says so when its labels can not be moved: a touch fails, and a create is taken back', async () => {
+  it('reports a failed label update: a heartbeat fails, and a create is rolled back', async () => {
     const world = directWorld()
     const lease = await world.warmup()
     world.fault('tag', 'denied')
@@ -85,7 +85,7 @@ describe('a direct lease', slow, () => {
     expect([world.machines(), world.claims.ids()]).toEqual([[lease.cloudID], [lease.id]])
   })
 
-  it('is made once when its answer is lost or it is asked for twice, and not at all when refused (leases R8, R11)', async () => {
+  it('is created once after a lost response or a repeated request, and not at all if refused', async () => {
     const world = directWorld()
     world.fault('create', 'error-after', { count: 1 })
     const [one, two] = [await world.warmup('--id lh_0123456789ab'), await world.warmup('--id lh_0123456789ab')]
@@ -94,7 +94,7 @@ describe('a direct lease', slow, () => {
     expect([world.machines(), world.claims.ids()]).toEqual([[one.cloudID], [two.id]])
   })
 
-  it('is taken back when Ctrl-C interrupts its create (leases R10)', async () => {
+  it('is rolled back when Ctrl-C interrupts its create', async () => {
     const world = directWorld()
     await world.json('backend add sim --provider simulated --set startSeconds=600')
     const env = cleanEnvironment({ LEASEHOLD_DATA: world.data })
@@ -113,7 +113,7 @@ describe('a direct lease', slow, () => {
     expect(world.cloud.all()).toEqual([])
   })
 
-  it('keeps its claim when the delete fails, and waits for a slow one (leases R92, R111)', async () => {
+  it('keeps its claim when the delete fails, and waits for a slow one', async () => {
     const world = directWorld()
     await world.json('backend add sim --provider simulated --set group=machine --set deleteSeconds=0.5')
     const lease = await world.warmup()
@@ -124,7 +124,7 @@ describe('a direct lease', slow, () => {
     expect([world.machines(), world.claims.ids()]).toEqual([[], []])
   })
 
-  it('stays when a release keeps it, until it is stopped (leases R37)', async () => {
+  it('stays when a release retains it, until it is stopped', async () => {
     const world = directWorld()
     const lease = await world.expired()
     await world.json(`lease release ${lease.id} --no-delete`)
@@ -133,7 +133,7 @@ describe('a direct lease', slow, () => {
     expect(world.cloud.all()).toEqual([])
   })
 
-  it('is not ready, and can only be taken back, while its claim is provisioning (leases R112)', async () => {
+  it('is not ready, and can only be deleted, while its claim is provisioning', async () => {
     const world = directWorld()
     const lease = await world.warmup()
     writeFileSync(world.fileOf(lease), readFileSync(world.fileOf(lease), 'utf8').replace('"ready"', '"provisioning"'))
@@ -143,7 +143,7 @@ describe('a direct lease', slow, () => {
     expect([(await world.cleanup()).reasons, world.cloud.all()]).toEqual([['create_interrupted'], []])
   })
 
-  it('is not named by a slug that two claims have (leases R116)', async () => {
+  it('is not resolved by a slug that two claims share', async () => {
     const world = directWorld()
     const first = await world.warmup('--slug same --keep')
     await world.json(`lease release ${first.id}`)
@@ -152,7 +152,7 @@ describe('a direct lease', slow, () => {
     expect(world.machines()).toHaveLength(2)
   })
 
-  it("and a coordinator on the same folder leave each other's boxes alone (leases R2, R95)", async () => {
+  it("and a coordinator on the same folder leave each other's boxes alone", async () => {
     const world = directWorld()
     // A generated slug could equal that of the coordinator's lease.
     const direct = await world.expired('--slug local-only')
@@ -181,7 +181,7 @@ describe('a direct lease', slow, () => {
 describe('claims adopt', slow, () => {
   const loseDatabase = (data: string) => rmSync(join(data, 'direct/leasehold.db'))
 
-  it('shows the evidence, and writes a claim only after a yes to what still stands', async () => {
+  it('shows the evidence, and writes a claim only if it is confirmed and still valid', async () => {
     const world = directWorld()
     const lease = await world.expired()
     const adopt = `claims adopt ${lease.id}`

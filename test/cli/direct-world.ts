@@ -48,7 +48,7 @@ export const directWorld = () => {
     sql,
     warmup,
     fileOf: (lease: LeaseView) => join(claims.folder, `${lease.id}.json`),
-    /** A lease that `cleanup` deletes unless something stands against it. */
+    /** A lease that `cleanup` deletes unless something blocks it. */
     expired: async (flags?: string) => {
       const lease = await warmup(flags)
       cloud.addTags(lease.cloudID, { expires_at: '1' })

@@ -31,7 +31,7 @@ describe('fleet', () => {
   const fleetWhen = (is: (fleet: FleetView) => boolean): Promise<FleetView> =>
     until(async () => (await json<FleetView[]>('fleet', 'list')).find((one) => one.name === 'ci' && is(one)), 'the fleet gets there')
 
-  it('is made, listed, taken from, scaled, paused, explained and deleted', async () => {
+  it('is created, listed, leased from, scaled, paused, explained and deleted', async () => {
     const made = await box.run(['fleet', 'create', 'ci', '--size', '1', '--ttl', '1h', '--label', 'team=web'])
     expect(made).toMatchObject({ status: 0, out: expect.stringMatching(/ci.*default.*1 box.*local/) })
     expect(await fleetWhen((fleet) => fleet.ready === 1)).toMatchObject({
@@ -63,12 +63,12 @@ describe('fleet', () => {
     expect((await box.run(['warmup', '--fleet', 'ci'])).err).toMatch(/fleet "ci".*\(not_found\)/)
     expect((await box.run(['stop', 'calm-otter'])).status).toBe(0)
     expect(await json<FleetView[]>('fleet', 'list')).toEqual([])
-    // Drained, its name may be given again.
+    // Once the fleet is drained, its name can be reused.
     expect((await box.run(['fleet', 'create', 'ci', '--size', '0'])).status).toBe(0)
     expect((await box.run(['fleet', 'delete', 'ci'])).status).toBe(0)
   })
 
-  it('explains a retained box as one, which its slug names at another address of the same database too', async () => {
+  it('explains a retained box, also by its slug through another address of the same database', async () => {
     await json('fleet', 'create', 'ci', '--size', '1', '--ttl', '1h')
     await fleetWhen((fleet) => fleet.ready === 1)
     const { id } = await json<LeaseView>('warmup', '--fleet', 'ci', '--slug', 'kept', '--keep')
@@ -106,7 +106,7 @@ describe('fleet', () => {
     expect(err).toContain(why)
   })
 
-  it('says what is not there, what is there already, and what stands in the way of a deletion', async () => {
+  it('reports an unknown fleet, a duplicate, and what blocks a deletion', async () => {
     expect(await box.run(['fleet', 'scale', 'none', '1'])).toMatchObject({
       status: 4,
       err: expect.stringContaining('no fleet "none"') as string,

@@ -1,4 +1,4 @@
-/** Files and folders that change under a program: the current folder goes, another replica writes `serve.url`. */
+/** Files and folders that change under a running program: the current folder is deleted, or another replica writes `serve.url`. */
 import { execFile } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -56,7 +56,7 @@ describe('a coordinator whose database fails in the middle of its start', () => 
 })
 
 describe('serve.url', () => {
-  it("goes with the coordinator that wrote it; another replica's stays", async () => {
+  it("is removed with the coordinator that wrote it; another replica's stays", async () => {
     const file = join(data, 'serve.url')
     const first = await startCoordinator({ data, port: await freePort() })
     expect(readFileSync(file, 'utf8')).toBe(`${first.url}\n`)

@@ -10,7 +10,7 @@ const files = (folder: string): string[] =>
     .filter((name) => name.endsWith('.ts'))
     .map((name) => `./${folder}/${name}`)
 
-/** The packages that a fresh process loads for these modules, at once and by the imports behind them. */
+/** The packages that a fresh process loads for these modules, directly or transitively. */
 const packagesOf = (modules: string[]): string[] => {
   const script = `
     import { registerHooks } from 'node:module'
@@ -29,7 +29,7 @@ const packagesOf = (modules: string[]): string[] => {
 }
 
 describe('what the command line loads', () => {
-  it('is commander and nothing else but for serve and the direct door: no server, no database driver', () => {
+  it('is only commander, except for serve and direct mode: no server, no database driver', () => {
     const commands = ['src/cli', 'src/cli/prune', 'src/cli/serve']
       .flatMap(files)
       .filter((file) => !/\/serve\/(index|direct.*|admin-token|declared|restore)\.ts$/.test(file))
@@ -55,7 +55,7 @@ describe('what the command line loads', () => {
     ])
   }, 60_000)
 
-  it('would show more if there were more', () => {
+  it('would be detected if it were more', () => {
     expect(packagesOf(['yaml', './src/cli/main.ts'])).toEqual(['commander', 'yaml'])
   }, 20_000)
 })

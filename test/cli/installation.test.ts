@@ -32,7 +32,7 @@ describe('leasehold admin installation', () => {
     await coordinator.close()
   })
 
-  it('shows which database it is, why removals are stopped, and what a person can say', async () => {
+  it("shows the database's identity, why removals are paused, and the operator's options", async () => {
     const { status, out } = await box.run(['installation'])
     expect(status).toBe(0)
     for (const part of ['k3f9a1bc', 'inode 131', 'inode 132', 'all scopes', 'not the one that was used last', 'q4w8e1, 1 retired'])

@@ -53,7 +53,7 @@ describe('lease create and warmup', () => {
     expect(readFileSync(join(box.data, 'claims', `${lease.id}.json`), 'utf8')).not.toMatch(/lt_secret|canary/)
   })
 
-  it('has its claim on disk, as recovery authority only, before the create is sent (leases R112)', async () => {
+  it('writes its claim, for recovery only, before the create is sent', async () => {
     let during: Claim[] = []
     coordinator.override = ({ method, path }) => {
       if (method === 'POST' && path === '/v1/leases') during = claims()
@@ -69,7 +69,7 @@ describe('lease create and warmup', () => {
     expect(only(claims()).labels['state']).toBe('ready')
   })
 
-  it('asks again with the same key when the answer is lost, and gets the same lease (leases R10)', async () => {
+  it('retries with the same key after a lost response, and gets the same lease', async () => {
     let dropped = 0
     coordinator.override = (seen, fake) => {
       if (seen.method !== 'POST' || seen.path !== '/v1/leases' || dropped > 0) return null
@@ -94,7 +94,7 @@ describe('lease create and warmup', () => {
     expect([status, (JSON.parse(out) as LeaseView).state]).toEqual([0, 'active'])
   })
 
-  it('says the caps that were applied, on stderr', async () => {
+  it('reports the applied caps on stderr', async () => {
     coordinator.override = ({ method, path }) =>
       method === 'POST' && path === '/v1/leases'
         ? { status: 201, body: { lease: leaseView(), leaseToken: 't', warnings: ['ttl is capped at 86400 s'] } }
@@ -102,23 +102,23 @@ describe('lease create and warmup', () => {
     const { status, err } = await box.run(['warmup', '--ttl', '100h'])
     expect(status).toBe(0)
     expect(err).toContain('warning: ttl is capped at 86400 s\n')
-    // The coordinator chose an id of its own here: the claim went with it.
+    // The coordinator chose its own id, and the claim moved to it.
     expect(only(claims()).leaseID).toBe('lh_0123456789ab')
   })
 
-  it('leaves no claim of what was refused, and exits 2 for bad input', async () => {
+  it('leaves no claim after a refusal, and exits 2 for bad input', async () => {
     coordinator.override = () => ({ status: 400, body: { error: 'bad_slug', message: 'no' } })
     expect((await box.run(['warmup'])).status).toBe(2)
     expect(claims()).toEqual([])
   })
 
-  it('leaves no claim when nobody was there to ask', async () => {
+  it('leaves no claim if the coordinator is unreachable', async () => {
     await coordinator.close()
     expect((await box.run(['warmup'])).status).toBe(1)
     expect(claims()).toEqual([])
   })
 
-  it('keeps the claim when a refusal follows a lost answer: the first may have made something', async () => {
+  it('keeps the claim if a refusal follows a lost response, since the first request may have created a lease', async () => {
     let calls = 0
     coordinator.override = ({ path }) =>
       path !== '/v1/leases' ? null : ++calls === 1 ? 'drop' : { status: 401, body: { error: 'unauthorized', message: 'no' } }
@@ -146,7 +146,7 @@ describe('lease create and warmup', () => {
     expect(err).toContain('failed: no room; any remaining resources are being deleted')
   })
 
-  it("--id is the repeatable create by an id of one's own (leases R11)", async () => {
+  it("--id makes the create idempotent under the caller's id", async () => {
     const argv = ['lease', 'create', '--id', 'lh_00000000000a', '--json']
     expect((await box.run(argv)).status).toBe(0)
     expect((await box.run(argv)).status).toBe(0)
@@ -157,7 +157,7 @@ describe('lease create and warmup', () => {
 })
 
 describe('reading leases', () => {
-  it('the table leaves out what ended and is gone, and says so; --all and --json have it', async () => {
+  it('the table omits ended, deleted leases and says so; --all and --json include them', async () => {
     coordinator.leases.set('a', leaseView())
     coordinator.leases.set(
       'b',
@@ -212,7 +212,7 @@ describe('reading leases', () => {
 })
 
 describe('claims list', () => {
-  it('is the object of the specification, creates nothing, and is exit 2 with a problem (leases R115)', async () => {
+  it('prints the documented object, creates nothing, and exits 2 on a problem', async () => {
     const { status, out } = await box.run(['claims', 'list', '--json'])
     expect(status).toBe(0)
     expect(JSON.parse(out)).toEqual({ version: 1, source: 'local-claims', claims: [], problems: [] })

@@ -1,4 +1,4 @@
-/** Answers that somebody who is new to the commands gets: what was changed of their input, what was there before, what is not there. */
+/** Messages for new users: adjusted input, things that already exist, and things that do not. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { EventView, HoldView } from '../../src/model/wire/index.ts'
 import type { FreezeView } from '../../src/model/wire/status.ts'
@@ -17,7 +17,7 @@ afterEach(async () => {
 })
 
 describe('a create', () => {
-  it('says caps in the options and units of the command line', async () => {
+  it("reports caps with the command line's options and units", async () => {
     coordinator.override = ({ path }) =>
       path === '/v1/leases'
         ? {
@@ -83,7 +83,7 @@ describe('holds and freezes', () => {
     }
   }
 
-  it('a standing hold without an end says "no end"; when one was removed is a matter of --all', async () => {
+  it('an active hold without an end says "no end"; the removal time appears only with --all', async () => {
     answering([hold()])
     const { out } = await box.run(['hold', 'list'])
     expect(out).toContain('indefinite')
@@ -101,7 +101,7 @@ describe('holds and freezes', () => {
     expect((await box.run(['hold', 'remove', 'hd_1'])).out).toMatch(/hd_1 .*already.*2030-01-01T00:04/)
   })
 
-  it('freezing what is frozen says who had, and why', async () => {
+  it('freezing a frozen scope says who froze it, and why', async () => {
     answering([])
     expect((await box.run(['freeze', '--reason', 'r'])).out).toContain('Froze all scopes')
     answering([], [freeze])
@@ -133,7 +133,7 @@ describe('events as text', () => {
     expect(first.indexOf('text')).toBe(second.indexOf('text'))
   })
 
-  it('of a target that nothing is known of are exit 4; of one that is only quiet since, none', async () => {
+  it('exit 4 for an unknown target, and are empty for a known one without newer events', async () => {
     const { status, out, err } = await box.run(['events', '--target', 'nope'])
     expect([status, out]).toEqual([4, ''])
     expect(err).toContain('no events found for "nope"')

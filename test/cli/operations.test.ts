@@ -39,7 +39,7 @@ describe('events', () => {
     expect((JSON.parse(out) as EventView[]).map(({ seq }) => seq)).toEqual(coordinator.events.map(({ seq }) => seq))
     expect(coordinator.seen.every(({ query }) => query['target'] === 'brave-otter')).toBe(true)
     expect(JSON.parse((await box.run(['events', '--after', '1200', '--limit', '2', '--json'])).out)).toEqual([event(1201), event(1202)])
-    // Without a place to go on from, a person wants the newest, in the order of time.
+    // Without a cursor, users want the newest events, in chronological order.
     expect(JSON.parse((await box.run(['events', '--limit', '2', '--json'])).out)).toEqual([event(1202), event(1203)])
     const seqs = async (limit: string): Promise<number[]> =>
       (JSON.parse((await box.run(['events', '--limit', limit, '--json'])).out) as EventView[]).map(({ seq }) => seq)
@@ -47,7 +47,7 @@ describe('events', () => {
     expect(await seqs('5000')).toHaveLength(1203)
   })
 
-  it('--follow goes on where it was over a broken connection, one object per line', async () => {
+  it('--follow resumes after a broken connection, one object per line', async () => {
     coordinator.events = [event(1)]
     let calls = 0
     coordinator.override = () => {
@@ -86,7 +86,7 @@ describe('admin lease-audit', () => {
     ['found', 1],
     ['error', 1],
     ['missing', 0],
-  ])('--fail-on-live with a row that is %s is exit %i, the rows on stdout (leases R51)', async (cloudStatus, exit) => {
+  ])('--fail-on-live with a row that is %s is exit %i, the rows on stdout', async (cloudStatus, exit) => {
     coordinator.override = () => ({ status: 200, body: { audits: [row(cloudStatus)] } })
     const { status, out } = await box.run(['admin', 'lease-audit', '--fail-on-live', '--json'])
     expect(status).toBe(exit)
@@ -159,7 +159,7 @@ describe('the other commands', () => {
     expect(only(coordinator.seen)).toMatchObject({ method: 'GET', path, query })
   })
 
-  it('a token for people is the secret alone on stdout, so that a script can take it', async () => {
+  it('in text mode a new token is the secret alone on stdout, so a script can capture it', async () => {
     coordinator.override = () => ({ status: 201, body: { token: { id: 'tk_1', name: 'ci', role: 'user', project: null }, secret: 's3' } })
     expect(await box.run(['token', 'create', 'ci'])).toEqual({
       status: 0,

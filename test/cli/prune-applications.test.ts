@@ -1,4 +1,4 @@
-/** The commands of applications, over HTTP: on a real API, with real applications and a Swarm that is played. */
+/** The application commands over a real API, with real applications and a fake Swarm. */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { applicationColumns } from '../../src/cli/prune/text.ts'
 import type { ApplicationView, PlanAnswerView } from '../../src/prune/wire.ts'
@@ -49,7 +49,7 @@ describe('the commands of applications', () => {
     return JSON.parse(out) as T
   }
 
-  it('go from a plan to exactly that plan, and show where it stands on the way', async () => {
+  it('apply exactly the plan that was shown, and report progress', async () => {
     const before = await prune('status')
     expect(before).toMatchObject({ status: 0, err: '' })
     expect(before.out).toMatch(/app set +.*applications\.yaml: 1 application, loaded/)
@@ -97,7 +97,7 @@ describe('the commands of applications', () => {
     expect(await json<object>('apply', 'edge', '--no-wait')).toMatchObject({ coalesced: true })
   })
 
-  it('refuse bad input with exit 2 before anybody is asked, and say what would be right', async () => {
+  it('refuse bad input with exit 2 before any request, and name the valid input', async () => {
     const cases: [string[], RegExp][] = [
       [['status', ''], /application name is empty/],
       [['status', 'edge', '--check'], /--check covers all/],
@@ -129,7 +129,7 @@ describe('the commands of applications', () => {
     }
   })
 
-  it('say of an application that is not there that it is not, with exit 4, and of a refusal why', async () => {
+  it('exit 4 for an unknown application, and give the reason for a refusal', async () => {
     for (const words of [
       ['status', 'nobody'],
       ['plan', 'nobody'],
@@ -153,7 +153,7 @@ describe('the commands of applications', () => {
     })
   })
 
-  it('show a declared release without a stamp with the command that claims it, which does so (prune R11)', async () => {
+  it('show a declared release without ownership labels, with a working command to claim it', async () => {
     const current = fake.objects('config').findLast(({ labels }) => labels[recordLabels.record] === 'revision')?.name ?? ''
     fake.change('config', current, (spec) => void delete spec.Labels?.[recordLabels.owner])
     await controller.later(180_000)
@@ -186,13 +186,13 @@ describe('the commands of applications', () => {
     fake.tasks.clear()
   })
 
-  it('end with 1 and every fault where a plan can not be made, which is no empty plan', async () => {
+  it('exit 1 with every error if a plan fails, instead of showing an empty plan', async () => {
     scratch.repository('repo').commit({ 'web.yml': 'services: {app: {image: x, pid: host}}' })
     controller.clock.ms += 2000
     const { status, out } = await prune('plan', 'edge')
     expect(status).toBe(1)
     expect(out).toMatch(/^edge: planning failed.*\n  web\.yml:1:\d+: services\.app\.pid /)
-    // And while what it declares now is not known, nothing that is left over is judged.
+    // While its declaration is unknown, no leftover is classified.
     await controller.later(180_000)
     expect((await prune('status')).out).toMatch(/blocked by:\n  edge on \w{25}: .*different commit/)
     expect(await json<object>('status')).toMatchObject({ pruneHeldBy: [{ application: 'edge', reason: 'new-commit' }] })
@@ -204,7 +204,7 @@ describe('the commands of applications', () => {
   })
 })
 
-describe('prune apply, beside a coordinator that plays', () => {
+describe('prune apply against a fake coordinator', () => {
   let fake: FakeCoordinator
   let box: Sandbox
   beforeAll(async () => {
@@ -241,12 +241,12 @@ describe('prune apply, beside a coordinator that plays', () => {
     expect({ status, out: out.split(';')[0]?.trim() }).toEqual({ status: code, out: `edge: ${outcome}: so it is` })
   })
 
-  it('asks again where the coordinator is away for a moment', async () => {
+  it('retries if the coordinator is briefly unavailable', async () => {
     play('drop', { request }, ended('applied'))
     expect((await box.run(['prune', 'apply', 'edge'])).status).toBe(0)
   })
 
-  it('says when a later request took its place, and takes the end of another for none of its own', async () => {
+  it("reports being superseded by a later request, and does not mistake another request's result for its own", async () => {
     play({ request: { ...request, id: 'rq_2' }, ...ended('applied', 'rq_0') })
     const { status, err } = await box.run(['prune', 'apply', 'edge'])
     expect({ status, err }).toEqual({
@@ -255,7 +255,7 @@ describe('prune apply, beside a coordinator that plays', () => {
     })
   })
 
-  it('ends with 5 when it takes longer than it may wait', async () => {
+  it('exits 5 on a timeout', async () => {
     play({ request })
     const { status, err } = await box.run(['prune', 'apply', 'edge', '--wait-timeout', '1ms'])
     expect({ status, err }).toEqual({

@@ -13,7 +13,7 @@ beforeEach(() => {
 })
 afterEach(() => box.remove())
 
-/** `name address` of the Swarms that a start with an app set would take. */
+/** The Swarms that a start with an app set would use, as `name address`. */
 const swarmsTaken = (environment: Record<string, string>): string[] => {
   const resolved = resolveConfig({
     flags: {},
@@ -35,7 +35,7 @@ const shown = ({ out }: Result, name: string): string | undefined =>
     ?.replace(/ {2,}/g, ' | ')
 
 describe('the settings of applications', () => {
-  it('take the Swarms to abandon as a list with commas (prune 7.2)', async () => {
+  it('accept the Swarms to abandon as a comma-separated list', async () => {
     expect(shown(await box.run(['config', '--abandon', 'west,east']), 'abandon')).toContain('west,east | flag --abandon')
     expect((await box.run(['config', '--abandon', 'west,'])).status).toBe(2)
   })
@@ -63,7 +63,7 @@ describe('the settings of applications', () => {
     expect(result.err).toBe('')
   })
 
-  it('which contradict each other, or are half of something, stop the start with exit 2 and are told by config (prune 2.1)', async () => {
+  it('that conflict or are incomplete stop the start with exit 2, and are reported by config', async () => {
     const cases: [Record<string, string>, RegExp][] = [
       [{ APPSET_FILE: '/a', APPSET_DIR: '/b' }, /appsetFile \(environment LEASEHOLD_APPSET_FILE\) and appsetDir .* set only one/],
       [{ APPSET_REPO: 'https://h/x' }, /requires a revision: set appsetRevision/],
@@ -90,16 +90,16 @@ describe('the settings of applications', () => {
     }
   })
 
-  it('take the Engine of LEASEHOLD_DOCKER_HOST where no Swarm is set, and that of this machine where nothing is (prune 7.2)', () => {
+  it('use LEASEHOLD_DOCKER_HOST if no Swarm is set, and otherwise the local Engine', () => {
     const host = { LEASEHOLD_DOCKER_HOST: 'ssh://ops@manager' }
     expect(swarmsTaken({})).toEqual([' unix:///var/run/docker.sock'])
     expect(swarmsTaken({ LEASEHOLD_DOCKER_HOST: '' })).toEqual([' unix:///var/run/docker.sock'])
     expect(swarmsTaken(host)).toEqual([' ssh://ops@manager'])
-    // Named Swarms alone leave none that is meant where none is named.
+    // With only named Swarms there is no default Swarm.
     expect(swarmsTaken({ ...host, LEASEHOLD_SWARMS: 'west=ssh://ops@west' })).toEqual(['west ssh://ops@west'])
   })
 
-  it('tell of a LEASEHOLD_DOCKER_HOST that is no address for applications, where there are any, without a password', async () => {
+  it('report a LEASEHOLD_DOCKER_HOST that applications cannot use, if there are any, without its password', async () => {
     const start = (...more: string[]) =>
       box.run(['config', ...more], { environment: { ...box.environment, LEASEHOLD_DOCKER_HOST: 'ssh://ops:hunter2@manager' } })
     const { err } = await start('--appset-file', '/a')
@@ -110,13 +110,13 @@ describe('the settings of applications', () => {
     expect((await start()).err).toBe('')
   })
 
-  it('that do nothing without an app set are told of', async () => {
+  it('that have no effect without an app set are reported', async () => {
     const { status, err } = await box.run(['config', '--controller-id', 'prod'])
     expect(status).toBe(0)
     expect(err).toEqual(mentions('warning', 'controllerId', '--controller-id', 'appsetFile'))
   })
 
-  it('missing whole, there is nothing to follow for prune controller', async () => {
+  it('are required by prune controller', async () => {
     const { status, err } = await box.run(['prune', 'controller'])
     expect({ status, err }).toEqual({
       status: 2,
@@ -124,7 +124,7 @@ describe('the settings of applications', () => {
     })
   })
 
-  it('name files that can be read, or the start says which can not and what is wrong in it, without what stands there', async () => {
+  it('name readable files, or the start reports the file and its error without its content', async () => {
     const data = join(box.root, 'repository')
     mkdirSync(join(data, 'git'), { recursive: true })
     writeFileSync(join(data, 'creds'), 'https://me:hunter2@git.example.org\nhttp://me:hunter3@git.example.org\n')

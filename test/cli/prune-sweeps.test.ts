@@ -5,58 +5,53 @@ import { makeBench } from '../api/support.ts'
 import { pruneWorld } from '../support/prune-sweeps.ts'
 import { sandbox } from './run-cli.ts'
 
-it(
-  'shows a plan, takes a hold and an approval, and explains what became of each release (cases C6, C7, C9)',
-  { timeout: 120_000 },
-  async () => {
-    const w = await pruneWorld()
-    const bench = await makeBench(w.store, { start: false, prune: w.prune() })
-    const box = sandbox(await bench.api.listen({ host: '127.0.0.1', port: 0 }))
-    box.environment['LEASEHOLD_TOKEN'] = bench.admin
-    onTestFinished(async () => {
-      box.remove()
-      await bench.close()
-    })
-    const run = (line: string) => box.run(line.split(' '))
-    const out = async (line: string): Promise<string> => {
-      const result = await run(line)
-      expect(result, line).toMatchObject({ status: 0 })
-      expect(result.out).not.toContain('hunter2')
-      return result.out
-    }
-    const kinds = async (line: string) => (JSON.parse(await out(line)) as PlanAnswerView[]).map((one) => one.kind)
+it('shows a plan, takes a hold and an approval, and explains what became of each release', { timeout: 120_000 }, async () => {
+  const w = await pruneWorld()
+  const bench = await makeBench(w.store, { start: false, prune: w.prune() })
+  const box = sandbox(await bench.api.listen({ host: '127.0.0.1', port: 0 }))
+  box.environment['LEASEHOLD_TOKEN'] = bench.admin
+  onTestFinished(async () => {
+    box.remove()
+    await bench.close()
+  })
+  const run = (line: string) => box.run(line.split(' '))
+  const out = async (line: string): Promise<string> => {
+    const result = await run(line)
+    expect(result, line).toMatchObject({ status: 0 })
+    expect(result.out).not.toContain('hunter2')
+    return result.out
+  }
+  const kinds = async (line: string) => (JSON.parse(await out(line)) as PlanAnswerView[]).map((one) => one.kind)
 
-    w.declare({ name: 'broken' })
-    await w.pass()
-    expect(await out('prune status')).toContain('blocked: broken: it has not been planned yet')
-    for (const spelling of ['override', 'let-pass'])
-      expect(await out(`prune ${spelling} broken --reason new`)).toContain('broken does not block prune until')
-    expect(await out('prune --help')).toContain('override')
-    expect(await out('prune --help')).not.toContain('let-pass')
-    w.declare()
-    await w.pass()
-    expect(await kinds('prune plan --json')).toEqual(['plan', 'prune'])
-    expect(await kinds('prune plan keep --json')).toEqual(['plan'])
-    expect(await out('prune explain shop_key')).toContain('release shop of application shop (departed): quarantine')
-    expect(await out(`prune explain swarm/${w.fake.clusterId}/keep`)).toContain('keep declares the release')
-    expect(await out(`explain ${(await w.sweep()).items[0]?.finding}`)).toContain('left the app set')
-    expect((await run('prune explain nothing')).err).toContain('no record of "nothing"')
+  w.declare({ name: 'broken' })
+  await w.pass()
+  expect(await out('prune status')).toContain('blocked: broken: it has not been planned yet')
+  for (const spelling of ['override', 'let-pass'])
+    expect(await out(`prune ${spelling} broken --reason new`)).toContain('broken does not block prune until')
+  expect(await out('prune --help')).toContain('override')
+  expect(await out('prune --help')).not.toContain('let-pass')
+  w.declare()
+  await w.pass()
+  expect(await kinds('prune plan --json')).toEqual(['plan', 'prune'])
+  expect(await kinds('prune plan keep --json')).toEqual(['plan'])
+  expect(await out('prune explain shop_key')).toContain('release shop of application shop (departed): quarantine')
+  expect(await out(`prune explain swarm/${w.fake.clusterId}/keep`)).toContain('keep declares the release')
+  expect(await out(`explain ${(await w.sweep()).items[0]?.finding}`)).toContain('left the app set')
+  expect((await run('prune explain nothing')).err).toContain('no record of "nothing"')
 
-    w.scratch.appSet()
-    await w.pass()
-    const [, command = '', id = ''] = /^leasehold (prune apply --approve (pl_\w+))/m.exec(await out('prune plan')) ?? []
-    expect(await out(`plans ${id}`)).toContain('claim secret shop_key')
-    expect(await out('findings')).toContain('plan-waiting')
-    await out(`hold add swarm/${w.fake.clusterId}/keep --reason needed`)
-    expect(await out(command)).toContain('Approved 2 removals')
-    await w.pass(3)
-    expect([w.names(), w.replicas('keep_app')]).toEqual([[], 1])
-    expect(await out('prune status')).toMatch(/blocked by hold[^]*pruned: shop/)
-    expect(await out('receipt shop --verbose')).toMatch(/approved by [^]*Verified .* secret shop_key/)
+  w.scratch.appSet()
+  await w.pass()
+  const [, command = '', id = ''] = /^leasehold (prune apply --approve (pl_\w+))/m.exec(await out('prune plan')) ?? []
+  expect(await out(`plans ${id}`)).toContain('claim secret shop_key')
+  expect(await out('findings')).toContain('plan-waiting')
+  await out(`hold add swarm/${w.fake.clusterId}/keep --reason needed`)
+  expect(await out(command)).toContain('Approved 2 removals')
+  await w.pass(3)
+  expect([w.names(), w.replicas('keep_app')]).toEqual([[], 1])
+  expect(await out('prune status')).toMatch(/blocked by hold[^]*pruned: shop/)
+  expect(await out('receipt shop --verbose')).toMatch(/approved by [^]*Verified .* secret shop_key/)
 
-    for (const line of ['prune apply', 'prune let-pass keep', 'prune apply keep --reason x']) expect((await run(line)).status, line).toBe(2)
-    // prune R44
-    const half = await run(`prune controller --appset-file ${w.scratch.appSetPath} --prune-volumes`)
-    expect([half.status, half.err]).toEqual([2, expect.stringContaining('requires --prune')])
-  },
-)
+  for (const line of ['prune apply', 'prune let-pass keep', 'prune apply keep --reason x']) expect((await run(line)).status, line).toBe(2)
+  const half = await run(`prune controller --appset-file ${w.scratch.appSetPath} --prune-volumes`)
+  expect([half.status, half.err]).toEqual([2, expect.stringContaining('requires --prune')])
+})

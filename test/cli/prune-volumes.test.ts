@@ -8,7 +8,7 @@ import { eachStore } from '../support/stores.ts'
 import { sandbox } from './run-cli.ts'
 
 eachStore('the commands of volumes', (open) => {
-  it('show a node that was replaced by another as open, until a person gives it up (prune R52)', async () => {
+  it('show a replaced node as pending until an operator acknowledges it', async () => {
     const w = await volumeWorld({ store: await open() })
     const bench = await makeBench(w.store, { start: false, prune: w.prune() })
     const box = sandbox(await bench.api.listen({ host: '127.0.0.1', port: 0 }))
@@ -17,7 +17,7 @@ eachStore('the commands of volumes', (open) => {
     const run = (words: string) => box.run(words.split(' '))
     try {
       expect((await run('prune volumes')).out).toEqual(mentions('no removal', 'volume'))
-      // As many nodes as before, and no task tells of the old one any more.
+      // The node count is unchanged, and no task refers to the old node any more.
       const fresh = playedNode('node4')
       w.wire.nodes[2] = fresh.listed
       w.fake.nodes = 2

@@ -7,7 +7,7 @@ import { sandbox, type Result, type Sandbox } from './run-cli.ts'
 let box: Sandbox
 let folder: string
 beforeEach(() => {
-  // Nothing answers there: the command asks nobody.
+  // An unreachable address: the command sends no request.
   box = sandbox('http://127.0.0.1:9')
   folder = join(box.root, 'repository')
 })
@@ -45,7 +45,7 @@ describe('prune validate', () => {
     })
   })
 
-  it('ends with 2 and shows every fault of every file with line, column and remedy, as seen from where it is run', async () => {
+  it('exits 2 and shows every error of every file with line, column and remedy, relative to the current folder', async () => {
     put({
       'deploy/releases.yaml': `${releases}- name: db\n  compose: [gone.yml]\n`,
       'deploy/compose.yml': 'services:\n  web:\n    image: "web:${TAG}"\n    pid: host\n',
@@ -95,7 +95,7 @@ describe('prune validate', () => {
     expect((await validate('--file', 'r3.yaml')).status).toBe(2)
   })
 
-  it('refuses two releases that would make the same object (prune R54, R80)', async () => {
+  it('refuses two releases that would create the same object', async () => {
     const two = (name: string): Record<string, string> => ({
       'r.yaml': 'releases:\n- {name: a, compose: [a.yml]}\n- {name: b, compose: [b.yml]}\n',
       'a.yml': 'services: {web: {image: x, networks: [net]}}\nnetworks: {net: {name: shared}}\n',
@@ -112,7 +112,7 @@ describe('prune validate', () => {
     expect(await validate('--file', 'no.yaml')).toMatchObject({ status: 2, out: 'no.yaml:1:1: file not found\nno.yaml: 1 error\n' })
   })
 
-  it('shows no value of a secret or a variable in any fault', async () => {
+  it('shows no value of a secret or a variable in any error', async () => {
     put({
       'r.yaml': 'releases:\n- {name: web, compose: [c.yml], values: [v.yml]}\n',
       'c.yml': 'services: {web: {image: x, deploy: {replicas: "${PW}"}, env_file: e}}\nsecrets: {s: {file: s.txt}}\n',

@@ -1,4 +1,4 @@
-/** What `run` and `stop` say when something else than the command decides: the lease's clocks, other hands, holds. */
+/** What `run` and `stop` say when something other than the command decides: expiry, another user or a hold. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -46,7 +46,7 @@ describe('a lease that ends under its command', () => {
     ['idle timeout', { state: 'expired' }],
     ['TTL', { expiresAt: atMaximum, cleanup: cleanup('removing') }],
     ['idle timeout', { expiresAt: '2020-01-01T00:00:00.000Z' }],
-  ] satisfies [string, Partial<LeaseView>][])('is said once: ended %s (%j)', async (how, changes) => {
+  ] satisfies [string, Partial<LeaseView>][])('is reported once: ended %s (%j)', async (how, changes) => {
     reads(changes)
     const { status, err } = await box.run(killed)
     expect(status).toBe(137)
@@ -65,13 +65,13 @@ describe('a lease that ends under its command', () => {
     expect([status, err]).toEqual([2, expect.stringContaining('TTL')])
   })
 
-  it('says nothing of a command that a signal ended while its lease lives, nor of one that went well', async () => {
+  it('says nothing if a signal ended the command during a live lease, or if the command succeeded', async () => {
     expect(await box.run(killed)).toMatchObject({ status: 137, err: '' })
     reads({ state: 'expired' })
     expect((await box.run(['run', '-q', '--', 'true'])).err).toBe('')
   })
 
-  it('is said when a beat is refused, with what becomes of the command', async () => {
+  it('is reported when a heartbeat is refused, with the effect on the command', async () => {
     coordinator.override = ({ method, path }, fake) => {
       if (path.endsWith('/heartbeat')) return { status: 409, body: { error: 'lease_expired', message: 'over' } }
       const lease = fake.leases.get(path.replace('/v1/leases/', ''))
@@ -89,7 +89,7 @@ describe('a lease that ends under its command', () => {
   })
 })
 
-describe('a box that is held back', () => {
+describe('a box whose deletion is blocked', () => {
   // A command that kept waiting would reach `gone` and print no warning.
   const held: CleanupView['state'][] = [...Array.from({ length: 8 }, () => 'held' as const), 'gone']
 
@@ -100,21 +100,21 @@ describe('a box that is held back', () => {
     return () => void vi.useRealTimers()
   })
 
-  it('ends the waiting of run at once, which says why', async () => {
+  it("ends run's wait at once, with the reason", async () => {
     coordinator.removal = [...held]
     const { status, err } = await box.run(['run', '--', 'true'])
     expect(status).toBe(0)
     expect(err).toMatch(/warning: lease lh_\w+ is released.*blocked by .*leasehold hold list/)
   })
 
-  it('ends the waiting of stop at once, with exit 7', async () => {
+  it("ends stop's wait at once, with exit 7", async () => {
     await box.run(['warmup'])
     coordinator.removal = [...held]
     const { status, err } = await box.run(['stop', 'brave-otter'])
     expect([status, err]).toEqual([7, expect.stringContaining('blocked by')])
   })
 
-  it('is waited for when the hold was just lifted: that shows for a moment', async () => {
+  it('is waited for if the hold was just lifted and is still shown briefly', async () => {
     await box.run(['warmup'])
     coordinator.removal = ['held', 'held', 'removing', 'gone']
     expect(await box.run(['stop', 'brave-otter'])).toMatchObject({ status: 0, err: '' })

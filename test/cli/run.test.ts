@@ -31,7 +31,7 @@ const awaitFlag = 'while [ -d "$0" ] && [ ! -e "$0/flag" ]; do sleep 0.05; done'
 const untilFlag = (afterwards = 'true'): string[] => ['sh', '-c', `${awaitFlag}; ${afterwards}`, box.root]
 
 describe('run', () => {
-  it('exits with the status of the command, releases with no word on deletion, and drops the claim with the proof', async () => {
+  it("exits with the command's status, releases without a delete option, and drops the claim once deletion is verified", async () => {
     coordinator.removal = ['removing', 'verifying', 'gone']
     const { status, out, err } = await box.run(['run', '--', 'sh', '-c', 'exit 7'])
     expect([status, out]).toEqual([7, ''])
@@ -40,7 +40,7 @@ describe('run', () => {
     expect(claims()).toEqual([])
   })
 
-  it('takes what stands behind -- for the command, its own flags and words included', async () => {
+  it('treats everything after -- as the command, including flags', async () => {
     let command: string[] = []
     const door = () =>
       Promise.resolve({
@@ -84,7 +84,7 @@ describe('run', () => {
     expect(claims()).toHaveLength(1)
   })
 
-  it('beats while the command runs, at a third of the idle time (leases R26)', async () => {
+  it('sends heartbeats while the command runs, at a third of the idle timeout', async () => {
     const pauses = skipPauses(30_000)
     const pausesAtBeat: number[] = []
     coordinator.override = ({ path }) => {
@@ -95,10 +95,10 @@ describe('run', () => {
     expect(pausesAtBeat.slice(0, 3)).toEqual([1, 2, 3])
   })
 
-  it('tolerates beats that fail, and warns once of that, and once when the lease has ended', async () => {
+  it('tolerates failed heartbeats, and warns once about them and once when the lease has ended', async () => {
     let beats = 0
     coordinator.override = ({ path }) => {
-      // It asks what became of the lease once it has heard of its end.
+      // The CLI reads the lease once it learns that it has ended.
       if (beats >= 3) raiseFlag()
       if (!path.endsWith('/heartbeat')) return null
       beats += 1
@@ -127,7 +127,7 @@ describe('run', () => {
     expect((await box.run(['run', '--', 'true'])).status).toBe(125)
   })
 
-  it('is 125 when the box can not be entered, and gives the lease back', async () => {
+  it('is 125 when the box cannot be entered, and releases the lease', async () => {
     const door = () =>
       Promise.resolve({
         ...openDoor,
@@ -172,7 +172,7 @@ describe('run --id', () => {
     expect(claims()).toMatchObject([{ leaseID: lease.id, repoRoot: join(box.root, 'repository'), labels: { state: 'ready' } }])
   })
 
-  it('refuses another repository with exit 2 and advice, runs nothing and touches nothing (leases R110)', async () => {
+  it('refuses another repository with exit 2 and advice, and neither runs nor changes anything', async () => {
     await box.run(['run', '--id', lease.id, '--', 'true'])
     coordinator.seen.length = 0
     const before = claims()
@@ -187,7 +187,7 @@ describe('run --id', () => {
     expect(claims()).toEqual(before)
   })
 
-  it('--reclaim moves the claim: repository and time, in one write (leases R110)', async () => {
+  it('--reclaim moves the claim: repository and time, in one write', async () => {
     await box.run(['run', '--id', lease.id, '--', 'true'])
     const [before] = claims()
     const later = Date.parse('2030-01-01T01:00:00Z')
@@ -244,7 +244,7 @@ describe('signals to run', () => {
   }
 
   it.each([['SIGINT'], ['SIGQUIT'], ['SIGTERM'], ['SIGHUP']] as const)(
-    '%s is passed to the command, whose own status stands, and the lease is released',
+    '%s is passed to the command, whose exit status is kept, and the lease is released',
     async (signal) => {
       const run = start(['sh', '-c', `trap 'echo caught; exit 9' ${signal.slice(3)}; echo ready; while :; do sleep 0.05; done`])
       await until(() => run.out().includes('ready'), 'the command runs')
@@ -314,7 +314,7 @@ describe('signals to run', () => {
     expect(claims()).toEqual([])
   })
 
-  it('Ctrl-C during the create cancels it by its key, and exits 130 (leases R10)', async () => {
+  it('Ctrl-C during the create cancels it by its key, and exits 130', async () => {
     coordinator.override = ({ method, path }) => (method === 'POST' && path === '/v1/leases' ? 'hang' : null)
     const run = start(['true'])
     await until(() => coordinator.calls('POST', /^\/v1\/leases$/).length === 1, 'the create is sent')

@@ -1,4 +1,4 @@
-/** Applications as a coordinator opens, starts and closes them, with what they take of its machine. */
+/** How a coordinator opens, starts and closes applications, and the local resources that they use. */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -14,7 +14,7 @@ import { noPruning } from '../../src/prune/sweep/context.ts'
 
 const secretLine = 'http://me:hunter2@git.example.org'
 
-/** What is due is begun and let end, and what came of it is shown. */
+/** Runs due work to completion, and returns the result. */
 const round = async ({ prune }: ServedPrune): Promise<void> => {
   await prune.tick()
   await prune.settled()
@@ -65,10 +65,10 @@ eachStore('applications of a coordinator', (open, database) => {
     if (error instanceof CliError) return error
     throw new Error(`was no refusal: ${String(error)}`)
   }
-  /** Of the folders of caches, those that somebody made. */
+  /** The cache folders that exist. */
   const caches = (): string[] => readdirSync(join(data, 'git')).filter((name) => /^\d+$/.test(name))
 
-  it('are refused with exit 2 over a file of credentials that can’t be read, or is wrong, by its line and never by what stands there (secrets)', async () => {
+  it('are refused with exit 2 if the credentials file is unreadable or invalid, naming the line but never its content', async () => {
     const store = await open()
     const file = join(scratch.folder, 'credentials')
     const gone = await refusal(opened(store, { credentialsFile: file }))
@@ -80,13 +80,13 @@ eachStore('applications of a coordinator', (open, database) => {
     const wrong = await refusal(opened(store, { credentialsFile: file }))
     expect(wrong).toMatchObject({ exitCode: exitCodes.usage, message: expect.stringMatching(/line 2: /) as string })
     expect(wrong.message).not.toMatch(/hunter/)
-    // Whoever was refused keeps nothing: the first cache is free.
+    // A refused start keeps no lock, so the first cache is free.
     writeFileSync(file, 'https://me:hunter1@git.example.org\n')
     await opened(store, { credentialsFile: file })
     expect(caches()).toEqual(['0'])
   })
 
-  it('have a folder of git caches that no other process has, and leave it with what is in it to the next (prune 2.6)', async () => {
+  it('use an exclusive git cache folder, and leave its contents to the next process', async () => {
     const [first, second] = [await open(), await open()]
     const commit = scratch.repository('repo').commit({ 'applications.yaml': 'applications: []\n', ...filesOf('a') })
     const appSet = { mode: 'git', url: join(scratch.folder, 'repo'), revision: 'main', path: 'applications.yaml' } as const
@@ -104,7 +104,7 @@ eachStore('applications of a coordinator', (open, database) => {
     expect(readdirSync(join(data, 'git', '0'))).toEqual(fetched)
   })
 
-  it('do not start where the app set is a file that can’t be read; one that is published to a folder may come later (prune 2.1)', async () => {
+  it('do not start with an unreadable app set file, but one published to a folder may appear later', async () => {
     const store = await open()
     const path = join(scratch.folder, 'nowhere.yaml')
     const file = await opened(store, { appSet: { mode: 'file', path } })
@@ -131,7 +131,7 @@ eachStore('applications of a coordinator', (open, database) => {
       .not.toBeNull()
   })
 
-  it('ask the Engine whose address is set, and say of one that does not answer why', async () => {
+  it('use the configured Engine, and report why it is unreachable', async () => {
     const store = await open()
     const one = await opened(store)
     await startPrune(one)
@@ -141,7 +141,7 @@ eachStore('applications of a coordinator', (open, database) => {
     ])
   })
 
-  it('closed, leave the work to another process at once, and their folder also where the database is gone before them', async () => {
+  it('on close hand over to another process at once, and release their folder even if the database closed first', async () => {
     const db = await database()
     const [first, second] = [await db.open(), await db.open()]
     const one = await opened(first)

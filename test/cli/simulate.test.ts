@@ -86,7 +86,7 @@ describe('leasehold simulate', () => {
     expect(copy.id).not.toBe(original?.id)
   })
 
-  it('removes at once, and not what stands on something', async () => {
+  it('removes at once, unless the resource is still attached', async () => {
     const provider = createSimulatedProvider({ dataFolder: box.data })
     await provider.create(createRequest(provider, {}), context())
     expect(await simulate('remove', 'd-00000002')).toMatchObject({
@@ -110,7 +110,7 @@ describe('leasehold simulate', () => {
     })
   })
 
-  it('adds faults that strike the provider, lists and clears them', async () => {
+  it('adds, lists and clears provider faults', async () => {
     expect(await json('fault', 'list')).toEqual([])
     const fault = await json(
       'fault',
@@ -177,7 +177,7 @@ describe('leasehold simulate', () => {
     expect(err.trimEnd().split('\n')).toHaveLength(1)
   })
 
-  it('exits with 4 for what is not there, and 1 for a file that is no account', async () => {
+  it('exits 4 for an unknown resource, and 1 for a file that is not an account', async () => {
     expect(await simulate('copy', 'i-00000009')).toMatchObject({ status: 4, err: expect.stringContaining('launch') })
     await launch()
     for (const words of [
@@ -197,7 +197,7 @@ describe('leasehold simulate', () => {
 })
 
 describe('leasehold run on a simulated machine', () => {
-  it('exits with 125 and the reason, and gives the lease back', async () => {
+  it('exits with 125 and the reason, and releases the lease', async () => {
     const why = 'i-00000001 is a simulated machine: nothing runs on it, so no command can'
     coordinator.override = ({ path }) => (path.endsWith('/access') ? { status: 200, body: { access: { kind: 'none', why } } } : null)
     expect(await box.run(['run', '--', 'true'])).toMatchObject({ status: 125, err: expect.stringContaining(why) })

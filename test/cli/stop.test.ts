@@ -76,7 +76,7 @@ describe('lease release and stop', () => {
     expect(claims()).toHaveLength(1)
   })
 
-  it('never takes "released, nothing ordered" for gone: only a terminated instance proves it', async () => {
+  it('never treats "released, nothing ordered" as gone: only a terminated instance proves that', async () => {
     const { id } = await warm()
     coordinator.removal = ['none', 'none', 'none', 'none', 'none']
     let state = 'terminating'
@@ -100,7 +100,7 @@ describe('lease release and stop', () => {
       'closed by pat and will not be retried; manually delete any of these that still exist: nic nic-2 in sim-a, ip ip-3',
     )
     expect(err).not.toContain('will retry')
-    // At once: nobody was asked how it is by now.
+    // Immediate: the lease was not polled.
     expect(coordinator.calls('GET', /leases/)).toHaveLength(1)
   })
 
@@ -109,7 +109,7 @@ describe('lease release and stop', () => {
     coordinator.leases.set(id, leaseView({ state: 'released', endedAt: '2030-01-01T00:00:00.000Z', cleanup: failed(1) }))
     let looks = 0
     coordinator.override = ({ method }) => {
-      // The failure that it waited with is not the answer; the next one is.
+      // The failure from before the release is ignored. The next one is the result.
       const lease = { ...coordinator.leases.get(id), cleanup: method === 'POST' || ++looks < 3 ? failed(1) : failed(2) }
       return { status: 200, body: { lease } }
     }
@@ -119,7 +119,7 @@ describe('lease release and stop', () => {
     expect(looks).toBe(3)
   })
 
-  it('what a fork left is never said to be gone or still there: list and status name the installation that has it (decisions 6)', async () => {
+  it('a box left to another installation by a fork is reported neither gone nor present: list and status name that installation', async () => {
     const left = leaseView({
       id,
       state: 'failed',
@@ -143,7 +143,7 @@ describe('lease release and stop', () => {
     expect(err).toContain('installation other123')
   })
 
-  it('stop of an unknown lease is exit 4, of a claim whose create never arrived it cancels that', async () => {
+  it('stop exits 4 for an unknown lease, and cancels the create of a claim whose request never arrived', async () => {
     expect((await box.run(['stop', 'nobody'])).status).toBe(4)
     const store = openClaims(box.data)
     const lease = await warm()

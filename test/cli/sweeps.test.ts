@@ -45,7 +45,7 @@ describe('sweep, orphans, sweeps and explain', () => {
   })
   const json = async <T>(...argv: string[]): Promise<T> => JSON.parse((await box.run([...argv, '--json'])).out) as T
 
-  it('sweep --dry-run shows coverage, verdicts with their reasons and what holds each orphan back, and keeps nothing', async () => {
+  it('sweep --dry-run shows coverage, verdicts with reasons and what blocks each orphan, and stores nothing', async () => {
     const { status, out, err } = await box.run(['sweep', '--dry-run'])
     expect([status, err]).toEqual([0, ''])
     expect(out).toContain('backend default/local (process): unsettled, 1 orphan\n')
@@ -57,7 +57,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect(await json<SweepView[]>('sweeps')).toEqual([])
   })
 
-  it('removals lists what is not proved gone, with who, why and what next; a person answers for it or closes it by its id', async () => {
+  it('removals lists unverified deletions with actor, reason and next step; an operator acknowledges or closes one by id', async () => {
     expect((await box.run(['removals'])).err).toContain('no open removals')
     bench.provider.onRead = () => ({ kind: 'unknown', error: 'HTTP 500' })
     const { lease } = await bench.lease({ slug: 'wet-heron', ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
@@ -94,7 +94,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect((await box.run(['removal', 'close', id, '--reason', 'ended by hand'])).out).toContain(
       `${id} without verifying deletion.\nRemaining resources: ${left}, and possibly more (${lease.cloudID} could not be read: HTTP 500)\n`,
     )
-    // Closed is not gone: its lease stays in the list until somebody proves it.
+    // Closed is not gone: the lease stays listed until the deletion is verified.
     expect((await box.run(['list'])).out).toMatch(
       new RegExp(`^${lease.id} .*closed by \\S+, ${left}, and possibly more \\(.*\\) may still exist`, 'm'),
     )
@@ -104,7 +104,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     bench.provider.boxes.delete(lease.cloudID ?? '')
   })
 
-  it('sweep --plan writes down what could go with its proofs, plans lists it, and approve wants the hash and the mode', async () => {
+  it('sweep --plan saves the deletable orphans with their proofs, plans lists it, and approve needs the hash and delete mode', async () => {
     expect((await box.run(['sweep', '--plan'])).out).toContain('No deletions are due')
     expect((await box.run(['plans'])).err).toContain('no plans')
     for (const flags of [
@@ -112,7 +112,7 @@ describe('sweep, orphans, sweeps and explain', () => {
       ['--approve', 'pl_0123456789ab', '--backend', 'local'],
     ])
       expect((await box.run(['sweep', ...flags])).status).toBe(2)
-    // What it deletes is asked about afterwards.
+    // A reason is required, for later audits.
     for (const said of [[], ['--reason', ' ']])
       expect(await box.run(['approve', 'pl_0123456789ab', ...said])).toMatchObject({
         status: 2,
@@ -135,7 +135,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect([status === 0, err]).toEqual([false, expect.stringContaining('"local" has no failed inventory check')])
   })
 
-  it('sweep prints the certificate; unsettled is exit 0, --json one array', async () => {
+  it('sweep prints the report; unsettled is exit 0, --json one array', async () => {
     const sweeps = await json<SweepView[]>('sweep', '--backend', 'local', '--project', 'default')
     expect(sweeps).toMatchObject([{ state: 'ended', outcome: 'unsettled', orphans: [{ target: key }] }])
     await advance(store, 900_000)
@@ -163,7 +163,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect(await said('instances', '--older-than', '2d')).toMatch(/\d instances in total/)
     expect(await said('list', '--all', '--older-than', '2d')).toMatch(/\d leases in total/)
     expect((await said('list', '--older-than', '2d')).split('\n')[0]).not.toContain('warmup')
-    // The twin: what is empty without a filter says so.
+    // Control: an unfiltered empty list says so.
     expect(await said('findings', '--state', 'resolved')).toBe('no resolved findings')
     expect(await said('plans', '--state', 'waiting')).toBe('no plans')
   })
@@ -177,7 +177,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect(await states()).toEqual(everything.filter((state) => state === 'open'))
   })
 
-  it('orphans, findings, list and instances take the same filters, and a misspelt one is exit 2 with what there is', async () => {
+  it('orphans, findings, list and instances take the same filters, and a misspelt one is exit 2 with the valid values', async () => {
     const ids = async (...argv: string[]) => (await json<{ id: string }[]>(...argv)).length
     expect(await ids('orphans', '--owner', 'admin', '--kind', 'box', '--project', 'default')).toBe(1)
     expect(await ids('orphans', '--older-than', '2d')).toBe(0)
@@ -227,7 +227,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     }
   })
 
-  it('what a filter can not answer is in the table with what is unknown, and counted', async () => {
+  it('rows that a filter cannot evaluate are shown with the unknown field, and counted', async () => {
     await store.write((tx) =>
       tx.db
         .updateTable('instances')
@@ -249,7 +249,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     )
   })
 
-  it('sweeps lists certificates, and shows one whole', async () => {
+  it('sweeps lists reports, and shows one in full', async () => {
     const [sweep] = await json<SweepView[]>('sweeps', '--limit', '1')
     const { out } = await box.run(['sweeps'])
     expect(out).toMatch(new RegExp(`^${sweep?.id} +default/local +unsettled, 1 orphan +report .* 1 +1/1 complete +0 +`, 'm'))
@@ -273,7 +273,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect(err).toMatch(/"nothing-of-that-name".*provider\/location\/native-id \(not_found\)\n$/)
   })
 
-  it('what needs a person is shown under a sweep, whatever its outcome', async () => {
+  it('findings that need review are shown after a sweep, whatever its outcome', async () => {
     expect((await box.run(['sweep'])).out).not.toContain('NEEDS REVIEW')
     const { lease } = await bench.lease({ ttlSeconds: 86_400, idleTimeoutSeconds: 86_400 })
     const made = bench.provider.boxes.get(lease.cloudID ?? '') as ListedResource
@@ -298,7 +298,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     await advance(store, 1000)
     expect((await box.run(['sweep', '--backend', 'local'])).out).toMatch(/^unexplained-absence +in_of_no_backend /m)
     await advance(store, 1000)
-    // Only of what was swept, and --json is the API's answer alone.
+    // Only for the swept backends, and --json is just the API's response.
     expect((await box.run(['sweep', '--project', 'other'])).out).not.toContain('NEEDS REVIEW')
     expect(await json<SweepView[]>('sweep', '--backend', 'local')).toHaveLength(1)
     bench.provider.boxes.delete('copy')

@@ -108,7 +108,7 @@ describe('every command', () => {
   })
 
   it.each(commands.map((words) => [words.join(' '), words] as const))(
-    '%s refuses an unknown flag with exit 2 and asks nobody',
+    '%s refuses an unknown flag with exit 2 and sends no request',
     async (_name, words) => {
       const { status, out, err } = await box.run([...words, '--no-such-flag', 'x'])
       expect([status, out]).toEqual([2, ''])
@@ -170,7 +170,7 @@ describe('the command line', () => {
     expect(coordinator.calls('POST', /release$/)).toHaveLength(1)
   })
 
-  it('refuses a misspelt command of a command, with the one that is near', async () => {
+  it('refuses a misspelt subcommand, and suggests the nearest', async () => {
     expect(await box.run(['installation', 'forkk'])).toEqual({
       status: 2,
       out: '',
@@ -223,7 +223,7 @@ describe('the command line', () => {
     [['run'], /no command/],
     [['run', '--reclaim', '--', 'true'], /requires --id/],
     [['run', '--id', 'x', '--ttl', '5m', '--', 'true'], /--ttl .*--id/],
-  ] as const)('%j is bad input: exit 2, one line, and nobody is asked', async (argv, message) => {
+  ] as const)('%j is bad input: exit 2, one line, and no request', async (argv, message) => {
     const { status, out, err } = await box.run([...argv])
     expect([status, out]).toEqual([2, ''])
     expect(err).toMatch(message)

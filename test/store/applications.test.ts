@@ -45,7 +45,7 @@ const save = (store: Store, holding: Holding, changed: Partial<ApplicationStatus
   store.write((tx) => whileLocked(tx, holding, async (): Promise<true> => (await saveApplication(tx, holding, status(changed)), true)))
 
 eachStore('the rows of applications', (open) => {
-  it('are written by the one process that holds the controller id, and by nobody whose hold was lost (I3)', async () => {
+  it('are written only by the process that has the controller lock (I3)', async () => {
     const store = await open()
     await setClock(store, 1_780_000_000_000)
     const first = await take(store, 'rp_1')
@@ -67,7 +67,7 @@ eachStore('the rows of applications', (open) => {
     expect(await take(store, 'rp_1')).not.toBeNull()
   })
 
-  it('are free at once when their holder is known to be dead, and the dead one writes nothing more', async () => {
+  it('are free at once if the lock holder is known to be dead, and it can write nothing more', async () => {
     const store = await open()
     const first = await take(store, 'rp_1')
     if (first === null) throw new Error('not taken')
@@ -78,7 +78,7 @@ eachStore('the rows of applications', (open) => {
     expect(await take(store, 'rp_2')).not.toBeNull()
   })
 
-  it('keep what is asked for while status is written, and a request that came meanwhile when another ends', async () => {
+  it('keep a request when status is written, and keep a newer request when an older one ends', async () => {
     const store = await open()
     const holding = await take(store, 'rp_1')
     if (holding === null) throw new Error('not taken')
@@ -100,7 +100,7 @@ eachStore('the rows of applications', (open) => {
     expect((await store.read((session) => applicationRow(session, 'default', 'edge')))?.request).toBeNull()
   })
 
-  it('are none of a forked database’s, and who held them holds nothing', async () => {
+  it('do not carry over to a forked database, and the former holder loses its lock', async () => {
     const store = await open()
     const holding = await take(store, 'rp_1')
     if (holding === null) throw new Error('not taken')

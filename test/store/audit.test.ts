@@ -101,9 +101,9 @@ const tamperings: readonly Tampering[] = [
   },
 ]
 
-eachStore('the chain over the audit', (open) => {
+eachStore('the audit hash chain', (open) => {
   const undone = new Error('undone')
-  /** Works on the same database again afterwards: a transaction of its own, taken back. */
+  /** Runs `work` in a transaction that is rolled back, so the database can be reused. */
   const within = async (store: Store, work: (tx: Tx) => Promise<unknown>, look: (store: Store) => Promise<void>): Promise<void> => {
     await store
       .write(async (tx) => {
@@ -122,7 +122,7 @@ eachStore('the chain over the audit', (open) => {
       })
   }
 
-  it('every way of tampering is found, at its first place, and taken back the chain is whole again', async () => {
+  it('every kind of tampering is found at its first position, and the chain is intact again after a rollback', async () => {
     const store = await open()
     await setClock(store, t0)
     await chainOf(store, length)
@@ -137,7 +137,7 @@ eachStore('the chain over the audit', (open) => {
     }
   })
 
-  it('who writes the whole chain anew is found by a head that was kept elsewhere, and by nothing else', async () => {
+  it('a fully rewritten chain is detected only by a head stored elsewhere', async () => {
     const store = await open()
     const head = await chainOf(store, 30)
     const kept = pointText(head)
@@ -162,7 +162,7 @@ eachStore('the chain over the audit', (open) => {
     expect(await verify(store, { expect: kept })).toMatchObject({ ok: true, checked: 31 })
   })
 
-  it('in parts it says the same as in one go, and goes on from where it was', async () => {
+  it('verifying in parts gives the same result as in one call', async () => {
     const store = await open()
     const head = await chainOf(store, length)
     let last: AuditVerificationView | undefined
@@ -173,7 +173,7 @@ eachStore('the chain over the audit', (open) => {
       checked += last.checked
     }
     expect([checked, last.to]).toEqual([length, head])
-    // Somebody who goes on from a hash that never stood there is told so at once.
+    // A starting hash that was never at that position is reported at once.
     expect(await verify(store, { from: `300:${'a'.repeat(64)}` })).toMatchObject({
       ok: false,
       problem: { what: 'not-as-expected', seq: 300 },
@@ -184,7 +184,7 @@ eachStore('the chain over the audit', (open) => {
     })
   })
 
-  it('a call without an answer is told, and fails only where its removal is gone without a word on how', async () => {
+  it('a call without a response is reported, and fails only if its removal is gone without a proof', async () => {
     const store = await open()
     await setClock(store, t0)
     const states = ['removing', 'gone', 'gone', 'gone', 'gone'] as const
@@ -193,7 +193,7 @@ eachStore('the chain over the audit', (open) => {
     })
     const intent = (n: number, body: Record<string, unknown> = { evidence: null }) =>
       auditRecord(`${n}-intent`, 'intent', { removal_id: `rm_${n}` as never, body })
-    // 1 is under way, 2 has a proof, 3 is of an older version, 4 is gone by the proof of 5, which is of the same attempt.
+    // 1 is in progress, 2 has a proof, 3 is from an older version, and 4 is covered by the proof of 5, which has the same attempt.
     await append(
       store,
       intent(1),
@@ -214,7 +214,7 @@ eachStore('the chain over the audit', (open) => {
       ['au_3-intent', 'gone'],
       ['au_4-intent', 'gone'],
     ])
-    // The twin: the same without the proof.
+    // Control: the same without the proof.
     await within(
       store,
       (tx) => tx.db.updateTable('audit').set({ kind: 'operator' }).where('id', '=', 'au_2-proof').execute(),
@@ -234,7 +234,7 @@ eachStore('the chain over the audit', (open) => {
     expect(await verify(store)).toMatchObject({ ok: false, problem: { what: 'outcome-without-intent', seq: 2, recordID: 'au_2' } })
   })
 
-  it('what waits for its seal for longer than a minute is found, and a minute is not longer', async () => {
+  it('a record left unsealed for more than a minute is found, but not at exactly a minute', async () => {
     const store = await open()
     await setClock(store, t0)
     await chainOf(store, 2)
@@ -263,8 +263,8 @@ eachStore('the chain over the audit', (open) => {
   })
 })
 
-describe('a point of the chain as people write it', () => {
-  it('is read as it was written, and anything else is none', () => {
+describe('a chain position as text', () => {
+  it('parses as it was written, and rejects anything else', () => {
     const point: ChainPoint = { seq: 12, hash: '0a'.repeat(32) }
     expect(parsePoint(pointText(point))).toEqual(point)
     expect(parsePoint(` 12:${'0A'.repeat(32)} `)).toEqual(point)

@@ -3,7 +3,7 @@ import { updateUnchanged } from '../../src/store/bulk.ts'
 import { eachStore } from '../support/stores.ts'
 
 eachStore('many rows at once', (open) => {
-  it('writes only those that are still as they were seen, and says which', async () => {
+  it('writes only the rows that are unchanged since they were read, and returns them', async () => {
     const store = await open()
     await store.write((tx) =>
       tx.db

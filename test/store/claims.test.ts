@@ -41,7 +41,7 @@ const stored = (): Claim => {
   return read.claim
 }
 
-/** Runs a script in a process of its own and answers what it printed. */
+/** Runs a script in its own process, and returns its output. */
 const inProcess = (script: string): { output: Promise<string>; child: ReturnType<typeof spawn> } => {
   const child = spawn(process.execPath, ['--no-warnings', '--input-type=module', '-e', script, data], {
     cwd: join(import.meta.dirname, '../..'),
@@ -56,7 +56,7 @@ const inProcess = (script: string): { output: Promise<string>; child: ReturnType
 }
 
 describe('a claim file', () => {
-  it('is private, is whole, and gets a new revision on every write (leases R107, R108, R109)', async () => {
+  it('is private, is written atomically, and gets a new revision on every write', async () => {
     const first = await claims.write(null, fresh())
     const second = await claims.write(first, { ...first, slug: 'other' })
     expect(first.revision).toMatch(/^[0-9a-f]{32}$/)
@@ -69,7 +69,7 @@ describe('a claim file', () => {
     expect(readdirSync(join(data, 'claims'))).toEqual([`${lease}.json`])
   })
 
-  it('is not overwritten by one who read an older revision (leases R114)', async () => {
+  it('is not overwritten by a writer that read an older revision', async () => {
     const first = await claims.write(null, fresh())
     const second = await claims.write(first, { ...first, labels: { state: 'ready' } })
     await expect(claims.write(first, { ...first, labels: { state: 'provisioning' } })).rejects.toThrow(ClaimChanged)
@@ -84,11 +84,11 @@ describe('a claim file', () => {
     expect(claims.read(lease)).toEqual({ kind: 'none' })
   })
 
-  it('is removed only while it is exactly what was read (leases R111)', async () => {
+  it('is removed only if it is unchanged since it was read', async () => {
     const first = await claims.write(null, fresh())
     const second = await claims.write(first, { ...first, repoRoot: '/elsewhere' })
     await expect(claims.remove(first)).rejects.toThrow(ClaimChanged)
-    // The same revision does not make up for another content.
+    // The same revision with different content does not match.
     await expect(claims.remove({ ...second, slug: 'x' })).rejects.toThrow(ClaimChanged)
     expect(stored()).toEqual(second)
     expect(await claims.remove(second)).toBe(true)
@@ -96,7 +96,7 @@ describe('a claim file', () => {
     expect(readdirSync(join(data, 'claim-locks'))).toEqual([])
   })
 
-  it('sweeps away what a writer of this lease left when it died, and nothing of another lease', async () => {
+  it("cleans up the leftovers of this lease's dead writer, and of no other lease", async () => {
     const first = await claims.write(null, fresh())
     writeFileSync(join(data, 'claims', `.${lease}.json.0123456789abcdef.tmp`), '{')
     writeFileSync(join(data, 'claims', '.lh_ffffffffffff.json.0123456789abcdef.tmp'), '{')
@@ -106,9 +106,9 @@ describe('a claim file', () => {
   })
 })
 
-describe('whose claim it is', () => {
+describe('claim ownership', () => {
   const claim: Claim = { ...fresh(), revision: '0'.repeat(32) }
-  it('refuses another repository, and moves only by intent (leases R110)', () => {
+  it('refuses another repository, and moves only on request', () => {
     expect(claimUse(claim, '/repo', 'use')).toEqual({ kind: 'ours' })
     expect(claimUse(claim, '/other', 'use')).toEqual({ kind: 'refused', owner: '/repo' })
     expect(claimUse(claim, '/other', 'reclaim')).toEqual({ kind: 'move', from: '/repo' })
@@ -116,7 +116,7 @@ describe('whose claim it is', () => {
 })
 
 describe('the list of claims', () => {
-  it('creates nothing and takes no lock (leases R115)', async () => {
+  it('creates nothing and takes no lock', async () => {
     expect(claims.list()).toEqual({ claims: [], problems: [], problemsOmitted: 0 })
     expect(readdirSync(data)).toEqual([])
     const claim = await claims.write(null, fresh())
@@ -126,7 +126,7 @@ describe('the list of claims', () => {
     })
   })
 
-  it('shows the good ones beside every kind of bad one (leases R115)', async () => {
+  it('shows valid claims beside every kind of invalid one', async () => {
     const good = await claims.write(null, fresh())
     const folder = join(data, 'claims')
     const put = (id: string, text: string | Buffer): void => writeFileSync(join(folder, `lh_${id}.json`), text)
@@ -185,14 +185,14 @@ describe('the lock of a claim', () => {
     }
     console.log('done')`
 
-  it('lets no update of several processes be lost (leases R109)', async () => {
+  it('loses no update from several processes', async () => {
     await claims.write(null, fresh({ idleTimeoutSeconds: 0 }))
     const runs = [1, 2, 3, 4].map(() => inProcess(increment))
     expect(await Promise.all(runs.map(({ output }) => output))).toEqual(Array(4).fill('done\n'))
     expect(stored().idleTimeoutSeconds).toBe(60)
   }, 30_000)
 
-  it('is let go of when its holder is killed', async () => {
+  it('is released when its holder is killed', async () => {
     const lock = join(data, 'claim-locks', `${lease}.json.lock`)
     const { child } = inProcess(`
       import { withClaimLock } from './src/store/claim-lock.ts'

@@ -49,7 +49,7 @@ describe('the clock of a SQLite file (I4)', () => {
     expect(now).toBeLessThanOrEqual(Date.now() + 5)
   })
 
-  it('does not see a wall clock that is set back or forward while we run', async () => {
+  it('ignores a wall clock that jumps at run time', async () => {
     const store = await file().open()
     const start = performance.now()
     const before = await inside(store)
@@ -65,7 +65,7 @@ describe('the clock of a SQLite file (I4)', () => {
     }
   })
 
-  it('goes on from the newest time of the file when the wall clock was set back between two runs, and does not stand still', async () => {
+  it("continues from the file's newest time if the wall clock was set back between runs, and keeps advancing", async () => {
     const database = file()
     const first = await database.open()
     const before = await inside(first)
@@ -91,7 +91,7 @@ describe('the clock of a SQLite file (I4)', () => {
     }
   })
 
-  it('two stores on one file take turns without ever going back, and never before what the file holds', async () => {
+  it("two stores on one file never go backwards, or before the file's time", async () => {
     const database = file()
     const stores = [await database.open(), await database.open()] as const
     let last = 0
@@ -106,7 +106,7 @@ describe('the clock of a SQLite file (I4)', () => {
 })
 
 eachStore('the clock', (open) => {
-  it('stands still only where a test froze it, inside of transactions and beside them', async () => {
+  it('is frozen only by a test, both inside and outside transactions', async () => {
     const store = await open()
     const before = await inside(store)
     await setClock(store, 1_000_000)

@@ -39,7 +39,7 @@ eachStore('the queue in a table', (open, database) => {
     return store
   }
 
-  it('gives the longest due first, as many as asked for, and nothing that is not due (leases R42)', async () => {
+  it('returns the longest overdue rows first, up to the limit, and none that is not due', async () => {
     const store = await filled(6, (n) => (n === 6 ? null : t0 - 3 + n))
     expect((await lock(store, 'a', 2)).map((one) => one.id).toSorted()).toEqual(['lh_000000000001', 'lh_000000000002'])
     expect((await lock(store, 'b')).map((one) => one.id)).toEqual(['lh_000000000003'])
@@ -47,7 +47,7 @@ eachStore('the queue in a table', (open, database) => {
     expect(await store.read((session) => nextDueAt(session, 'leases'))).toBe(t0 + 1)
   })
 
-  it('a lock stands until its end to the millisecond, and then another worker gets the row, with the next fence (leases R43, R47)', async () => {
+  it('a lock lasts until its exact expiry, then another worker gets the row with the next fence', async () => {
     const store = await filled(1)
     const [first] = await lock(store, 'a')
     expect(first).toMatchObject({ id: 'lh_000000000001', fence: 1 })
@@ -56,7 +56,7 @@ eachStore('the queue in a table', (open, database) => {
     expect(await lock(store, 'b')).toEqual([])
     await setClock(store, t0 + lockMs)
     expect(await lock(store, 'b')).toMatchObject([{ id: 'lh_000000000001', fence: 2 }])
-    // The first one has lost it: it extends nothing and holds nothing (I3).
+    // The first worker has lost the lock, and cannot extend it (I3).
     const held = [first as Locked]
     expect(await store.write((tx) => extendLocks(tx, 'leases', held, 'a', lockMs))).toEqual(new Set())
     expect(await store.write((tx) => stillLocked(tx, 'leases', held))).toEqual(new Set())
@@ -65,7 +65,7 @@ eachStore('the queue in a table', (open, database) => {
     )
   })
 
-  it('a row that is taken for one transaction is nobody else’s meanwhile, and the fence given with it shuts out whose lock has run out (I3)', async () => {
+  it('a row taken for one transaction is exclusive, and its new fence shuts out an expired lock holder (I3)', async () => {
     const db = await database()
     const [store, other] = [await db.open(), await db.open()]
     await setClock(store, t0)
@@ -74,7 +74,7 @@ eachStore('the queue in a table', (open, database) => {
     await setClock(store, t0 + lockMs)
     const taken = await store.write(async (tx) => {
       const rows = await takeDue(tx, 'leases', 1)
-      // On PostgreSQL another transaction comes in between, and passes it by; SQLite lets none begin.
+      // On PostgreSQL a concurrent transaction skips the row. SQLite allows none.
       const meanwhile = store.dialect === 'postgresql' ? await other.write((second) => takeDue(second, 'leases', 10)) : []
       expect(meanwhile.map((one) => one.id)).toEqual(store.dialect === 'postgresql' ? ['lh_000000000001'] : [])
       await tx.db
@@ -98,7 +98,7 @@ eachStore('the queue in a table', (open, database) => {
     expect(await store.write((tx) => stillLocked(tx, 'leases', [stale as Locked]))).toEqual(new Set())
   })
 
-  it('an extension moves the end; one of another owner, of an older fence, or of a row given back does not', async () => {
+  it('an extension moves the expiry, except for another owner, an older fence or a released row', async () => {
     const store = await filled(3)
     const held = await lock(store, 'a')
     await setClock(store, t0 + 20_000)
@@ -121,7 +121,7 @@ eachStore('the queue in a table', (open, database) => {
     expect(await store.write((tx) => stillLocked(tx, 'leases', []))).toEqual(new Set())
   })
 
-  it('what a dead replica had is due at once, and it can apply nothing any more; the living keep theirs', async () => {
+  it("a dead replica's rows are due at once and it can apply nothing more; live replicas keep theirs", async () => {
     const store = await filled(4)
     const dead = await lock(store, 'dead', 2)
     const living = await lock(store, 'living', 2)
@@ -144,38 +144,43 @@ eachStore('the queue in a table', (open, database) => {
     expect((await row(store, 'lh_000000000002')).due_at).toBe(t0)
   })
 
-  it('two stores that lock at once never get the same row, and every row is got; fences only grow', { timeout: 60_000 }, async () => {
-    const db = await database()
-    const stores = [await db.open(), await db.open()] as const
-    const count = 1500
-    await setClock(stores[0], t0)
-    await stores[0].write((tx) => insertRows(tx, 'leases', count, () => ({ due_at: t0 })))
-    const fences = new Map<string, number>()
-    for (let round = 1; round <= 3; round++) {
-      await setClock(stores[0], t0 + round * lockMs)
-      const got: Locked[] = []
-      const drain = async (store: Store, owner: string): Promise<void> => {
-        for (;;) {
-          const part = await lock(store, owner, 50)
-          got.push(...part)
-          // Another may have them for a moment only: what is left is looked at again until nothing is.
-          if (part.length === 0 && ((await store.read((session) => nextDueAt(session, 'leases'))) ?? Infinity) > t0 + round * lockMs) return
+  it(
+    'two stores that lock concurrently never get the same row, every row is taken, and fences only grow',
+    { timeout: 60_000 },
+    async () => {
+      const db = await database()
+      const stores = [await db.open(), await db.open()] as const
+      const count = 1500
+      await setClock(stores[0], t0)
+      await stores[0].write((tx) => insertRows(tx, 'leases', count, () => ({ due_at: t0 })))
+      const fences = new Map<string, number>()
+      for (let round = 1; round <= 3; round++) {
+        await setClock(stores[0], t0 + round * lockMs)
+        const got: Locked[] = []
+        const drain = async (store: Store, owner: string): Promise<void> => {
+          for (;;) {
+            const part = await lock(store, owner, 50)
+            got.push(...part)
+            // Another store may have rows locked briefly, so retry until none is left.
+            if (part.length === 0 && ((await store.read((session) => nextDueAt(session, 'leases'))) ?? Infinity) > t0 + round * lockMs)
+              return
+          }
+        }
+        await Promise.all([0, 1, 2, 3].map((worker) => drain(stores[worker % 2] as Store, `w${worker}`)))
+        expect(got).toHaveLength(count)
+        expect(new Set(got.map((one) => one.id)).size).toBe(count)
+        for (const { id, fence } of got) {
+          expect(fence).toBe((fences.get(id) ?? 0) + 1)
+          fences.set(id, fence)
         }
       }
-      await Promise.all([0, 1, 2, 3].map((worker) => drain(stores[worker % 2] as Store, `w${worker}`)))
-      expect(got).toHaveLength(count)
-      expect(new Set(got.map((one) => one.id)).size).toBe(count)
-      for (const { id, fence } of got) {
-        expect(fence).toBe((fences.get(id) ?? 0) + 1)
-        fences.set(id, fence)
-      }
-    }
-  })
+    },
+  )
 
-  it('a renewal and an apply never wait for each other: both take rows in the order of their ids (orphans R37)', async () => {
+  it('a renewal and an apply never deadlock: both lock rows in id order', async () => {
     const store = await filled(5_000)
     const held = (await lock(store, 'a', 5_000)).slice(0, 50).toSorted((a, b) => a.id.localeCompare(b.id))
-    // With so many locks of one owner the server goes by the list that it is given, and not by an index.
+    // With this many locks of one owner, the planner follows the given list instead of an index.
     await store.write((tx) => sql`analyze leases`.execute(tx.db))
     const waiting = sql`select 1 from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
     const renewals: Promise<Set<string>>[] = []
@@ -193,11 +198,11 @@ eachStore('the queue in a table', (open, database) => {
       await stillLocked(tx, 'leases', held)
     })
     expect((await Promise.all(renewals)).map((kept) => kept.size)).toEqual([50])
-    // Whoever is ended for a deadlock runs once more.
+    // A deadlock victim would run again.
     expect(tries).toBe(2)
   })
 
-  it('what it costs to look and to lock does not grow with the rows that are not due: the index on due_at carries both', async () => {
+  it('the cost of polling and locking does not grow with rows that are not due: both use the index on due_at', async () => {
     const store = await filled(20_000, (n) => (n <= 3 ? t0 : n % 2 === 0 ? null : t0 + 86_400_000 + n))
     if (store.dialect === 'postgresql') await store.write((tx) => sql`analyze leases`.execute(tx.db))
     /** Runs `body` on a session that notes the plan of each statement before it runs it. */
@@ -224,7 +229,7 @@ eachStore('the queue in a table', (open, database) => {
     expect(plans).toHaveLength(4)
     for (const plan of plans) expect(plan).not.toMatch(/Seq Scan on leases|SCAN leases(?! USING (?:COVERING )?INDEX leases_due)/)
     for (const plan of [plans[0], plans[1]]) expect(plan).toContain('leases_due')
-    // Negative twin: a question that no index answers does scan, and the check above would see it.
+    // Control: a query without an index does scan, so the check above would detect it.
     const [scan] = await plansOf((tx) => tx.db.selectFrom('leases').select('id').where('failure_code', '=', 'x').execute())
     expect(scan).toMatch(/Seq Scan on leases|SCAN leases/)
   })

@@ -13,8 +13,8 @@ const rounds = { sqlite: 20, postgresql: 10 }
 const names = async (store: Store): Promise<Set<string>> =>
   new Set((await store.read(({ db }) => db.selectFrom('projects').select('name').execute())).map((row) => row.name))
 
-eachStore('what write has answered', (_open, database) => {
-  it('is there after a kill -9 at any moment', { timeout: 60_000 }, async () => {
+eachStore('an acknowledged write', (_open, database) => {
+  it('survives a kill -9 at any moment', { timeout: 60_000 }, async () => {
     const db = await database()
     const store = await db.open()
     const answered: string[] = []
@@ -24,7 +24,7 @@ eachStore('what write has answered', (_open, database) => {
       try {
         const dead = (): boolean => writer.child.exitCode !== null
         await until(() => writer.lines().length > 1 + randomInt(40) || dead(), 'the writer has written something', 30_000)
-        // Any moment of a commit, not only right after an answer.
+        // Kill at any point of a commit, not only right after an acknowledgement.
         await sleep(randomInt(8))
       } finally {
         writer.child.kill('SIGKILL')
@@ -40,14 +40,14 @@ eachStore('what write has answered', (_open, database) => {
     const lanes = 2
     const all = Array.from({ length: rounds[store.dialect] }, (_, round) => round)
     while (all.length > 0) await Promise.all(all.splice(0, lanes).map(oneRound))
-    // Nothing of an earlier round went lost by a later kill, and the rounds did what they should.
+    // No later kill lost an earlier round's writes, and the rounds made progress.
     const stored = await names(store)
     expect(answered.filter((name) => !stored.has(name))).toEqual([])
     expect(killedInWork).toBe(rounds[store.dialect])
     expect(new Set(answered).size).toBe(answered.length)
   })
 
-  it('is there for another process at once, and what was not committed is not', async () => {
+  it('is visible to another process at once, unlike an uncommitted one', async () => {
     const db = await database()
     const one = await db.open()
     const two = await db.open()
@@ -71,7 +71,7 @@ eachStore('what write has answered', (_open, database) => {
   })
 })
 
-describe('a file whose log is flushed beside the event loop', () => {
+describe('a file whose log is flushed off the event loop', () => {
   const undo: (() => Promise<void>)[] = []
   afterEach(async () => {
     for (const step of undo.splice(0).toReversed()) await step()
@@ -79,7 +79,7 @@ describe('a file whose log is flushed beside the event loop', () => {
   const add = (store: Store, name: string): Promise<void> =>
     store.write(async (tx) => void (await tx.db.insertInto('projects').values({ name, created_at: tx.now, deleted_at: null }).execute()))
 
-  /** From inside of a read, whose answer waits for the flush. */
+  /** Checks from inside a read, because the read's result waits for the flush. */
   const isCommitted = (store: Store, name: string): Promise<boolean> =>
     new Promise((resolve, reject) => {
       store
@@ -87,7 +87,7 @@ describe('a file whose log is flushed beside the event loop', () => {
         .catch(reject)
     })
 
-  /** Every flush after the first, which is the schema's, waits until it is let go. */
+  /** Every flush after the first, which is the schema's, waits until the test releases it. */
   const opened = async (): Promise<{
     store: Store
     flushes: { seen: () => Promise<Set<string>>; end: (error?: Error) => Promise<void> }[]
@@ -110,7 +110,7 @@ describe('a file whose log is flushed beside the event loop', () => {
     return { store, flushes }
   }
 
-  it('tells of a write once the disk has it, and not before; what comes while two are flushed shares the next flush', async () => {
+  it('acknowledges a write only once it is on disk; writes that arrive during two flushes share the next', async () => {
     const { store, flushes } = await opened()
     const told: string[] = []
     const write = async (name: string): Promise<void> => {
@@ -139,7 +139,7 @@ describe('a file whose log is flushed beside the event loop', () => {
     expect(flushes).toHaveLength(3)
   })
 
-  it('answers a read of what the disk does not have yet only once it has, and after its writer', async () => {
+  it('returns a read of unflushed data only after the flush, and after its writer', async () => {
     const { store, flushes } = await opened()
     const told: string[] = []
     const writing = add(store, 'one').then(() => told.push('written'))
@@ -160,7 +160,7 @@ describe('a file whose log is flushed beside the event loop', () => {
     await two
     let closed = false
     const closing = store.close().then(() => (closed = true))
-    // Whatever a close has to do of its own, it has had the time for.
+    // Gives the close time to finish its own work.
     for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve))
     expect(closed).toBe(false)
     await flushes[0]?.end()
@@ -168,7 +168,7 @@ describe('a file whose log is flushed beside the event loop', () => {
     await closing
   })
 
-  it('says of nothing that it is written once the disk has failed, also when a later flush would succeed', async () => {
+  it('acknowledges no write once the disk has failed, even if a later flush would succeed', async () => {
     const { store, flushes } = await opened()
     const failing = add(store, 'lost')
     await until(() => flushes.length === 1, 'it is flushed')

@@ -28,7 +28,7 @@ const seqs = async (store: Store, over: Partial<typeof everything> = {}): Promis
   (await readEvents(store, { ...everything, ...over })).map(({ event }) => Number(event.seq))
 
 eachStore('the feed', (open, database) => {
-  it('is numbered 1, 2, 3, … in the order in which things happened, with what each is about', async () => {
+  it("is numbered 1, 2, 3, … in order of occurrence, with each event's targets", async () => {
     const store = await open()
     await add(store, anEvent({ message: 'first' }), anEvent({ message: 'second' }))
     await add(store, anEvent({ message: 'third', targets: [] }))
@@ -42,7 +42,7 @@ eachStore('the feed', (open, database) => {
     expect(read[2]?.targets).toEqual([])
   })
 
-  it('goes on from a number: each event is got exactly once, in pages of any size', async () => {
+  it('resumes from a number: each event is read exactly once, in pages of any size', async () => {
     const store = await open()
     await add(store, ...Array.from({ length: 1203 }, () => anEvent()))
     const got: number[] = []
@@ -97,7 +97,7 @@ eachStore('the feed', (open, database) => {
         for (let i = 0; i < perWriter; i++)
           await (lane % 2 ? store : other).write(async (tx) => {
             await appendEvents(tx, [anEvent({ message: `${lane}/${i}` })])
-            // Where transactions run side by side, some are held open a little: what they wrote comes late.
+            // With concurrent transactions, some stay open briefly so that their events commit late.
             if (tx.dialect === 'postgresql' && i % 5 === lane % 5) await new Promise((resolve) => setTimeout(resolve, 5))
           })
       }),
@@ -112,7 +112,7 @@ eachStore('the feed', (open, database) => {
         got.push(...page.map(({ event }) => ({ seq: Number(event.seq), message: event.message })))
         if (last && page.length === 0) return
         await newestEvent(store)
-        // Reads on SQLite never leave the turn; the writers need theirs.
+        // SQLite reads never yield to the event loop, which the writers need.
         await new Promise((resolve) => setImmediate(resolve))
       }
     }
@@ -133,7 +133,7 @@ serviceOr(
   url !== null,
   'apt-get install postgresql',
 )('the feed on PostgreSQL', () => {
-  it('an event that was written before others and committed after them comes after them: a follower who has read on gets it', async () => {
+  it('an event written before others but committed after them is numbered after them, so a follower gets it', async () => {
     const database = await postgresDatabase(url as string)
     const store = await openPostgresStore(database.target)
     try {
@@ -158,7 +158,7 @@ serviceOr(
     }
   })
 
-  it('two transactions that wait for each other both end well: the one that the database stopped runs anew', async () => {
+  it('two deadlocked transactions both succeed: the aborted one is retried', async () => {
     const database = await postgresDatabase(url as string)
     const store = await openPostgresStore(database.target)
     const admin = new pg.Client({ connectionString: database.target })
@@ -183,7 +183,7 @@ serviceOr(
           await add(two)
         })
       await Promise.all([touch('first', 'a', 'b', 0), touch('second', 'b', 'a', 1)])
-      // Each row was counted up by both, exactly once: a run that was stopped left nothing behind.
+      // Both incremented each row exactly once, so the aborted run left nothing behind.
       expect((await admin.query('select created_at::int as n from projects order by name')).rows).toEqual([{ n: 2 }, { n: 2 }])
       expect(runs.first + runs.second).toBeGreaterThan(2)
     } finally {
@@ -193,7 +193,7 @@ serviceOr(
     }
   })
 
-  it('a body that deadlocks for ever is given up, and its error says why', async () => {
+  it('a body that always deadlocks runs out of retries, and its error says why', async () => {
     const database = await postgresDatabase(url as string)
     const store = await openPostgresStore(database.target)
     try {
@@ -204,7 +204,7 @@ serviceOr(
       })
       await expect(failing).rejects.toThrow('deadlock detected')
       expect(runs).toBe(4)
-      // Negative twin: any other failure is the body's own, and is not tried again.
+      // Control: any other failure is not retried.
       const other = store.write(async () => {
         runs++
         throw Object.assign(new Error('no'), { code: '22P02' })

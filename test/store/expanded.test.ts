@@ -11,8 +11,8 @@ const readAll = async ({ db }: Session): Promise<string[]> => {
   return (await db.selectFrom('projects').selectAll().execute()).map((row) => row.name)
 }
 
-eachStore('a replica under which a newer one adds columns (decisions 7)', (_open, database) => {
-  it.each(['read', 'write'] as const)('goes on with each %s, on all of its connections', async (how) => {
+eachStore('a running replica after a newer one adds columns', (_open, database) => {
+  it.each(['read', 'write'] as const)('keeps running each %s, on all of its connections', async (how) => {
     const db = await database()
     const [older, newer] = [await db.open(), await db.open()]
     await older.write((tx) => insertProject(tx, 'default'))

@@ -1,4 +1,7 @@
-/** A database server that ends its clients' connections: a restart, a failover, an administrator. What was answered stands, and the work goes on. */
+/**
+ * A database server that drops connections in a restart, a failover or on an administrator's request. Acknowledged writes survive, and work
+ * continues.
+ */
 import { sql } from 'kysely'
 import { expect, inject, it, onTestFinished } from 'vitest'
 import { isDatabaseUnavailable } from '../../src/store/unavailable.ts'
@@ -15,7 +18,7 @@ serviceOr(
   url !== null,
   'apt-get install postgresql',
 )('a store whose server ends its connections', () => {
-  it('loses no answered write, refuses what was under way, and serves again, idle or busy', async () => {
+  it('loses no acknowledged write, fails running ones, and recovers, whether idle or busy', async () => {
     const database = await postgresDatabase(url as string)
     onTestFinished(() => database.drop())
     const [store, other] = [await database.open(), await database.open()]
@@ -43,7 +46,7 @@ serviceOr(
       (await other.read(({ db }) => db.selectFrom('projects').select('name').execute())).map((row) => row.name)
     for (let round = 0; round < 10; round++) {
       await Promise.all([...Array.from({ length: 20 }, (_, i) => add(`p${round}-${i}`)), cut()])
-      // Idle connections are cut too; nothing listens to them but the pool.
+      // Idle connections are cut too. Only the pool listens for their errors.
       await cut()
     }
     await until(async () => {
@@ -56,7 +59,7 @@ serviceOr(
     expect(answered.length).toBeGreaterThan(0)
   })
 
-  it('is not held by a connection that carries nothing any more: what was asked fails in time, and it serves by new ones', async () => {
+  it('is not blocked by a half-open connection: the query times out, and new connections work', async () => {
     const database = await postgresDatabase(url as string)
     onTestFinished(() => database.drop())
     const proxy = await startProxy(database.target)
@@ -80,7 +83,7 @@ serviceOr(
     await store.close()
   })
 
-  it('waits longer for a row than a holder of it may stand still in the middle of a transaction', async () => {
+  it('waits longer for a row than its holder may idle in a transaction', async () => {
     const database = await postgresDatabase(url as string)
     onTestFinished(() => database.drop())
     const store = await database.open()

@@ -25,7 +25,7 @@ const tablesOf = async (store: Store): Promise<string[]> => {
 const rowsOf = async (store: Store, table: string): Promise<Row[]> =>
   (await store.read(({ db }) => sql<Row>`select * from ${sql.table(table)}`.execute(db))).rows
 
-/** Tables that every database has something in without a fixture's doing. */
+/** Tables that have rows in every database, even without a fixture. */
 const furnished = new Set(['schema_version', 'clock', 'chain'])
 
 const fill = (store: Store, fixture: Fixture): Promise<void> =>
@@ -74,14 +74,14 @@ eachStore(
         expect(stored, table).toHaveLength(rows.length)
         for (const row of rows) expect(stored, table).toContainEqual(expect.objectContaining(row))
       }
-      // And it works: the current code writes to it, and its clock goes on.
+      // The migrated database works: the current code writes to it, and its clock advances.
       await store.write(async (tx) => {
         expect(tx.now).toBeGreaterThan(0)
         await tx.db.insertInto('projects').values({ name: 'new', created_at: tx.now, deleted_at: null }).execute()
       })
     })
 
-    it('leaves a beat room on its page where the database has such a thing, however old it is', async () => {
+    it('leaves room on a page for heartbeat updates if the database supports that, however old it is', async () => {
       const db = await database()
       await (await openAt(db.target, 13)).close()
       const store = await db.open()
@@ -121,7 +121,7 @@ eachStore(
 eachStore(
   'removals of schema 6',
   (_open, database) => {
-    it('of which one gave up and another goes on are one afterwards: the older is closed, and the newest that gave up stays (orphans R91)', async () => {
+    it('are merged if one was exhausted and another is open: the older is closed, and the newest exhausted one stays', async () => {
       const db = await database()
       const old = await openAt(db.target, 6)
       const row = (id: string, attempt: string, state: string, at: number) =>

@@ -30,7 +30,7 @@ const schemaOf = async (store: Store): Promise<{ version: number; oldest_binary:
 }
 
 eachStore(
-  'a database of another version (decisions 7)',
+  'a database of another version',
   (_open, database) => {
     const made = async (...list: Migration[]): Promise<TestDatabase> => {
       const db = await database()
@@ -48,13 +48,13 @@ eachStore(
       expect((refusal as DatabaseTooNewError).message).toMatch(
         new RegExp(`schema ${newest + 2} .* schema ${newest + 1}; .* ${newest}: upgrade`),
       )
-      // The binary that knows the contract, and not what came after it, still opens it.
+      // A binary that knows the contract migration, but no later one, still opens it.
       const store = await openWith(db.target, [...migrations, beyond(1, 'contract')])
       expect(await schemaOf(store)).toEqual({ version: newest + 2, oldest_binary: newest + 1 })
       await store.close()
     })
 
-    it('is taken by an older binary when it was only expanded, and keeps its version', async () => {
+    it('is accepted by an older binary if it was only expanded, and keeps its version', async () => {
       const db = await made(beyond(1, 'expand'), beyond(2, 'expand'))
       const store = await db.open()
       expect(await schemaOf(store)).toMatchObject({ version: newest + 2 })
@@ -119,7 +119,7 @@ serviceOr(
     await openAtOnce([await make(), await make(), await make()])
   })
 
-  it('that is of an older schema is brought forward once, and all of them write', { timeout: 60_000 }, async () => {
+  it('with an older schema is migrated once, and all of them write', { timeout: 60_000 }, async () => {
     const older = await Promise.all(
       [1, 5, newest - 1].map(async (version) => {
         const db = await postgresDatabase(url as string)
@@ -139,7 +139,7 @@ serviceOr(
 describe('the SQLite file', () => {
   const mode = (file: string): string => (statSync(file).mode & 0o777).toString(8)
 
-  it('and what stands beside it are for its owner only (0600), whatever the umask', async () => {
+  it('and its side files are private to the owner (0600), whatever the umask', async () => {
     const db = emptySqliteDatabase()
     const umask = process.umask(0)
     try {
@@ -159,7 +159,7 @@ describe('the SQLite file', () => {
     }
   })
 
-  it('that was left readable to others is closed to them when it is opened', async () => {
+  it('that was readable by others is made private when opened', async () => {
     const db = emptySqliteDatabase()
     try {
       writeFileSync(db.target, '', { mode: 0o666 })
@@ -170,7 +170,7 @@ describe('the SQLite file', () => {
     }
   })
 
-  it('that is no database is refused, and stays as it is', async () => {
+  it('that is not a database is refused, and stays unchanged', async () => {
     const db = emptySqliteDatabase()
     try {
       const text = 'this is somebody’s letter, not a database\n'.repeat(100)

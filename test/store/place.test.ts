@@ -23,7 +23,7 @@ const at = async (path: string): Promise<Place> => {
   }
 }
 
-describe('the place of an SQLite file', () => {
+describe('the location identity of an SQLite file', () => {
   const folders: string[] = []
   const made = async (): Promise<{ folder: string; path: string; place: Place }> => {
     const folder = mkdtempSync(join(tmpdir(), 'leasehold-place-'))
@@ -36,7 +36,7 @@ describe('the place of an SQLite file', () => {
     for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true })
   })
 
-  it('is kept by a restart, a VACUUM and a folder that is renamed (decisions 6)', async () => {
+  it('survives a restart, a VACUUM and a renamed folder', async () => {
     const { folder, path, place } = await made()
     const store = await openSqliteStore(path)
     await store.read(({ db }) => sql`select 1`.execute(db))
@@ -51,14 +51,14 @@ describe('the place of an SQLite file', () => {
     expect(await at(join(folder, 'moved', 'leasehold.db'))).toEqual(place)
   })
 
-  it('is not kept by a copy on the same machine, whichever way it was made (decisions 6)', async () => {
+  it('differs for a copy on the same machine, however it was made', async () => {
     const { folder, path, place } = await made()
     copyFileSync(path, join(folder, 'copy.db'))
     const other = copyFileOf(path)
     for (const copy of [join(folder, 'copy.db'), other.target])
       expect(comparePlaces(place, await at(copy))).toMatchObject({ kind: 'elsewhere' })
     await other.drop()
-    // Under the old name, too: the original is put aside.
+    // Even under the old name, with the original moved aside.
     renameSync(path, `${path}.old`)
     copyFileSync(join(folder, 'copy.db'), path)
     expect(comparePlaces(place, await at(path))).toMatchObject({ kind: 'elsewhere' })
@@ -66,16 +66,16 @@ describe('the place of an SQLite file', () => {
 })
 
 eachStore(
-  'the place of a database',
+  'the location identity of a database',
   (_open, database) => {
-    it('is another one for each, and the same for each that opens it', async () => {
+    it('differs between databases, and is the same for every client', async () => {
       const [one, other] = [await database(), await database()]
       const place = await placeOf(await one.open())
       expect(await placeOf(await one.open())).toEqual(place)
       expect(comparePlaces(place, await placeOf(await other.open())).kind).toBe('elsewhere')
     })
 
-    it('is not that of its copy (decisions 6)', async () => {
+    it('differs from that of its copy', async () => {
       const one = await database()
       const store = await one.open()
       const place = await placeOf(store)
@@ -96,7 +96,7 @@ serviceOr(
   url !== null,
   'apt-get install postgresql',
 )('a PostgreSQL user without rights', () => {
-  it('is told what the server says to it, and the rest is not known rather than the same (decisions 6)', async () => {
+  it('has only what the server discloses, and the rest counts as unknown rather than equal', async () => {
     const name = `r_${randomBytes(6).toString('hex')}`
     const own = new URL(url as string)
     await asAdminOf(own.href, `create role ${name} login password 'p'`, `create database ${name} owner ${name}`)

@@ -28,7 +28,7 @@ eachStore('findings', (open) => {
   const see = (store: Store, over: Partial<NewFinding> = {}) =>
     store.write((tx) => sight(tx, { ...finding, ...over }, () => `fd_${String(ids++).padStart(4, '0')}`))
 
-  it('open once, count their sightings, tell a change from a repetition, and resolve (orphans U6)', async () => {
+  it('open once, count their sightings, distinguish a change from a repeat, and resolve', async () => {
     const store = await open()
     await setClock(store, t0)
     const first = await see(store)
@@ -69,12 +69,12 @@ eachStore('findings', (open) => {
       'contradiction resource process/here/y',
       'retained-overdue resource process/here/x',
     ])
-    // Without a code: all about that target.
+    // Without a code, all findings of that target are resolved.
     expect(await store.write((tx) => resolveFindings(tx, null, 'resource', ['process/here/x']))).toHaveLength(1)
     expect(await store.write((tx) => resolveFindings(tx, null, 'resource', []))).toEqual([])
   })
 
-  it('two that see the same at the same moment open one', async () => {
+  it('two concurrent sightings open one finding', async () => {
     const store = await open()
     const kinds = (await Promise.all(Array.from({ length: 6 }, () => see(store)))).map((one) => one.kind)
     expect(kinds.toSorted()).toEqual(['again', 'again', 'again', 'again', 'again', 'appeared'])
@@ -85,7 +85,7 @@ eachStore('findings', (open) => {
 })
 
 eachStore('holds and freezes', (open) => {
-  it('a hold stands until its end to the millisecond, or until it is removed; a removal counts once', async () => {
+  it('a hold lasts until its exact end or until it is removed, which works only once', async () => {
     const store = await open()
     await setClock(store, t0)
     const hold = { target_type: 'lease' as const, target_id: 'lh_1', project: 'default', reason: 'why', created_by: 'ann' }
@@ -104,7 +104,7 @@ eachStore('holds and freezes', (open) => {
     expect(await store.read((session) => listHolds(session, { project: 'other', all: true, now: t0 }))).toEqual([])
   })
 
-  it('a freeze is one per scope: the second replaces the reason; what is not frozen can not be let go', async () => {
+  it('a scope has one freeze: a second replaces the reason, and an unfrozen scope cannot be unfrozen', async () => {
     const store = await open()
     const put = (scope: string, reason: string) => store.write((tx) => freeze(tx, { scope, reason, created_by: 'ann' }))
     await put(everyScope, 'first')
@@ -146,7 +146,7 @@ eachStore('holds and freezes', (open) => {
 })
 
 eachStore('rows of leases and of the ledger', (open) => {
-  it('idle deadlines that fell into a downtime move, never past createdAt + ttl, and nothing else moves (decisions 1)', async () => {
+  it('idle deadlines within a downtime are moved, never past createdAt + ttl, and nothing else changes', async () => {
     const store = await open()
     await setClock(store, t0)
     const gone = t0 - 3_600_000
@@ -156,12 +156,12 @@ eachStore('rows of leases and of the ledger', (open) => {
       1: idle(gone + 1),
       2: idle(t0),
       3: idle(t0 + 120_000),
-      // Twins: past before the downtime, beyond it, ended already, and one whose lifetime is over.
+      // Controls: overdue before the downtime, due after it, already ended, and past its TTL.
       4: idle(gone),
       5: idle(t0 + 120_001),
       6: idle(t0 - 1, { state: 'released' }),
       7: { created_at: t0 - 100_000, ttl_seconds: 90, expires_at: t0 - 10_000 },
-      // Its lifetime ends before the new deadline would: it gets no more than that.
+      // Its TTL ends before the new deadline, and caps it.
       8: { created_at: t0 - 50_000, ttl_seconds: 60, expires_at: t0 - 20_000 },
       9: idle(t0 - 1, { state: 'provisioning' }),
     }
@@ -172,7 +172,7 @@ eachStore('rows of leases and of the ledger', (open) => {
     expect(new Set(after.map((row) => row.due_at))).toEqual(new Set([77]))
   })
 
-  it('a slug names one live lease of a project; it is free again after its end (leases R1)', async () => {
+  it('a slug names one live lease of a project, and is free again after its end', async () => {
     const store = await open()
     await store.write((tx) => insertRows(tx, 'leases', 1, () => ({ slug: 'web', expires_at: t0 })))
     await store.write((tx) => insertRows(tx, 'leases', 1, () => ({ slug: 'web', project: 'other', expires_at: t0 }), 2))
@@ -191,7 +191,7 @@ eachStore('rows of leases and of the ledger', (open) => {
     await store.write((tx) => insertRows(tx, 'leases', 1, () => ({ slug: 'web' }), 4))
   })
 
-  it('a ref is owned by one instance for ever, and its owner is closed once (I2, orphans R1, R14, U4)', async () => {
+  it('a ref belongs to one instance forever, and its owner is closed once (I2)', async () => {
     const store = await open()
     const row = {
       project: 'default',

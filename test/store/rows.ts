@@ -1,4 +1,4 @@
-/** Whole rows with plain values, for suites of the store: only what a test is about is given. */
+/** Complete rows with default values, so a store test gives only the columns that matter. */
 import { insertEach } from '../../src/store/bulk.ts'
 import type { Schema } from '../../src/store/schema/index.ts'
 import type { Tx } from '../../src/store/store.ts'
@@ -117,7 +117,7 @@ export const removalRow = (n: number, over: Partial<Row<'removals'>> = {}): Row<
 
 const makers = { leases: leaseRow, instances: instanceRow, removals: removalRow }
 
-/** Inserts rows `from` … `from + count - 1`. @param over what each has beside the plain values */
+/** Inserts rows `from` … `from + count - 1`. @param over overrides the defaults of each row */
 export const insertRows = (
   tx: Tx,
   table: keyof typeof makers,

@@ -21,7 +21,7 @@ const open = () => {
 }
 
 describe('a statement of SQLite with a state and a limit', () => {
-  it('answers by both, whatever the state is written with', async () => {
+  it('respects both, whatever characters the state contains', async () => {
     const { find } = open()
     expect(await find('open', 1)).toEqual([{ id: 'a' }])
     expect(await find('open', 5)).toEqual([{ id: 'a' }, { id: 'b' }])

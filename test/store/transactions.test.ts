@@ -11,7 +11,7 @@ const projects = async (store: Store): Promise<string[]> =>
   (await store.read(({ db }) => db.selectFrom('projects').select('name').orderBy('name').execute())).map((row) => row.name)
 
 eachStore('a write transaction', (open) => {
-  it('takes back its own statements when it fails, and nobody else’s that came in the same tick', async () => {
+  it('rolls back its own statements when it fails, and no others from the same tick', async () => {
     const store = await open()
     const settled = await Promise.allSettled([
       store.write((tx) => addProject(tx, 'a')),
@@ -31,7 +31,7 @@ eachStore('a write transaction', (open) => {
     expect(await projects(store)).toEqual(['a', 'c', 'e'])
   })
 
-  it('has a time of its own, which no later transaction is before', async () => {
+  it('has its own timestamp, and no later transaction has an earlier one', async () => {
     const store = await open()
     let last = 0
     for (let i = 0; i < 20; i++) {
@@ -42,14 +42,14 @@ eachStore('a write transaction', (open) => {
     }
   })
 
-  it('answers in the order of asking when asked one after the other', async () => {
+  it('resolves in the order of the calls', async () => {
     const store = await open()
     const order: number[] = []
     for (let i = 0; i < 5; i++) await store.write(async () => void order.push(i))
     expect(order).toEqual([0, 1, 2, 3, 4])
   })
 
-  it('may be asked for from within the answer of another', async () => {
+  it("may be started from another's result", async () => {
     const store = await open()
     await store.write((tx) => addProject(tx, 'a')).then(() => store.write((tx) => addProject(tx, 'b')))
     expect(await projects(store)).toEqual(['a', 'b'])
@@ -73,7 +73,7 @@ eachStore('values', (open) => {
       return (await sql<{ v: unknown }>`select created_at as v from freezes`.execute(tx.db)).rows[0]?.v
     })
 
-  it('integers within 2^53, booleans (0 and 1), bigints and texts come back as they went', async () => {
+  it('integers within 2^53, booleans (0 and 1), bigints and strings round-trip', async () => {
     const store = await open()
     for (const value of [0, 1, -1, 1_780_000_000_000, Number.MAX_SAFE_INTEGER, Number.MIN_SAFE_INTEGER])
       expect(await roundTrip(store, value)).toBe(value)
@@ -85,7 +85,7 @@ eachStore('values', (open) => {
     expect((await projects(store)).toSorted()).toEqual(texts.toSorted())
   })
 
-  it('what can not be stored as it is is refused, and never stored as something else', async () => {
+  it('a value that cannot be stored exactly is refused, never converted', async () => {
     const store = await open()
     await roundTrip(store, 42)
     const bad = [new Date(0), Number.NaN, Infinity, 0.5, 2 ** 53, 2n ** 53n, -(2n ** 60n), undefined, { a: 1 }, [1], Symbol('x')]
@@ -96,7 +96,7 @@ eachStore('values', (open) => {
     expect(await projects(store)).toEqual([])
   })
 
-  it('an integer over 2^53 that is there all the same is an error, not a wrong number', async () => {
+  it('a stored integer over 2^53 is an error, not a wrong number', async () => {
     const store = await open()
     const read = (text: string) => store.read(({ db }) => sql<{ v: number }>`select cast(${text} as bigint) as v`.execute(db))
     await expect(read('9007199254740993')).rejects.toThrow(/too large|beyond/)
@@ -138,12 +138,12 @@ describe('transactions of one tick on SQLite', () => {
             }),
         ),
       )
-      // Whoever was answered first saw everybody's rows committed already: it was one commit.
+      // The first caller already saw all rows committed, so it was one commit.
       expect(new Set(versions)).toEqual(new Set([versions[0]]))
       expect(versions[0]).toBeGreaterThan(0)
       expect(new Set(times).size).toBe(1)
       expect(await projects(store)).toHaveLength(50)
-      // Negative twin: one after the other they do not share it.
+      // Control: sequential transactions do not share a commit.
       before = frames()
       const seen = new Set<number>()
       for (let i = 0; i < 5; i++) {

@@ -58,7 +58,7 @@ const suite = (make: () => Promise<TestDatabase>, postgres: boolean) => () => {
     await store.close()
   }
 
-  it('run passes output and status through, and nothing of the box is left alive (leases R29, R39)', async () => {
+  it('run passes output and status through, and nothing of the box is left alive', async () => {
     const { data, options, cli } = await world()
     await startCoordinator(options)
     const [one, two] = ['31.0417', '31.0418']
@@ -99,7 +99,7 @@ const suite = (make: () => Promise<TestDatabase>, postgres: boolean) => () => {
     expect(await leaseOf(second, lease?.id ?? '')).toMatchObject({ state: 'released', cleanup: { state: 'gone' } })
   })
 
-  it('an hour without a coordinator ends nothing that was beating before, and what had ended before it ends (decisions 1)', async () => {
+  it('an hour of downtime expires no lease that was being renewed, but expires those that were overdue before', async () => {
     const { options, target } = await world()
     const first = await startCoordinator(options)
     const token = first.token()
@@ -117,7 +117,7 @@ const suite = (make: () => Promise<TestDatabase>, postgres: boolean) => () => {
     expect(Date.parse(kept.expiresAt)).toBeGreaterThanOrEqual(restartedAt + 119_000)
     expect(Date.parse(kept.expiresAt)).toBeLessThanOrEqual(Date.now() + hourMs + 121_000)
     expect((await request(second, token, 'POST', `/v1/leases/${beating.id}/heartbeat`, {})).status).toBe(200)
-    // The twin: the same hour with a coordinator that watched it pass without a beat ends the lease.
+    // Control: the same hour without a heartbeat expires the lease if a coordinator is running.
     await second.kill()
     const store = await openStore(target)
     await store.write(async (tx) => {

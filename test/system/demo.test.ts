@@ -1,4 +1,4 @@
-/** `npm run demo`, whole, as a newcomer runs it: its story is true, and nothing of it is left, also after Ctrl-C. */
+/** Runs all of `npm run demo` as a new user would: its output is true, and it leaves nothing behind, even after Ctrl-C. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
@@ -18,7 +18,7 @@ const commandLine = (pid: number): string => {
     return ''
   }
 }
-/** The demo's folder stands in the command line of everything that it starts. */
+/** The demo's folder is in the command line of every process that it starts. */
 const processesOf = (folder: string): number[] => (listPids() ?? []).filter((pid) => commandLine(pid).includes(folder))
 
 describe('the demo', () => {
@@ -56,7 +56,7 @@ describe('the demo', () => {
     running.clear()
   })
 
-  it('tells of a release, an idle end, a killed coordinator and a sweep, and leaves nothing behind', { timeout: 180_000 }, async () => {
+  it('shows a release, an idle expiry, a killed coordinator and a sweep, and leaves nothing behind', { timeout: 180_000 }, async () => {
     const began = performance.now()
     const demo = start()
     const [status] = await demo.ended
@@ -70,7 +70,7 @@ describe('the demo', () => {
       /^ {2}lh_\w{12} +second +expired +gone /m,
       /^\$ kill -9 \d+$/m,
       /retrying with the same idempotency key/,
-      // Whatever the kill met, the lease that was asked for is there in the end.
+      // Wherever the kill hit, the requested lease exists in the end.
       /^ {2}slug +third\n {2}state +active$/m,
       /^ {2}Reason: .*\[tracked\.bound\]$/m,
       /^ {7}1 {2}orphan\.not-the-bound-one /m,
@@ -87,7 +87,7 @@ describe('the demo', () => {
       expect(at, `${line} after:\n${out.slice(Math.max(0, from - 200), from)}`).toBeGreaterThanOrEqual(0)
       from += at
     }
-    // Of the cloud's machines exactly one is gone: neither the stranger, nor the copy, nor one that is leased.
+    // Exactly one machine is gone: not the unmanaged one, the copy or a leased one.
     const last = out.slice(out.lastIndexOf('$ leasehold admin simulate list'))
     expect([...last.matchAll(/^ {2}i-\d+ +machine +sim-a +(\w+)/gm)].map((found) => found[1])).toEqual([
       'unmanaged',

@@ -10,7 +10,7 @@ const seconds = Number(process.env['LEASEHOLD_CROWD_SECONDS'] ?? '8')
 const worker = join(import.meta.dirname, 'direct-crowd-worker.ts')
 
 it.skipIf(process.platform !== 'linux')(
-  'ten processes lose no claim, delete nothing that is held, and leave nothing (leases R109, R111, R114)',
+  'ten processes lose no claim, delete no leased box, and leave nothing',
   async () => {
     const operator = openOperator()
     onTestFinished(() => operator.dispose())
@@ -27,7 +27,7 @@ it.skipIf(process.platform !== 'linux')(
     const asked = (kinds: Deed['kind'][], lease: string | null, by = Infinity): boolean =>
       deeds.some((one) => kinds.includes(one.kind) && one.lease === lease && one.began <= by)
 
-    // Only the use of a lease may fail, and only once somebody has given that lease up.
+    // Only the use of a lease may fail, and only after that lease was released.
     const excused = ({ kind, lease, ended }: Deed): boolean => kind !== 'stop' && asked(['stop', 'abandon'], lease, ended)
     expect(deeds.filter((one) => one.status !== 0 && !excused(one))).toEqual([])
     const acted = (done.get('cleanup') ?? []).flatMap(({ out, ended }) =>

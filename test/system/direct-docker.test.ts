@@ -25,7 +25,7 @@ withDocker('direct leases on Docker', () => {
   })
   const cleanup = async () => (await operator.cleanup()).filter(({ reason }) => reason !== 'unclaimed')
 
-  it('run a command, are stopped by the guard when idle, and are removed by cleanup (leases R98, R104)', async () => {
+  it('run a command, are stopped by the guard when idle, and are removed by cleanup', async () => {
     const { leaseID } = await operator.warmup('work')
     const ran = await operator.start([main, 'run', '--id', 'work', '--', 'sh', '-c', 'cat /.leasehold-guard/labels; exit 3']).ended
     expect(ran).toMatchObject({ status: 3, out: expect.stringContaining('state=running') })
@@ -38,7 +38,7 @@ withDocker('direct leases on Docker', () => {
     expect([await boxes.parts(`lease=${leaseID}`), operator.claims()]).toEqual([nothing, []])
   })
 
-  it('can be stopped after somebody removed the container (leases R92)', async () => {
+  it('can be stopped after someone removed the container', async () => {
     const { leaseID, cloudID } = await operator.warmup('pruned')
     await boxes.call('DELETE', `/containers/${cloudID}?force=1`)
     expect(await operator.cli('cleanup')).toMatchObject({ status: 1, out: expect.stringContaining('labels_unreadable') })
@@ -57,7 +57,7 @@ withDocker('direct leases on Docker', () => {
   })
 
   it.each(['/containers/create', '/exec'])(
-    'are left alone while their create is at %s, and taken back once it is killed there (leases R114)',
+    'are left alone while their create is at %s, and deleted once it is killed there',
     async (step) => {
       const reached = Promise.withResolvers<void>()
       boxes.proxy.before = (call) => (call.includes(step) ? new Promise(() => reached.resolve()) : undefined)

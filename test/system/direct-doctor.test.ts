@@ -83,7 +83,7 @@ describe.skipIf(process.platform !== 'linux')('doctor without a coordinator', ()
     expect(await doctor()).toMatchObject({ status: 1, troubles: [check('direct leases', 'error', 'failed to open')] })
   })
 
-  it('asks a configured coordinator unless told --direct, and refuses an unknown provider (leases R2)', async () => {
+  it('uses a configured coordinator unless --direct is given, and refuses an unknown provider', async () => {
     const url = ['--url', 'http://127.0.0.1:1']
     expect((await doctor(...url)).troubles).toMatchObject([{ name: 'coordinator' }])
     expect((await doctor(...url, '--direct')).checks).toContainEqual(check('coordinator', 'ok', 'direct'))

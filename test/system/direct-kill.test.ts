@@ -25,7 +25,7 @@ describe.skipIf(process.platform !== 'linux')('a direct command that is killed',
     ['process', 'before claim 3', 'create_interrupted', true],
     ['simulated', 'before claim 2', 'create_interrupted', true],
     ['simulated', 'after claim 2', 'create_interrupted', true],
-  ])('on %s, %s, is finished by cleanup as %s, and its neighbour stays (leases R112, R113)', async (provider, moment, reason, made) => {
+  ])('on %s, %s, is finished by cleanup as %s, and its neighbour stays', async (provider, moment, reason, made) => {
     const neighbour = await operator.warmup('neighbour', '--provider', provider)
     const before = operator.standing()
     await die(provider, moment)
@@ -43,7 +43,7 @@ describe.skipIf(process.platform !== 'linux')('a direct command that is killed',
     expect(await operator.cleanup()).toMatchObject([{ action: 'skip', reason: 'not_expired', guard: { kind: 'armed' } }])
   })
 
-  it('leaves a box that its guard stops, and that cleanup then removes (leases R104)', async () => {
+  it('leaves a box that its guard stops, and that cleanup then removes', async () => {
     await operator.warmup('idle', '--idle', '1h')
     await operator.json('heartbeat', 'idle', '--idle-timeout', '1s')
     await until(() => operator.standing().length === 1, 'only the folder is left')

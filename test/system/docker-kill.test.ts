@@ -6,7 +6,7 @@ import { playKills, type Ground } from '../support/kill-play.ts'
 import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
 import { postgresDatabase, sqliteDatabase, type TestDatabase } from '../support/stores.ts'
 
-// An Engine takes its time where others work beside it.
+// A shared Engine can be slow.
 vi.setConfig({ hookTimeout: 180_000 })
 
 const rounds = Number(process.env['LEASEHOLD_KILL_ROUNDS'] ?? 3)

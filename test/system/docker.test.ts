@@ -1,4 +1,4 @@
-/** Boxes on a real Engine as a user meets them: `backend add`, `run`, a fleet, and a sweep that deletes beside strangers. */
+/** Boxes on a real Engine as a user sees them: `backend add`, `run`, a fleet, and a deleting sweep beside unmanaged containers. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,7 +12,7 @@ import type { DockerEngine } from '../support/services/docker.ts'
 import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
 import { patience, until } from '../support/until.ts'
 
-// An Engine takes its time where others work beside it.
+// A shared Engine can be slow.
 vi.setConfig({ hookTimeout: 180_000 })
 
 const none = { containers: [], networks: [], volumes: [] }
@@ -63,7 +63,7 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
   const installation = async (): Promise<string> => (known = (await json<{ installationID: string }>('installation')).installationID)
   const ours = async (): Promise<Parts> => hand.parts(`leasehold.installation=${await installation()}`)
 
-  it('run passes output and status through, and nothing of the box is left (leases R29, R39)', { timeout: 240_000 }, async () => {
+  it('run passes output and status through, and nothing of the box is left', { timeout: 240_000 }, async () => {
     await startCoordinator(options)
     await addBackend()
     const ran = await cli(
@@ -165,7 +165,7 @@ withDocker('boxes on an Engine, with a coordinator and its commands', () => {
   })
 
   it(
-    'a sweep that deletes takes what nobody holds, and no container of others, with a copied label, or renamed (cases orphan 3, B1)',
+    'a deleting sweep removes an orphan, and no container that is unmanaged, has a copied label or was renamed',
     { timeout: 300_000 },
     async () => {
       options.env = { LEASEHOLD_ORPHAN_CLEANUP_MODE: 'delete', LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: '1' }

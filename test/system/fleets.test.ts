@@ -46,7 +46,7 @@ describe.skipIf(!namespacesPossible)('a fleet of boxes on this machine', () => {
       expect(readdirSync(join(data, 'boxes', box as string, 'home'))).toEqual([])
       const [ref = '', lease = ''] = told.at(-1) ?? []
       expect(processesWith('LEASEHOLD_LEASE_ID', lease)).toEqual([])
-      // The box itself has its clock alone.
+      // Only the timer runs in the box.
       expect(processesWith('LEASEHOLD_REF', ref).length).toBeGreaterThan(0)
       expect(boxFolders(data)).toEqual([box])
     }

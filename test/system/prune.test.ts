@@ -13,7 +13,7 @@ import { until } from '../support/until.ts'
 
 const onSwarm = serviceOr('a Swarm', swarmAvailable(), 'run as root, with apt-get install docker.io iproute2')
 
-// Nothing is pulled and nothing runs: what is looked at is what is declared.
+// Nothing is pulled or run: only the declared state is checked.
 const compose = 'services:\n  web: {image: "hello:${TAG}", deploy: {replicas: 0}, configs: [site]}\nconfigs:\n  site: {file: ./site.conf}\n'
 const files = (tag: string): Record<string, string> => ({
   'releases.yaml': 'releases:\n- name: web\n  compose: [compose.yml]\n  values: [values.yml]\n',
@@ -63,7 +63,7 @@ onSwarm('applications on a real Swarm', () => {
   }
 
   it(
-    'are planned, approved, deployed and shown; a second installation with the same id reports who holds it, and changes nothing (prune R74, case B3)',
+    'are planned, approved, deployed and shown; a second installation with the same id reports its owner, and changes nothing',
     { timeout: 200_000 },
     async () => {
       const first = on(await start('first'))
@@ -71,7 +71,7 @@ onSwarm('applications on a real Swarm', () => {
       const [answer] = await first.json<PlanAnswerView[]>('plan', 'edge')
       if (answer?.kind !== 'plan') throw new Error(JSON.stringify(answer))
       expect(await images()).toEqual([])
-      // What was approved is not what would be done by now: nothing is written.
+      // The approved plan is outdated, so nothing is written.
       repository.commit(files('2'))
       const old = await first.run('apply', 'edge', '--approve', answer.plan.hash)
       expect({ status: old.status, out: old.stdout }).toEqual({ status: 1, out: expect.stringMatching(/^edge: changed: /) as string })
@@ -96,13 +96,13 @@ onSwarm('applications on a real Swarm', () => {
       const refused = await second.run('apply', 'edge')
       expect(refused.status).toBe(1)
       expect(await images()).toEqual(['hello:2'])
-      // And the first goes on.
+      // The first installation keeps working.
       expect(await first.run('apply', 'edge')).toMatchObject({ status: 0, stdout: appliedAs(2) })
       expect(await images()).toEqual(['hello:3'])
     },
   )
 
-  it('a process for applications alone refuses a lease at once, and says where to ask', { timeout: 100_000 }, async () => {
+  it('an applications-only process refuses a lease at once, and says where to request it', { timeout: 100_000 }, async () => {
     const alone = await start('alone', ['prune', 'controller'])
     const env = { LEASEHOLD_DATA: alone.data, LEASEHOLD_URL: alone.url }
     const { status, stderr } = await leasehold(['warmup'], { env, cwd: root })

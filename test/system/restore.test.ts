@@ -29,7 +29,7 @@ const view = async (cli: (...args: string[]) => ReturnType<typeof leasehold>): P
   JSON.parse((await cli('installation', '--json')).stdout) as InstallationView
 
 it(
-  'a clone beside the original ends none of its boxes: not while it is undecided, and not as a fork, which then works by itself (decisions 6)',
+  'a clone beside the original deletes none of its boxes, neither while undecided nor as a fork, which then works independently',
   { timeout: 120_000 },
   async () => {
     const data = folder()
@@ -80,7 +80,7 @@ it(
   },
 )
 
-it('the twin: killed and started again, it is the same database, and takes back what is there', { timeout: 120_000 }, async () => {
+it('control: after a kill and restart it is the same database, and deletes its boxes', { timeout: 120_000 }, async () => {
   const data = folder()
   const { coordinator: first } = await startOn(data)
   const { lease } = (await request<{ lease: LeaseView }>(first, first.token(), 'POST', '/v1/leases', { ttlSeconds: 3_600 })).body

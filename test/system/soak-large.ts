@@ -1,4 +1,4 @@
-/** The parts of the soak that are about size rather than about chance: a listing of a million, a hundred thousand resources beside five hundred holds, a long removal. */
+/** The soak's scale tests: a listing of a million resources, 100,000 resources beside 500 holds, and a long removal. */
 import { sqliteDatabase } from '../support/databases.ts'
 import { countingHolds, longRemoval, membership } from '../simulation/soak/scale.ts'
 import { sweepOver } from '../bench/sweep.ts'
@@ -9,7 +9,7 @@ const holds = 500
 const resources = 100_000
 const members = 500
 
-/** case M4: what a sweep holds in memory does not grow with what it lists as its bytes do. */
+/** A sweep's memory must not grow with the bytes that it lists. */
 const largeListing = async (items: number): Promise<string | null> => {
   const database = sqliteDatabase()
   try {
@@ -21,7 +21,7 @@ const largeListing = async (items: number): Promise<string | null> => {
   }
 }
 
-/** case M8 */
+/** Checks the cost of matching many resources against many holds. */
 const manyHolds = (): string | null => {
   const start = performance.now()
   membership(countingHolds(holds).holds, resources)
@@ -31,7 +31,7 @@ const manyHolds = (): string | null => {
     : `${resources} resources beside ${holds} holds took ${Math.round(ms)} ms, not below ${mostMembershipMs}`
 }
 
-/** case M6 */
+/** Checks that a large removal finishes although its workers keep dying. */
 const manyMembers = (): string | null => {
   const { stored, calls } = longRemoval(members, 7)
   const twice = [...calls.values()].some((times) => times > 1)
@@ -40,5 +40,5 @@ const manyMembers = (): string | null => {
     : `a removal of ${members} members stored ${stored.length} steps${twice ? ', and called twice for one' : ''}`
 }
 
-/** @returns what does not hold; null: all does */
+/** @returns the violation, or null */
 export const playLarge = async (items: number): Promise<string | null> => manyHolds() ?? manyMembers() ?? (await largeListing(items))

@@ -1,10 +1,13 @@
-/** The part of the soak that needs a real Swarm of three nodes: a controller dies before and after every single call of an apply (prune R79), and after every call of a removal. */
+/**
+ * The part of the soak that needs a real Swarm of three nodes. A controller dies before and after every call of an apply, and after every
+ * call of a removal.
+ */
 import { playRemovalDeath, removalCalls } from '../support/removal-deaths.ts'
 import { startSwarm, swarmAvailable, type Swarm } from '../support/services/swarm.ts'
 import { playDeath, type Death } from '../support/swarm-deaths.ts'
 import { socketEngine } from '../support/swarm-socket.ts'
 
-/** An apply makes more calls than this, or it was not played. */
+/** A real apply makes more calls than this. */
 const fewestCalls = 12
 
 const atOnce = 4
@@ -27,7 +30,7 @@ export const playRemovalDeaths = async (swarm: Swarm): Promise<string | null> =>
   }
 }
 
-/** @returns what does not hold; null: all of it does, and how often it died was said */
+/** @returns the violation, or null after printing how often the controller died */
 export const playDeaths = async (): Promise<string | null> => {
   if (!swarmAvailable())
     return 'there is no Swarm to play deaths on: apt-get install docker.io iproute2, and run as root, or set LEASEHOLD_SOAK_SWARM=0'

@@ -7,7 +7,7 @@ import { tasksOf } from '../simulation/soak/tasks.ts'
 const program = fileURLToPath(new URL('./soak.ts', import.meta.url))
 
 describe('the soak', () => {
-  it('cuts what it plays into parts that add up, no world twice', () => {
+  it('splits its worlds into tasks without gaps or repeats', () => {
     const tasks = tasksOf({ engine: 1_234, pure: 333_333, seed: 7 }, ['I5', 'I8'])
     const engine = tasks.flatMap((task) => (task.kind === 'engine' ? Array.from({ length: task.count }, (_, i) => task.from + i) : []))
     expect(engine).toEqual(Array.from({ length: 1_234 }, (_, i) => 7 + i))
@@ -16,7 +16,7 @@ describe('the soak', () => {
     expect(new Set(pure.map((task) => task.seed)).size).toBe(pure.length)
   })
 
-  it('plays as many as it is told, and says from which seed on all of them hold', { timeout: 400_000 }, async () => {
+  it('runs the requested number of worlds, and prints the first seed', { timeout: 400_000 }, async () => {
     const amounts = {
       LEASEHOLD_SOAK_ENGINE: '6',
       LEASEHOLD_SOAK_PURE: '600',
@@ -32,7 +32,7 @@ describe('the soak', () => {
     expect(stdout).toBe('all of them hold, from seed 41 on\n')
   })
 
-  it('refuses an amount that is none', { timeout: 60_000 }, async () => {
+  it('refuses an invalid amount', { timeout: 60_000 }, async () => {
     const run = promisify(execFile)(process.execPath, [program], { env: { ...process.env, LEASEHOLD_SOAK_ENGINE: 'many' } })
     await expect(run).rejects.toMatchObject({ code: 2, stderr: 'LEASEHOLD_SOAK_ENGINE must be a whole number, 0 or more\n' })
   })

@@ -1,10 +1,12 @@
 /**
- * `npm run soak`: far more generated worlds than a run of the suite plays, on all cores. Stops at the first world that does not hold, and says how to play that
- * one again. `LEASEHOLD_SOAK_ENGINE` and `LEASEHOLD_SOAK_PURE` say how many (300,000 and 10,000,000), `LEASEHOLD_SOAK_SEED` where they begin,
- * `LEASEHOLD_SOAK_PROCESSES` on how many processes. After them come real coordinators: `LEASEHOLD_SOAK_LEASES` leases and `LEASEHOLD_SOAK_CRASHES` crashes at random
- * moments (10,000 and 200; 0 leases: none), after which nothing may be left (case M11).
- * Before them it plays what is about size: a listing of `LEASEHOLD_SOAK_LARGE` (1,000,000; 0: none); and a controller that dies at every call of an apply on a
- * real Swarm of three nodes (`LEASEHOLD_SOAK_SWARM=0`: not). The kill tests also run first, with `LEASEHOLD_SOAK_KILLS` rounds (50; 0 skips them).
+ * `npm run soak` stops at the first violation, and prints how to replay it. Its parts and their variables:
+ * - `LEASEHOLD_SOAK_KILLS`: rounds of the kill tests (50; 0 skips them).
+ * - `LEASEHOLD_SOAK_LARGE`: the size of a large listing (1,000,000; 0 skips it).
+ * - `LEASEHOLD_SOAK_SWARM=0` skips a controller that dies at every call of an apply on a real Swarm of three nodes.
+ * - `LEASEHOLD_SOAK_ENGINE` and `LEASEHOLD_SOAK_PURE`: generated worlds (300,000 and 10,000,000), starting at `LEASEHOLD_SOAK_SEED`, on
+ * `LEASEHOLD_SOAK_PROCESSES` processes (one per core).
+ * - `LEASEHOLD_SOAK_LEASES` and `LEASEHOLD_SOAK_CRASHES`: last, real coordinators that crash at random moments and must leave nothing
+ * (10,000 and 200; 0 leases skips them).
  */
 import { fork, spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { availableParallelism } from 'node:os'
@@ -55,7 +57,7 @@ const end = (status: number, message: string): void => {
   process.exitCode = status
 }
 
-/** Case M11, on processes of its own. */
+/** Runs the crash test with real coordinators, in separate processes. */
 const crash = (): void => {
   if (amounts.leases === 0) return
   const chaos = fileURLToPath(new URL('../chaos/run.ts', import.meta.url))

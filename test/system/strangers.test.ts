@@ -1,4 +1,4 @@
-/** Real processes of this machine beside a coordinator that deletes: what is not provably its own lives on, and what is goes. */
+/** Real local processes beside a deleting coordinator: only those with proof of ownership are deleted. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -31,7 +31,7 @@ describe.skipIf(process.platform !== 'linux')('a sweep of this machine in delete
   }
 
   it(
-    'touches no process without our ref, with an unknown one, of another installation or with the ref of a live box, reports the copy, and takes back a box that nobody holds (cases orphan 3, orphan 7, B1)',
+    "deletes an orphan, reports a copy, and touches no process with no ref, an unknown ref, another installation's id or a live box's ref",
     { timeout: 120_000 },
     async () => {
       const data = mkdtempSync(join(tmpdir(), 'leasehold-strangers-'))
@@ -67,7 +67,7 @@ describe.skipIf(process.platform !== 'linux')('a sweep of this machine in delete
       const held = await cli<LeaseView>('warmup', '--ttl', '24h', '--idle-timeout', '24h')
       const unheld = await cli<LeaseView>('warmup', '--ttl', '24h', '--idle-timeout', '24h')
       const carriers = processesWith('LEASEHOLD_REF', held.ref)
-      // Without their children: its clock starts another `sleep` every minute.
+      // Excludes children: the box's timer starts a new `sleep` every minute.
       const box = carriers.filter((pid) => !carriers.includes(processStat(pid)?.parent ?? pid))
       expect(box.length).toBeGreaterThan(0)
       expect(processesWith('LEASEHOLD_REF', unheld.ref).length).toBeGreaterThan(0)

@@ -8,7 +8,7 @@ import { withDocker } from '../../support/services/docker-suite.ts'
 import { until } from '../process/support.ts'
 import { type Boxes, openBoxes } from './support.ts'
 
-// An Engine takes its time where others work beside it.
+// A shared Engine can be slow.
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 
 withDocker('a command in a box on an Engine', () => {
@@ -41,7 +41,7 @@ withDocker('a command in a box on an Engine', () => {
     return { status, signal, out: Buffer.concat(said.out).toString(), err: said.err }
   }
 
-  it('streams both outputs apart, has its input to the end, and exits with its own status', async () => {
+  it('streams both outputs separately, reads all input, and exits with its own status', async () => {
     expect(await run(['sh', '-c', 'echo out; echo err >&2; exit 7'])).toEqual({ status: 7, signal: null, out: 'out\n', err: 'err\n' })
     const input = 'x'.repeat(3_000_000)
     expect((await run(['wc', '-c'], { input })).out.trim()).toBe(String(input.length))
@@ -71,7 +71,7 @@ withDocker('a command in a box on an Engine', () => {
     expect(out).toBe('lh_0123456789ab of-the-holder\n')
   })
 
-  it.each(['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const)('gets %s, and may answer to it', async (signal) => {
+  it.each(['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const)('receives %s, and can handle it', async (signal) => {
     const child = spawnInBox(access, ['sh', '-c', `trap 'echo got; exit 9' ${signal.slice(3)}; echo ready; while :; do sleep 0.1; done`], {
       stdio: ['ignore', 'pipe', 'inherit'],
     })
@@ -91,7 +91,7 @@ withDocker('a command in a box on an Engine', () => {
     const words = [process.execPath, '--no-warnings', '--input-type=module', '-e', program]
       .map((word) => `'${word.replaceAll("'", `'\\''`)}'`)
       .join(' ')
-    // Not synchronously: what stands between here and the Engine runs in this process.
+    // Asynchronous, because the proxy to the Engine runs in this process.
     const child = spawn('script', ['-qec', `stty rows 33 cols 77; ${words}`, '/dev/null'], { stdio: ['pipe', 'pipe', 'inherit'] })
     let out = ''
     child.stdout.on('data', (chunk: Buffer) => (out += chunk.toString()))
@@ -108,7 +108,7 @@ withDocker('a command in a box on an Engine', () => {
     expect(await run(['true'], { door: nowhere })).toMatchObject({ status: 125, err: expect.stringContaining('/no/such.sock') })
   })
 
-  it('ends with 137 when its box is taken away under it', async () => {
+  it('exits with 137 if its box is deleted while it runs', async () => {
     const other = await boxes.make()
     const ended = run(['sleep', '100'], { door: boxes.provider.access(other.resource, boxes.config) })
     await until(

@@ -1,4 +1,4 @@
-/** Which parts make a box, of what an Engine lists: without an Engine. */
+/** Grouping an Engine's listed parts into boxes, without an Engine. */
 import { describe, expect, it } from 'vitest'
 import { parseDockerConfig } from '../../../src/providers/docker/config.ts'
 import { assemble } from '../../../src/providers/docker/look.ts'
@@ -33,13 +33,13 @@ describe('the parts of a box', () => {
     ['a volume alone', { volumes: [volume()] }],
     ['a network alone', { networks: [network()] }],
     ['a container alone', { containers: [container()] }],
-  ])('are one box with one identity, whatever is left: %s (leases R80)', (_what, listed) => {
+  ])('form one box with one identity, whichever remain: %s', (_what, listed) => {
     const { boxes, strays } = look(listed)
     expect(strays).toEqual([])
     expect(boxes).toMatchObject([{ nativeId: `leasehold-${ref}-1`, ref, token, network: id('a'), volumeName: part }])
   })
 
-  it('are those of the create that made the volume, and a second network of a lost race goes with them', () => {
+  it('belong to the create that made the volume, including a second network from a lost race', () => {
     const { boxes, strays } = look({ networks: [network('b'), network('a')], volumes: [volume()] })
     expect(boxes.map((box) => [box.network, box.networks.length])).toEqual([[id('a'), 2]])
     expect(strays).toEqual([])
@@ -52,13 +52,13 @@ describe('the parts of a box', () => {
     ['labels that say another token', { Labels: { ...anchored, 'leasehold.attempt': 'e'.repeat(32) } }],
     ['labels that say another ref', { Labels: { ...anchored, 'leasehold.ref': 'r00000000abd' } }],
     ['labels that name no network', { Labels: labels }],
-  ])('are no part of one with %s (orphans R103)', (_what, changes) => {
+  ])('exclude a part with %s', (_what, changes) => {
     const { boxes, strays } = look({ containers: [container('d', changes), container()], networks: [network()], volumes: [volume()] })
     expect(boxes.map((box) => box.container?.Id)).toEqual([id('c')])
     expect(strays.map((one) => one.nativeId)).toEqual([`container:${'d'.repeat(12)}`])
   })
 
-  it('are the recorded ones where a later copy has everything of them, and else the oldest', () => {
+  it('are the recorded ones if a later copy is identical, and otherwise the oldest', () => {
     const listed = { containers: [container('d', { Created: 2_000 }), container()], networks: [network()], volumes: [volume()] }
     expect(look(listed).boxes[0]?.container?.Id).toBe(id('c'))
     expect(look(listed, [id('d')]).boxes[0]?.container?.Id).toBe(id('d'))
@@ -70,7 +70,7 @@ describe('the parts of a box', () => {
     ['network', { networks: [network('a', { Labels: { ...labels, 'leasehold.ref': 'r00000000abd' } })] }],
     ['volume', { volumes: [volume({ Name: 'other' })] }],
     ['volume', { volumes: [volume({ Labels: labels })] }],
-  ])('are none where the name of a %s says another thing than its labels', (_kind, listed) => {
+  ])('are rejected if the name of a %s contradicts its labels', (_kind, listed) => {
     const { boxes, strays } = look(listed)
     expect([boxes.length, strays.length]).toEqual([0, 1])
   })
@@ -78,7 +78,7 @@ describe('the parts of a box', () => {
 
 describe('the account of a docker backend', () => {
   const info = { ID: 'AAAA', Name: 'n', OSType: 'linux', ServerVersion: '1', Driver: 'overlay2' }
-  it('is the id that the Engine says, and its folder besides where two Engines of one machine share an id', () => {
+  it("is the Engine's id, plus its folder if two Engines on one machine share an id", () => {
     expect(scopeOf({ ...info, DockerRootDir: '/var/lib/docker' })).toBe('docker:AAAA')
     expect(scopeOf({ ...info, DockerRootDir: '/data/one' })).not.toBe(scopeOf({ ...info, DockerRootDir: '/data/two' }))
   })
@@ -102,11 +102,11 @@ describe('the configuration of a docker backend', () => {
     [{ graceSeconds: 11 }, /graceSeconds/],
     [{ memoryMb: 1 }, /memoryMb/],
     [{ cpus: '2' }, /cpus/],
-  ])('%j is refused by the name of what is wrong', (config, why) => {
+  ])('%j is refused, naming the invalid setting', (config, why) => {
     expect(() => parseDockerConfig(config)).toThrow(why)
   })
 
-  it('is filled up with what is usual', () => {
+  it('is completed with defaults', () => {
     expect(parseDockerConfig(null)).toMatchObject({
       host: 'unix:///var/run/docker.sock',
       folder: '/work',

@@ -1,4 +1,4 @@
-/** The provider docker on a real Engine: what is particular to it. What every provider must do is in `test/conformance`. */
+/** Docker-specific behaviour on a real Engine. The requirements for every provider are in `test/conformance`. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { CreateOutcome, CreateRequest, ResourceIdentity } from '../../../src/providers/contract.ts'
 import { partName } from '../../../src/providers/docker/identity.ts'
@@ -10,7 +10,7 @@ import { type Boxes, openBoxes } from './support.ts'
 
 const none = { containers: [], networks: [], volumes: [] }
 
-// An Engine takes its time where others work beside it.
+// A shared Engine can be slow.
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 
 withDocker('a box on an Engine', () => {
@@ -37,7 +37,7 @@ withDocker('a box on an Engine', () => {
   const stateOf = (container: string) =>
     boxes.call<{ State: { Status: string }; Config: { Labels: Record<string, string> } }>('GET', `/containers/${container}/json`)
 
-  it('is a container, a network and a volume, all labelled in the call that makes them (leases R80)', async () => {
+  it('is a container, a network and a volume, each labelled at creation', async () => {
     const { request, resource, container } = await boxes.make({ labels: { team: 'web' } })
     const parts = await boxes.parts(
       ...Object.entries(labelsOf(request)).map(([key, value]) => `${key}=${value}`),
@@ -52,7 +52,7 @@ withDocker('a box on an Engine', () => {
     ).toEqual(['networks', 'volumes', 'containers'])
   })
 
-  it('goes in one call: container, network, volume, each by its own identity after a fresh read of it (leases R80)', async () => {
+  it('is deleted in one call: container, network and volume, each by its identity after a fresh read', async () => {
     const { request, resource, container } = await boxes.make()
     boxes.proxy.seen.splice(0)
     expect(await remove(resource)).toEqual({ kind: 'gone', requestId: null })
@@ -71,7 +71,7 @@ withDocker('a box on an Engine', () => {
     ['the container', /DELETE \S*\/containers\//, { networks: 1, volumes: 1 }],
     ['the network', /DELETE \S*\/networks\//, { networks: 1, volumes: 1 }],
     ['the volume', /DELETE \S*\/volumes\//, { networks: 0, volumes: 1 }],
-  ])('is taken back further where its removal was interrupted at %s, under the same identity (leases R80)', async (_what, when, left) => {
+  ])('resumes its deletion under the same identity after an interruption at %s', async (_what, when, left) => {
     for (const afterwards of [false, true]) {
       const { request, resource } = await boxes.make()
       boxes.proxy.lies.push({ when, status: 500, body: { message: 'the power went out' }, afterwards })
@@ -83,7 +83,7 @@ withDocker('a box on an Engine', () => {
       const now = await read(resource)
       if (whole) {
         expect(now).toMatchObject({ kind: 'present', found: { resource, existence: 'going', fixedAttemptToken: request.attemptToken } })
-        // A listing knows which box it was, without the container (orphans R16).
+        // A listing identifies the box even without its container.
         expect((await find(request.ref)).found.map((one) => one.resource.immutableId)).toEqual([resource.immutableId])
       } else expect(now.kind).toBe('absent')
       expect((await remove(resource)).kind).toBe('gone')
@@ -92,7 +92,7 @@ withDocker('a box on an Engine', () => {
     }
   })
 
-  it('leaves everything as it is while a container of others uses its network or its volume', async () => {
+  it('is left untouched while an unmanaged container uses its network or volume', async () => {
     const { resource, container, request } = await boxes.make()
     const guest = await boxes.stranger({ HostConfig: { NetworkMode: resource.immutableId } })
     const reader = await boxes.stranger({ HostConfig: { NetworkMode: 'none', VolumesFrom: [container] } })
@@ -101,13 +101,13 @@ withDocker('a box on an Engine', () => {
     expect((await remove(resource)).kind).toBe('blocked')
     expect((await stateOf(container)).State.Status).toBe('running')
     expect(await boxes.exists(reader)).toBe(true)
-    // The twin: without them it goes.
+    // Control: without them it is deleted.
     await boxes.call('DELETE', `/containers/${reader}?force=1`)
     expect((await remove(resource)).kind).toBe('gone')
     expect(await boxes.ofRef(request.ref)).toEqual(none)
   })
 
-  it('is known by its ids: renamed it is still itself, and who took its name, its labels or both is a stranger that lives on (cases B13, C4)', async () => {
+  it('is identified by its ids: it survives a rename, and a container with its name or labels is unmanaged and kept', async () => {
     const { request, resource, container } = await boxes.make()
     const { Labels: labels } = (await stateOf(container)).Config
     await boxes.call('POST', `/containers/${container}/rename?name=somebody`)
@@ -130,7 +130,7 @@ withDocker('a box on an Engine', () => {
     expect(await boxes.exists(container)).toBe(false)
   })
 
-  it('does not take a container for its own that was made again with everything of it, once its own was recorded and is gone', async () => {
+  it('does not accept an identical recreated container once its own was recorded and is gone', async () => {
     const { resource, container } = await boxes.make()
     const now = await boxes.call<{ Config: { Labels: unknown }; HostConfig: Record<string, unknown> }>(
       'GET',
@@ -148,7 +148,7 @@ withDocker('a box on an Engine', () => {
   })
 
   it.each(['networks/create', 'volumes/create', 'containers/create', 'containers/[^/]+/start', 'containers/[^/]+/exec'])(
-    'that is half made is taken back, or found and taken back later: %s fails before and after the deed (leases R7)',
+    'that is half created is rolled back, at once or later, if %s fails before or after taking effect',
     async (path) => {
       for (const afterwards of [false, true]) {
         const request = createRequest(boxes.provider, boxes.config)
@@ -168,7 +168,7 @@ withDocker('a box on an Engine', () => {
     },
   )
 
-  it('whose maker died after any step is found as not whole, under the identity that it would have had, and goes (orphans R7)', async () => {
+  it('whose creator died after any step is found as incomplete, under its intended identity, and is deleted', async () => {
     const partOf = async (steps: 1 | 2) => {
       const request = createRequest(boxes.provider, boxes.config)
       const { Id: network } = await boxes.call<{ Id: string }>('POST', '/networks/create', {
@@ -182,16 +182,16 @@ withDocker('a box on an Engine', () => {
       const { request, network } = await partOf(steps)
       const { found } = await find(request.ref)
       expect(found).toMatchObject([{ resource: { immutableId: network }, existence: 'going', providerState: 'remains' }])
-      // A create with the same token goes on where the other stopped.
+      // A create with the same token resumes where the other stopped.
       expect(created(await create(request)).immutableId).toBe(network)
       expect((await remove(found[0]?.resource as ResourceIdentity)).kind).toBe('gone')
       expect(await boxes.ofRef(request.ref)).toEqual(none)
     }
   })
 
-  it('has one network at its end, also where two creates with one token made one each; a left one goes with the box', async () => {
+  it('ends up with one network even if two creates with one token made one each; a leftover is deleted with the box', async () => {
     const { request, resource } = await boxes.make()
-    // As an Engine before API 1.44 lets a second one be made in a race.
+    // Engines before API 1.44 allow a second network in a race.
     const extra = await boxes.call<{ Id: string }>('POST', '/networks/create', {
       Name: partName(request),
       CheckDuplicate: false,
@@ -204,7 +204,7 @@ withDocker('a box on an Engine', () => {
     expect(await boxes.ofRef(request.ref)).toEqual(none)
   })
 
-  it('takes nothing that has its names already and is of others', async () => {
+  it('does not adopt unmanaged objects that already have its names', async () => {
     const request = createRequest(boxes.provider, boxes.config)
     const taken = await boxes.stranger({}, `leasehold-${request.ref}-1`)
     expect(await create(request)).toMatchObject({ kind: 'rejected', code: 'name_taken' })
@@ -214,8 +214,8 @@ withDocker('a box on an Engine', () => {
 
   const under = (order: number) => ({ ...context(), stands: () => true, order })
 
-  it('ends itself at its maximum lifetime, and at another once its clock was moved', async () => {
-    // Long enough to outlive its own making.
+  it('stops itself at its maximum lifetime, or at the new time after a rearm', async () => {
+    // Long enough to outlast its creation.
     const [short, long] = [await boxes.make({ maximumLifetimeSeconds: 3 * patience }), await boxes.make({ maximumLifetimeSeconds: 600 })]
     const ended = (container: string) => async () => (await stateOf(container)).State.Status === 'exited'
     await until('it has ended', ended(short.container), 60_000)
@@ -223,7 +223,7 @@ withDocker('a box on an Engine', () => {
     await expect(boxes.provider.rearm?.(short.resource, 600, boxes.config, under(1))).rejects.toThrow(/not running/)
     expect((await stateOf(long.container)).State.Status).toBe('running')
     await boxes.provider.rearm?.(long.resource, 900, boxes.config, under(3))
-    // What was asked for an earlier holder comes too late; for the same one it may be asked again.
+    // An earlier holder's request is too late. The same holder may repeat one.
     await expect(boxes.provider.rearm?.(long.resource, 1, boxes.config, under(2))).rejects.toThrow(/later lease/)
     await expect(boxes.provider.rearm?.(long.resource, 1, boxes.config, { ...under(3), stands: () => false })).rejects.toThrow(
       /no longer own/,
@@ -244,7 +244,7 @@ withDocker('a box on an Engine', () => {
     ]
     expect(JSON.stringify(shown)).not.toContain('ary-4711')
     expect(await boxes.sh(container, '. /.leasehold/env; echo "$LEASEHOLD_LEASE_TOKEN"')).toBe(canary)
-    // In memory: an image that is made of the container has none of it.
+    // The secrets are in memory, so an image of the container has none.
     const { Id: image } = await boxes.call<{ Id: string }>('POST', `/commit?container=${container}`)
     const copy = await boxes.stranger({ Image: image })
     expect(await boxes.sh(copy, 'ls -A /.leasehold; echo end')).toBe('end')
@@ -277,7 +277,7 @@ withDocker('a box on an Engine', () => {
     })
   })
 
-  it('goes with the volumes that its image asks for', async () => {
+  it('is deleted with the volumes that its image declares', async () => {
     const one = await boxes.stranger()
     const { Id: image } = await boxes.call<{ Id: string }>(
       'POST',
@@ -304,7 +304,7 @@ withDocker('a box on an Engine', () => {
     expect(await wipe?.clear(resource, boxes.config, { ...context(), stands: () => true })).toMatchObject({ kind: 'failed' })
   })
 
-  it('with a root that is read only takes nothing but in its volume and in memory, and can always be wiped', async () => {
+  it('with a read-only root can write only to its volume and memory, and can always be wiped', async () => {
     const config = { ...boxes.config, root: 'readonly' }
     const resource = created(await create(createRequest(boxes.provider, config)))
     const container = resource.facts['container'] as string
@@ -315,12 +315,12 @@ withDocker('a box on an Engine', () => {
     expect(await boxes.sh(container, 'cat /tmp/a 2> /dev/null; echo end')).toBe('end')
   })
 
-  it('of another Engine is never called absent by the one that answers (leases R86)', async () => {
+  it('on another Engine is never reported absent by the one that responds', async () => {
     const { resource } = await boxes.make()
     const elsewhere = { ...resource, scope: `${resource.scope}-other` as ResourceIdentity['scope'] }
     expect((await read(elsewhere)).kind).toBe('unknown')
     expect((await remove(elsewhere)).kind).toBe('unknown')
-    // Nor because of a 404 that is not said of the object.
+    // Nor after a 404 that is not about the object.
     boxes.proxy.lies.push({ when: /GET \S*\/(containers|networks|volumes)\/[^?]/, status: 404, body: { message: 'page not found' } })
     expect((await read({ ...resource, immutableId: '0'.repeat(64), facts: {} })).kind).toBe('unknown')
   })

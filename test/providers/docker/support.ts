@@ -1,4 +1,4 @@
-/** A provider on the run's Engine, ways to look at that Engine without the provider, and a broom for what a test leaves. */
+/** A provider on the test run's Engine, direct access to that Engine, and cleanup. */
 import { type EngineClient, createEngineClient } from '../../../src/lib/docker/client.ts'
 import { parseAddress } from '../../../src/lib/docker/address.ts'
 import { runExec } from '../../../src/lib/docker/exec.ts'
@@ -16,18 +16,18 @@ export interface Parts {
   volumes: string[]
 }
 
-/** The Engine by hand, past every provider. */
+/** Direct access to the Engine, bypassing the provider. */
 export interface Hand {
   client: EngineClient
   call<T = unknown>(method: 'GET' | 'POST' | 'DELETE', path: string, body?: unknown): Promise<T>
-  /** Ids of what has these labels; none: everything. */
+  /** The ids of objects with these labels, or of all objects if none is given. */
   parts(...labels: string[]): Promise<Parts>
   exists(container: string): Promise<boolean>
-  /** A container of nobody's, running; its id. */
+  /** Starts an unmanaged container, and returns its id. */
   stranger(body?: Record<string, unknown>, name?: string): Promise<string>
-  /** What a command in a container says. */
+  /** Returns the output of a command in a container. */
   sh(container: string, script: string): Promise<string>
-  /** Paths of all that it made. */
+  /** The API paths of everything that it created. */
   made: string[]
   close(): void
 }
@@ -81,7 +81,7 @@ export const byHand = (engine: DockerEngine): Hand => {
   }
 }
 
-/** Removes what was made, at these paths: other files use the same Engine. */
+/** Removes only the objects at these paths, because other test files share the Engine. */
 export const sweepUp = async (hand: Hand, paths: readonly string[]): Promise<void> => {
   for (const kind of ['containers', 'networks', 'volumes'])
     await Promise.all(

@@ -15,7 +15,7 @@ const modes = ['namespace', 'session'].filter(
 )
 
 describe.skipIf(process.platform !== 'linux')('a coordinator that is killed at any moment', () => {
-  it.each(modes)('leaves nothing that is not found by its ref and taken back: boxes as %ss', { timeout: 60_000 }, async (mode) => {
+  it.each(modes)('leaves nothing that cannot be found by its ref and deleted: boxes as %ss', { timeout: 60_000 }, async (mode) => {
     const boxes = openBoxes({ mode, graceSeconds: 0 })
     let unfinished = 0
     for (let round = 0; round < 8; round += 1) {
@@ -30,7 +30,7 @@ describe.skipIf(process.platform !== 'linux')('a coordinator that is killed at a
       await once(maker, 'close')
       const refs = text.split('\n').filter(Boolean) as Ref[]
       for (const ref of refs) {
-        // At once: what was just starting may come up while it is looked for.
+        // No delay: a box that was just starting may come up during the lookup.
         const found = await until('the look is complete', async () => {
           const outcome = await boxes.provider.find(ref, boxes.config, context())
           return outcome.kind === 'complete' ? outcome : null
@@ -45,7 +45,7 @@ describe.skipIf(process.platform !== 'linux')('a coordinator that is killed at a
       expect(boxes.folders()).toEqual([])
       expect(pids().filter((pid) => processStat(pid)?.alive && refs.some((ref) => carriesRef(pid, ref)))).toEqual([])
     }
-    // The twin: the kills did hit the middle of something.
+    // Control: the kills did interrupt some work.
     expect(unfinished).toBeGreaterThan(0)
     await boxes.dispose()
   })

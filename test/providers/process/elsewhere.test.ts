@@ -22,7 +22,7 @@ it('the folder of a box that was made under another data folder is reported, and
     proof: expect.stringMatching(/directory (does not|no longer) exist/) as string,
     contradictions: [],
   })
-  // A ring of links bars the way for root too, as a permission does for others.
+  // A symlink loop blocks even root, as a permission would block other users.
   const above = dirname(folder)
   rmSync(above, { recursive: true })
   symlinkSync(above, above)

@@ -1,4 +1,4 @@
-/** What somebody reads whose command can't be started in a box, in both modes. */
+/** The messages for a command that cannot start in a box, in both modes. */
 import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,7 +16,7 @@ describe.each(possible ? ['namespace', 'session'] : ['session'])('entering a box
   })
   afterEach(() => boxes.dispose())
 
-  it('says in one line of its own what is not there or not executable, and nothing of its scripts', async () => {
+  it('reports a missing or non-executable command in one line, without mentioning its scripts', async () => {
     const { resource } = await boxes.make()
     const [plain, folder] = [join(boxes.dataFolder, 'plain'), join(boxes.dataFolder, 'folder')]
     writeFileSync(plain, 'text')
@@ -44,7 +44,7 @@ describe.each(possible ? ['namespace', 'session'] : ['session'])('entering a box
     expect(text).not.toContain('_lh_')
   })
 
-  it('warns when a box can no longer be entered, and not before (leases R25)', async () => {
+  it('warns when a box can no longer be entered, and not before', async () => {
     const { resource, folder } = await boxes.make()
     const warning = async () => (await boxes.provider.refreshAccess?.(resource, {}, context()))?.warning
     expect(await warning()).toBeNull()
@@ -53,7 +53,7 @@ describe.each(possible ? ['namespace', 'session'] : ['session'])('entering a box
     expect(await warning()).toContain('no longer running')
   })
 
-  it.skipIf(mode === 'session')('says of a box whose first process is gone that it is', async () => {
+  it.skipIf(mode === 'session')('reports a box as gone if its first process is gone', async () => {
     const { resource, folder } = await boxes.make()
     const access = boxes.provider.access(resource, boxes.config)
     process.kill(initOf(folder).pid, 'SIGKILL')

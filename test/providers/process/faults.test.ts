@@ -17,7 +17,7 @@ const edit = (folder: string, changes: Record<string, unknown>): void => {
   writeFileSync(path, JSON.stringify({ ...(JSON.parse(readFileSync(path, 'utf8')) as object), ...changes }))
 }
 
-describe.skipIf(!possible)('a box in the hands of others', () => {
+describe.skipIf(!possible)('a box that was tampered with', () => {
   let boxes: Boxes
   beforeEach(() => {
     boxes = openBoxes({ mode: 'namespace' })
@@ -39,14 +39,14 @@ describe.skipIf(!possible)('a box in the hands of others', () => {
     expect(processAlive(init.pid, init.start)).toBe(false)
     expect(readdirSync(victim)).toEqual(['file'])
     expect(boxes.folders()).toEqual([resource.nativeId])
-    // The twin: with its own folder back in its place, it is deleted.
+    // Control: with its own folder restored, it is deleted.
     unlinkSync(folder)
     renameSync(moved, folder)
     expect((await remove(resource)).kind).toBe('gone')
     expect(boxes.folders()).toEqual([])
   })
 
-  it('that has dug folders deeper than a path can say is taken back whole', async () => {
+  it('with folders deeper than the path limit is deleted completely', async () => {
     const { resource } = await boxes.make()
     const dig = `for (1..30) { mkdir "d" x 200 and chdir "d" x 200 or die } print "deep\\n"`
     expect((await boxes.output(resource, ['perl', '-e', dig])).text).toContain('deep')
@@ -79,7 +79,7 @@ describe.skipIf(!possible)('a box in the hands of others', () => {
     expect(initAlive(folder)).toBe(true)
   })
 
-  it('is not judged by a coordinator in another PID namespace than its maker, unless the boot is another', async () => {
+  it("is not classified from another PID namespace than its creator's, except after a reboot", async () => {
     const { request, resource, folder } = await boxes.make()
     const { observer, ...others } = resource.facts
     expect(observer).toMatch(/^\d+$/)
@@ -94,14 +94,14 @@ describe.skipIf(!possible)('a box in the hands of others', () => {
     expect((await remove(resource)).kind).toBe('gone')
   })
 
-  it('is taken back by its recorded identity, alive or dead, when its box.json was edited', async () => {
+  it('is deleted by its recorded identity, alive or dead, if its box.json was edited', async () => {
     for (const dead of [false, true]) {
       const { resource, folder } = await boxes.make()
       const init = initOf(folder)
       edit(folder, { attemptToken: 'forged' })
       if (dead) process.kill(init.pid, 'SIGKILL')
       if (dead) await until('it is dead', () => !initAlive(folder))
-      // The negative twin: an identity that was recorded with another token.
+      // Control: an identity recorded with another token.
       const other = { ...resource, facts: { ...resource.facts, attemptToken: 'other' } }
       if (!dead) expect((await remove(other)).kind).toBe('blocked')
       expect((await remove(resource)).kind).toBe('gone')

@@ -42,7 +42,7 @@ describe.skipIf(process.platform !== 'linux')('the listing of boxes', () => {
     ])
   })
 
-  it('takes what runs in a box for a part of it, and not for a contradiction', async () => {
+  it('treats a process inside a box as part of it, not as a contradiction', async () => {
     const { resource } = await boxes.make()
     const seconds = uniqueSleep()
     boxes.run(resource, ['sleep', seconds])
@@ -68,7 +68,7 @@ describe.skipIf(process.platform !== 'linux')('the listing of boxes', () => {
     expect(coverage[0]?.state.kind).toBe('complete')
   })
 
-  it("leaves another installation's processes to it (case B1)", async () => {
+  it("ignores another installation's processes", async () => {
     const { request } = await boxes.make()
     const foreign = await outside({ LEASEHOLD_REF: 'r00000000003', LEASEHOLD_INSTALLATION: 'zzzzzzzz' })
     const garbled = await outside({ LEASEHOLD_REF: 'r00000000004', LEASEHOLD_INSTALLATION: 'not one' })
@@ -88,7 +88,7 @@ describe.skipIf(process.platform !== 'linux')('the listing of boxes', () => {
     const { contradictions, resources } = await list()
     expect(contradictions.map((one) => one.nativeId)).toEqual(expect.arrayContaining([lying.resource.nativeId, 'r00000000005-1']))
     expect(resources.map((one) => one.resource.nativeId)).toEqual([good.resource.nativeId])
-    // Mended, so that it can be taken back.
+    // Repaired, so it can be deleted.
     const mended = initOf(lying.folder)
     expect(mended.pid).toBe(pid)
     const [, , ownPid, ownStart] = lying.resource.immutableId.split(':')

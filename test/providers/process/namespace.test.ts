@@ -25,7 +25,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     boxes.provider.remove(resource, { mode: 'namespace', graceSeconds }, context())
   const read = (resource: ResourceIdentity) => boxes.provider.read(resource, {}, context())
 
-  it('takes back what left its session, its parent and its environment', async () => {
+  it('kills a process that left its session, its parent and its environment', async () => {
     const { resource } = await boxes.make()
     const [one, two, three] = [uniqueSleep(), uniqueSleep(), uniqueSleep()]
     const nested = pidNamespaceInode('self') && process.getuid?.() === 0 ? `unshare --pid --fork sleep ${three} &` : `sleep ${three} &`
@@ -33,7 +33,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     expect(ran).toMatchObject({ code: 7, text: 'hi\n' })
     await until('all three run', () => running('sleep', one).length + running('sleep', two).length + running('sleep', three).length === 3)
     expect(await read(resource)).toMatchObject({ kind: 'present', contradictions: [], found: { existence: 'exists' } })
-    // The first process of a nested namespace is deaf to TERM.
+    // The first process of a nested namespace ignores TERM.
     expect((await remove(resource, 1)).kind).toBe('gone')
     expect([...running('sleep', one), ...running('sleep', two), ...running('sleep', three)]).toEqual([])
     expect(boxes.folders()).toEqual([])
@@ -43,7 +43,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     const { request, resource } = await boxes.make()
     const seconds = uniqueSleep()
     const outside = boxes.outside(['sleep', seconds], { LEASEHOLD_REF: request.ref, LEASEHOLD_ATTEMPT: request.attemptToken })
-    // The twin: the same command with the same tags, and inside.
+    // Control: the same command with the same tags, inside the box.
     boxes.run(resource, ['sleep', seconds])
     await until('both run', () => running('sleep', seconds).length === 2)
     const found = await boxes.provider.find(request.ref, {}, context())
@@ -57,7 +57,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     })
   })
 
-  it('lets a process end by itself within the grace, and does not wait longer than that takes', async () => {
+  it('lets a process exit within the grace period, and waits no longer than that takes', async () => {
     const { resource } = await boxes.make()
     const script = `trap 'echo bye > "$1"; exit 0' TERM; echo up; while :; do sleep 0.05; done`
     const child = boxes.run(resource, ['sh', '-c', script, 'sh', join(boxes.dataFolder, 'bye')])
@@ -70,7 +70,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     expect(boxes.folders()).toEqual([])
   })
 
-  it('kills what ignores TERM when the grace is over, and not before', async () => {
+  it('kills a process that ignores TERM after the grace period, and not before', async () => {
     const { resource } = await boxes.make()
     const seconds = uniqueSleep()
     const child = boxes.run(resource, ['sh', '-c', `trap '' TERM HUP INT; echo up; exec sleep ${seconds}`])
@@ -85,7 +85,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     expect(await until('its door is closed', () => child.exitCode)).toBe(137)
   })
 
-  it('ends at its maximum lifetime with nobody left to end it, and its folder is then taken back', async () => {
+  it('stops itself at its maximum lifetime, and its folder can then be deleted', async () => {
     // The unit of the deadline file: hundredths of a second since boot.
     const now = (): number => Math.round((uptimeSeconds() ?? 0) * 100)
     const requestedAt = now()
@@ -106,13 +106,13 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     expect(boxes.folders()).toEqual([])
   })
 
-  it('lives on when its clock was moved later, and ends when it is moved to now', async () => {
+  it('keeps running if its backstop is postponed, and stops if it is moved to now', async () => {
     const { resource, folder } = await boxes.make({ maximumLifetimeSeconds: 1 })
     const twin = await boxes.make({ maximumLifetimeSeconds: 1 })
     await boxes.provider.rearm?.(resource, 600, {}, rearming())
     await until('the twin has ended', () => !initAlive(twin.folder))
     expect(initAlive(folder)).toBe(true)
-    // What was asked for by an earlier holder comes too late.
+    // An earlier holder's request is too late.
     await boxes.provider.rearm?.(resource, 600, {}, rearming(3))
     await expect(boxes.provider.rearm?.(resource, 0, {}, rearming(2))).rejects.toThrow(/later lease/)
     await boxes.provider.rearm?.(resource, 0, {}, rearming(3))
@@ -120,7 +120,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     await expect(boxes.provider.rearm?.(resource, 600, {}, rearming())).rejects.toThrow(/not running/)
   })
 
-  it('is not ended by a clock file that was deleted or spoilt', async () => {
+  it('is not stopped by a deleted or corrupt deadline file', async () => {
     const { resource, folder } = await boxes.make()
     writeFileSync(join(folder, 'deadline'), 'soon\n')
     process.kill(initOf(folder).pid, 'SIGHUP')
@@ -144,7 +144,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     await until('only the clock and its sleep are left', () => pids().filter((pid) => pidNamespaceInode(pid) === inode).length === 2)
   })
 
-  it('is taken back when its maker died between folder and start, and can no longer start then', async () => {
+  it('is deleted if its creator died between folder and start, and can then no longer start', async () => {
     const { request, folder } = await boxes.make()
     process.kill(initOf(folder).pid, 'SIGKILL')
     await until('it is dead', () => !initAlive(folder))
@@ -211,7 +211,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     rmSync(living, { recursive: true })
   })
 
-  it('goes on with a removal that was cut short while the folder was deleted', async () => {
+  it('resumes a removal that was interrupted while deleting the folder', async () => {
     const { request, resource, folder } = await boxes.make()
     process.kill(initOf(folder).pid, 'SIGKILL')
     await until('it is dead', () => !initAlive(folder))
@@ -228,7 +228,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     expect(boxes.folders()).toEqual([])
   })
 
-  it('is ended also when its folder was deleted from under it', async () => {
+  it('is stopped even if its folder was deleted', async () => {
     const { resource, folder } = await boxes.make()
     const init = initOf(folder)
     rmSync(folder, { recursive: true })
@@ -237,7 +237,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     expect(processAlive(init.pid, init.start)).toBe(false)
   })
 
-  it('is ended by its recorded identity when what runs inside forged the file, and the forged process goes on', async () => {
+  it('is stopped by its recorded identity if a process inside forged the file, and the process named there survives', async () => {
     const { request, resource, folder } = await boxes.make()
     const init = initOf(folder)
     const victim = boxes.outside(['sleep', uniqueSleep()], { LEASEHOLD_REF: request.ref, LEASEHOLD_ATTEMPT: request.attemptToken })
@@ -331,7 +331,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     expect(await read(resource)).toMatchObject({ contradictions: [] })
   })
 
-  it('can no longer be entered once it is gone, nor by the word of another box', async () => {
+  it("cannot be entered once it is gone, or with another box's identity", async () => {
     const [{ resource }, other] = [await boxes.make(), await boxes.make()]
     const access = boxes.provider.access(resource, {})
     if (access.kind !== 'namespace') throw new Error(access.kind)
@@ -344,7 +344,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     expect(await boxes.output(other.resource, ['echo', 'hi'])).toMatchObject({ text: 'hi\n' })
   })
 
-  it('goes on with a removal that was interrupted in its grace', async () => {
+  it('resumes a removal that was interrupted in its grace period', async () => {
     const { resource, folder } = await boxes.make()
     const child = boxes.run(resource, ['sh', '-c', `trap '' TERM; echo up; exec sleep ${uniqueSleep()}`])
     await once(child.stdout as NodeJS.ReadableStream, 'data')
@@ -354,7 +354,7 @@ describe.skipIf(!possible)('a box that is a PID namespace', () => {
     expect((await remove(resource, 0)).kind).toBe('gone')
   })
 
-  it('is gone, and proved so, also while the stopped door of a command keeps a dead process uncollected', async () => {
+  it("is verified as gone even while a command's stopped door leaves a zombie", async () => {
     const { resource } = await boxes.make()
     const seconds = uniqueSleep()
     const child = boxes.run(resource, ['sleep', seconds])

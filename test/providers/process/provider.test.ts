@@ -1,4 +1,4 @@
-/** What needs no box: scripts, configuration, identities, and machines that can't. */
+/** Tests that need no box: scripts, configuration, identities and unsupported machines. */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -71,7 +71,7 @@ describe('an identity', () => {
     `${boot}:1:5:5:5`,
     `x:1:5:5`,
     `${boot}:1:5e3:5`,
-  ])('that is %j is none', (text) => {
+  ])('that is %j is invalid', (text) => {
     expect(parseImmutableId(text)).toBeNull()
   })
   it('names its box by ref and attempt, and nothing outside the folder of boxes', () => {
@@ -81,14 +81,14 @@ describe('an identity', () => {
   })
 })
 
-describe('who lives in a box', () => {
+describe('the processes of a box', () => {
   const entry = (pid: number, parent: number, changes: Partial<TableEntry> = {}): [number, TableEntry] => [
     pid,
     { pid, parent, session: pid, state: 'S', start: '5', alive: true, namespace: 'host', ref: null, attempt: null, ...changes },
   ]
   const table = (...entries: [number, TableEntry][]): ProcessTable => ({ entries: new Map(entries), denied: 0, incomplete: null })
 
-  it('is who is in its namespace or in one below, whatever their parents', () => {
+  it('are those in its namespace or a nested one, whatever their parents', () => {
     const seen = table(
       entry(1, 0),
       entry(10, 1),
@@ -102,14 +102,14 @@ describe('who lives in a box', () => {
     )
     expect([...namespaceMembers(seen, 'box')].toSorted((a, b) => a - b)).toEqual([11, 12, 13, 14, 15])
   })
-  it('is, of a session, who has its recorded and tagged leader, or carries the tags itself', () => {
+  it('of a session are those with its recorded, tagged leader, or with the tags themselves', () => {
     const seen = table(
       entry(20, 1, { ref: 'r', attempt: 't' }),
       entry(21, 20, { session: 20 }),
       entry(31, 1, { session: 30, ref: 'r', attempt: 't' }),
       entry(32, 1, { session: 30 }),
       entry(40, 1, { start: '6', ref: 'r', attempt: 't' }),
-      // Recorded, alive, and of nobody's box: a record is no proof.
+      // Recorded and alive, but in no box: a record is no proof.
       entry(50, 1),
       entry(51, 50, { session: 50 }),
       entry(52, 50, { session: 50, ref: 'r', attempt: 't' }),

@@ -1,4 +1,4 @@
-/** Boxes of machines where no namespace can be made: sessions, with what that can and can't hold. */
+/** Boxes on machines without namespaces are sessions. Shows what a session can and cannot contain. */
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -52,7 +52,7 @@ describe.skipIf(process.platform !== 'linux')('a box that is a session', () => {
     expect(await boxes.provider.find(request.ref, {}, context())).toMatchObject({ contradictions: [] })
   })
 
-  it('reports who runs in a session of it without its tags, and does not touch it', async () => {
+  it('reports an untagged process in its session, and does not touch it', async () => {
     const { request, resource } = await boxes.make()
     const seconds = uniqueSleep()
     const started = spawnInBox(boxes.provider.access(resource, {}), ['env', '-i', 'sleep', seconds], { stdio: 'ignore' })
@@ -90,7 +90,7 @@ describe.skipIf(process.platform !== 'linux')('a box that is a session', () => {
     expect(code).toBe(125)
   })
 
-  it('ends at its maximum lifetime with nobody left to end it', async () => {
+  it('stops itself at its maximum lifetime', async () => {
     const { resource, folder } = await boxes.make({ maximumLifetimeSeconds: 1 })
     const [soft, hard] = [uniqueSleep(), uniqueSleep()]
     boxes.run(resource, ['sleep', soft])
@@ -102,7 +102,7 @@ describe.skipIf(process.platform !== 'linux')('a box that is a session', () => {
     expect((await remove(resource)).kind).toBe('gone')
   })
 
-  it('is still taken back when its clock was killed from inside', async () => {
+  it('is still deleted if its timer was killed from inside', async () => {
     const { resource, folder } = await boxes.make()
     const seconds = uniqueSleep()
     boxes.run(resource, ['sleep', seconds])

@@ -1,4 +1,4 @@
-/** A folder of boxes of its own, helpers to look at processes without the provider, and a broom. */
+/** A private folder of boxes, helpers to inspect processes without the provider, and cleanup. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'

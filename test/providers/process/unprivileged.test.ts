@@ -24,7 +24,7 @@ const obstacle = (): string | null => {
 const why = obstacle()
 
 describe('for an ordinary user', () => {
-  it.skipIf(why !== null)(`a box is a namespace too, and all of it is taken back${why === null ? '' : ` (${why})`}`, async () => {
+  it.skipIf(why !== null)(`a box is a namespace too, and is deleted completely${why === null ? '' : ` (${why})`}`, async () => {
     const dataFolder = mkdtempSync(join(tmpdir(), 'leasehold-user-'))
     if (root) chownSync(dataFolder, nobody, nobody)
     const seconds = uniqueSleep()

@@ -32,7 +32,7 @@ const group = async (of = account) => {
 }
 
 describe('the file of an account', () => {
-  it('of the format before is taken over with everything in it', async () => {
+  it('in the previous format is migrated with all its contents', async () => {
     const { resource } = await account.make()
     account.cloud.database.run('alter table resources drop column version')
     account.cloud.database.run('pragma user_version = 1')
@@ -45,7 +45,7 @@ describe('the file of an account', () => {
 })
 
 describe('ids and names', () => {
-  it('an id is never used again, and a name may be (case B13)', async () => {
+  it('an id is never reused, but a name may be', async () => {
     const first = await account.make({ name: 'same' })
     expect((await remove(first.resource)).kind).toBe('gone')
     const second = await account.make({ name: 'same' })
@@ -59,7 +59,7 @@ describe('ids and names', () => {
     for (const wrong of ['i-ff', 'i-000000FF', 'x-000000ff', 'i-0000000000ff', 'i-000000ff ', '']) expect(parseId(wrong)).toBeNull()
   })
 
-  it('a copy has the tags and an id of its own, and nothing that was fixed at creation', async () => {
+  it('a copy has the same tags, its own id, and no immutable attribute of the original', async () => {
     const { machine } = await group()
     const copy = account.cloud.copy(machine.nativeId)
     const original = account.cloud.get(machine.nativeId)
@@ -70,13 +70,13 @@ describe('ids and names', () => {
   })
 })
 
-describe('ends', () => {
-  it('what stands on something is blocked by it until it is gone, and goes then (leases case 10)', async () => {
+describe('deletions', () => {
+  it('an attached resource is blocked until its target is gone, and can then be deleted', async () => {
     const { machine, disk, nic, ip } = await group()
     expect(await remove(disk)).toEqual({ kind: 'blocked', by: 'machine i-00000001' })
     expect(await remove(ip)).toEqual({ kind: 'blocked', by: 'nic n-00000003' })
     expect((await remove(machine)).kind).toBe('gone')
-    // The owner's end takes nothing with it here: the rest is listed as a group without an owner (orphans R19).
+    // No cascade here: the rest is listed as a group without its machine.
     expect((await account.list()).resources.map((one) => [one.resource.kind, one.providerState])).toEqual([
       ['disk', 'available'],
       ['nic', 'available'],
@@ -94,7 +94,7 @@ describe('ends', () => {
     cascading.dispose()
   })
 
-  it('a deletion is accepted first and done later, and still blocks meanwhile (orphans R23, U11)', async () => {
+  it('a deletion is accepted first and completed later, and still blocks meanwhile', async () => {
     const slow = openAccount({ deleteSeconds: 30 })
     const { machine, disk } = await group(slow)
     expect(await remove(machine, slow)).toMatchObject({ kind: 'accepted', requestId: expect.stringMatching(/^req-\d+$/) })
@@ -108,7 +108,7 @@ describe('ends', () => {
     slow.dispose()
   })
 
-  it('what has ended is listed as gone for a while, and its exact read says absent (orphans U10, case F3)', async () => {
+  it('a deleted resource is listed as gone for a while, and an exact read says absent', async () => {
     const lingering = openAccount({ group: 'machine', terminatedSeconds: 3600 })
     const { request, resource } = await lingering.make()
     expect((await remove(resource, lingering)).kind).toBe('gone')
@@ -120,7 +120,7 @@ describe('ends', () => {
     lingering.dispose()
   })
 
-  it('a token makes nothing again when what it made has ended', async () => {
+  it('a token creates nothing again after its resource has ended', async () => {
     const { request, resource } = await account.make()
     await remove(resource)
     expect(await account.provider.create(request, context())).toMatchObject({ kind: 'rejected', code: 'token_used' })
@@ -128,7 +128,7 @@ describe('ends', () => {
   })
 })
 
-describe('the dead-man clock', () => {
+describe('the backstop', () => {
   it('a machine ends itself at its deadline, as any later call sees', async () => {
     const { resource } = await account.make({ maximumLifetimeSeconds: 100 })
     account.advance(99)
@@ -176,7 +176,7 @@ describe('the dead-man clock', () => {
 })
 
 describe('the account', () => {
-  it('is another one when its file is another one (orphans U16)', async () => {
+  it('changes with its file', async () => {
     const { resource } = await account.make()
     const first = await account.provider.scope(account.config, context())
     for (const suffix of ['', '-wal', '-shm']) rmSync(`${account.path}${suffix}`, { force: true })
@@ -243,21 +243,21 @@ describe('the configuration', () => {
     expect(parseConfig({})).toMatchObject({ path: 'simulated.db', locations: ['sim-a', 'sim-b'], visibilitySeconds: 0, deleteSeconds: 0 })
   })
 
-  it('what is kept of a path goes along with a data folder that is moved or copied', async () => {
+  it('a stored path follows a data folder that is moved or copied', async () => {
     const kept = account.provider.parseConfig({ path: 'other.db' })
     const moved = createSimulatedProvider({ dataFolder: join(account.folder, 'moved') })
     mkdirSync(join(account.folder, 'moved'))
     expect(await moved.scope(kept, context())).toMatchObject({
       description: expect.stringContaining(join(account.folder, 'moved', 'other.db')),
     })
-    // The twin: one that was given whole stays where it is.
+    // Control: an absolute path stays unchanged.
     const whole = account.provider.parseConfig({ path: join(account.folder, 'other.db') })
     expect(await moved.scope(whole, context())).toMatchObject({
       description: expect.stringContaining(`(${join(account.folder, 'other.db')})`),
     })
   })
 
-  it('a backend with locations of its own makes what is meant for the first one in its own first one, and refuses what it has not', async () => {
+  it('a backend with custom locations maps the default location to its first one, and refuses unknown ones', async () => {
     const config = { locations: ['north', 'south'], group: 'machine' }
     const ask = (location: string) => account.provider.create(createRequest(account.provider, config, { location }), context())
     expect(await ask('sim-a')).toMatchObject({ kind: 'created', resource: { location: 'north' } })
@@ -265,7 +265,7 @@ describe('the configuration', () => {
     expect(await ask('moon')).toMatchObject({ kind: 'rejected', code: 'location_unknown' })
   })
 
-  it('tells the engine the times of the slowest backend that it has met', () => {
+  it('reports the delays of the slowest backend that it has seen', () => {
     expect([account.provider.visibilitySeconds, account.provider.createDeadlineSeconds]).toEqual([0, 60])
     account.provider.parseConfig({ visibilitySeconds: 20, createDeadlineSeconds: 5 })
     expect([account.provider.visibilitySeconds, account.provider.createDeadlineSeconds]).toEqual([20, 5])
@@ -280,7 +280,7 @@ describe('a simulated machine', () => {
     expect(account.provider.access(resource, account.config)).toEqual({ kind: 'none', why: expect.stringContaining('cannot run commands') })
   })
 
-  it('is reported by doctor with the faults that strike it, and how to clear them', async () => {
+  it('is reported by doctor with its active faults, and how to clear them', async () => {
     expect(await account.provider.doctor(account.config, context())).toMatchObject([{ level: 'ok', remedy: null }])
     account.fault('list', 'denied')
     expect(await account.provider.doctor(account.config, context())).toMatchObject([

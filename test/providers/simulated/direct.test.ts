@@ -12,7 +12,7 @@ describe('a direct machine', () => {
   })
   afterEach(() => account.dispose())
 
-  it('has no dead-man clock, while a brokered one has', async () => {
+  it('has no backstop, while a brokered one has', async () => {
     const [own, brokered] = [await direct.make(), (await account.make()).resource]
     await account.provider.rearm?.(own, 1, account.config, rearming())
     account.advance(30 * 86_400)
@@ -30,14 +30,14 @@ describe('a direct machine', () => {
     expect((await direct.read(resource)).labels).toMatchObject({ state })
   })
 
-  it('is not deleted on a read from before a touch (leases R91)', async () => {
+  it('is not deleted on a read from before a heartbeat', async () => {
     const resource = await direct.make()
     const { version = '' } = await direct.read(resource)
     await direct.move(resource, {})
     expect(await account.provider.remove(resource, account.config, context(), { version })).toMatchObject({ kind: 'changed' })
   })
 
-  it('shows its moved labels when it has stopped, and none in place of unreadable ones (case I2)', async () => {
+  it('shows its updated labels after it has stopped, and none in place of unreadable ones', async () => {
     const resource = await direct.make()
     await direct.move(resource, { keep: true })
     account.cloud.stop(resource.nativeId)

@@ -26,13 +26,13 @@ describe('a create', () => {
     expect(account.cloud.all()).toEqual([])
   })
 
-  it('that answers an error and made it all the same is uncertain, and is found by its ref (case B15, orphans 2)', async () => {
+  it('that returns an error but takes effect is uncertain, and is found by its ref', async () => {
     account.fault('create', 'error-after', { count: 1 })
     const request = createRequest(account.provider, account.config)
     expect(await create(request)).toMatchObject({ kind: 'uncertain', resource: null })
     expect(account.cloud.all().map((one) => one.kind)).toEqual(['machine', 'disk', 'nic', 'ip'])
     const [id] = await foundBy(request.ref)
-    // Asked again with the same token it answers with what is there, and makes nothing.
+    // A retry with the same token returns the existing machine.
     expect(await create(request)).toMatchObject({ kind: 'created', resource: { nativeId: id } })
     expect(account.cloud.all()).toHaveLength(4)
   })
@@ -53,7 +53,7 @@ describe('a create', () => {
     expect(await pending).toMatchObject({ kind: 'uncertain' })
   })
 
-  it('that is slow is done so much later', async () => {
+  it('that is slow completes after the delay', async () => {
     account.fault('create', 'slow', { lengthMs: 20_000 })
     const before = account.clock.now
     expect(await create()).toMatchObject({ kind: 'created', ready: true })
@@ -61,7 +61,7 @@ describe('a create', () => {
     expect(account.cloud.all()).toHaveLength(4)
   })
 
-  it('that is slow surfaces although its caller has given up (orphans R40)', async () => {
+  it('that is slow takes effect even after its caller has timed out', async () => {
     account.fault('create', 'slow', { lengthMs: 600_000, count: 1 })
     account.clock.stuck = true
     const ended = new AbortController()
@@ -78,7 +78,7 @@ describe('a create', () => {
     expect((await account.list()).resources.map((one) => one.resource.kind)).toEqual(['machine', 'disk', 'nic', 'ip'])
   })
 
-  it('that lags is read by its id, and listed only later (case I5)', async () => {
+  it('that lags can be read by id, and is listed only later', async () => {
     account.fault('create', 'lag', { lengthMs: 90_000 })
     const { request, resource } = await account.make()
     const ids = async () => (await account.list()).resources.map((one) => one.resource.nativeId)
@@ -100,7 +100,7 @@ describe('a create', () => {
     expect(account.cloud.all()).toEqual([])
   })
 
-  it('for its rate says so, and when to come again; another refusal says nothing of the rate', async () => {
+  it('that is throttled says so with a retry time; other refusals do not', async () => {
     account.fault('create', 'throttle', { lengthMs: 30_000, count: 1 })
     account.fault('create', 'denied', { count: 1 })
     expect((await create()).rate).toEqual({ throttled: true, retryAfterMs: 30_000, limit: null, remaining: null, resetMs: null })
@@ -131,7 +131,7 @@ describe('a removal', () => {
     expect(answer.stands).toBe(stands)
   })
 
-  it('that is slow ends so much later, also when nobody waits', async () => {
+  it('that is slow completes after the delay, even without a waiting caller', async () => {
     const { resource } = await account.make()
     account.fault('delete', 'slow', { lengthMs: 60_000, count: 1 })
     account.clock.stuck = true
@@ -151,7 +151,7 @@ describe('a removal', () => {
 
 describe('an exact read', () => {
   it.each(['error-before', 'error-after', 'denied', 'not-found', 'throttle', 'hang'] as const)(
-    'with the fault %s is unknown, and not absent (leases R86)',
+    'with the fault %s is unknown, not absent',
     async (effect) => {
       const { resource } = await account.make()
       account.fault('get', effect, { count: 1 })
@@ -162,13 +162,13 @@ describe('an exact read', () => {
 })
 
 describe('a fault', () => {
-  it('strikes as often as it was told, and is no longer listed then', async () => {
+  it('applies the given number of times, and is then no longer listed', async () => {
     account.fault('create', 'denied', { count: 2 })
     expect([(await create()).kind, (await create()).kind, (await create()).kind]).toEqual(['rejected', 'rejected', 'created'])
     expect(account.cloud.faults()).toEqual([])
   })
 
-  it('without a count strikes until it is cleared', async () => {
+  it('without a count applies until it is cleared', async () => {
     account.fault('create', 'denied')
     for (let time = 0; time < 5; time += 1) expect((await create()).kind).toBe('rejected')
     expect(account.cloud.faults()).toMatchObject([{ remaining: null, struck: 5 }])
@@ -176,7 +176,7 @@ describe('a fault', () => {
     expect((await create()).kind).toBe('created')
   })
 
-  it('strikes only its location and kind', async () => {
+  it('applies only to its location and kind', async () => {
     const { resource } = await account.make()
     account.fault('get', 'denied', { location: 'sim-b' })
     account.fault('get', 'denied', { kind: 'disk' })
@@ -185,7 +185,7 @@ describe('a fault', () => {
     expect((await account.provider.read(resource, account.config, context())).kind).toBe('unknown')
   })
 
-  it('waits and lies together, but of two lies the older one', async () => {
+  it('combines a delay with a wrong result, but the older of two wrong results wins', async () => {
     account.fault('create', 'slow', { lengthMs: 7000 })
     account.fault('create', 'error-after', { count: 1 })
     account.fault('create', 'denied', { count: 1 })
@@ -194,7 +194,7 @@ describe('a fault', () => {
     expect((await create()).kind).toBe('rejected')
   })
 
-  it('that makes no sense is refused: every combination of call and effect is either struck or refused', () => {
+  it('that makes no sense is refused: every combination of call and effect either applies or is refused', () => {
     const spec = { count: null, page: null, location: null, kind: null }
     const length = (effect: (typeof effects)[number]) => (['slow', 'lag'].includes(effect) ? 1000 : null)
     const refused = operations.flatMap((operation) =>

@@ -1,4 +1,4 @@
-/** Listings of a cloud that lies. */
+/** Listings of a faulty cloud. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { Listed } from '../../../src/providers/simulated/cloud.ts'
 import { type Page, readCell } from '../../../src/providers/simulated/list.ts'
@@ -24,12 +24,12 @@ const machines = async () => {
 }
 
 describe('a listing', () => {
-  it('reads all pages (case J1, J2)', async () => {
+  it('reads all pages', async () => {
     const ids = await makeMany(5)
     expect(await machines()).toMatchObject({ ids, state: { kind: 'complete' }, pages: 3 })
   })
 
-  it('is partial from a page that fails on, keeps the pages before, and the other cells are complete (case I1, orphans 6)', async () => {
+  it('is partial from a failed page on, keeps the earlier pages, and the other cells are complete', async () => {
     const ids = await makeMany(5)
     account.fault('list', 'fail-page', { page: 2 })
     const seen = await machines()
@@ -37,7 +37,7 @@ describe('a listing', () => {
     expect(seen.coverage.filter(({ state }) => state.kind === 'complete')).toHaveLength(7)
   })
 
-  it('may be asked for cheaply: one resource tells whether a kind may be listed, and an error tells nothing (orphans R102)', async () => {
+  it('has a cheap probe: one resource shows whether a kind may be listed, and an error shows nothing', async () => {
     await makeMany(3)
     const may = (kind: string) => account.provider.mayList?.('sim-a', kind, account.config, context())
     expect(await may('machine')).toBe(true)
@@ -49,7 +49,7 @@ describe('a listing', () => {
     await expect(may('machine')).rejects.toThrow('too many requests')
   })
 
-  it('goes on behind an empty page that asks for a next one', async () => {
+  it('continues past an empty page with a next token', async () => {
     const ids = await makeMany(5)
     account.fault('list', 'empty-page')
     expect(await machines()).toMatchObject({ ids, state: { kind: 'complete' }, pages: 6 })
@@ -75,7 +75,7 @@ describe('a listing', () => {
     expect(items.at(-1)).toMatchObject({ coverage: { state: { kind: 'partial', why: expect.stringContaining('already read') } } })
   })
 
-  it('is denied with the name of the permission where a kind may not be listed (orphans R102, case I7)', async () => {
+  it("is denied with the permission's name if a kind may not be listed", async () => {
     const ids = await makeMany(1)
     account.fault('list', 'denied', { kind: 'ip' })
     const { ids: seen, coverage } = await machines()
@@ -90,16 +90,13 @@ describe('a listing', () => {
     )
   })
 
-  it.each(['error-before', 'error-after', 'throttle', 'hang'] as const)(
-    'is partial and not empty with the fault %s (case I1)',
-    async (effect) => {
-      await makeMany(3)
-      account.fault('list', effect, { location: 'sim-a', kind: 'machine' })
-      expect(await machines()).toMatchObject({ ids: [], state: { kind: 'partial', why: expect.stringMatching(/machine in sim-a/) } })
-    },
-  )
+  it.each(['error-before', 'error-after', 'throttle', 'hang'] as const)('is partial, not empty, with the fault %s', async (effect) => {
+    await makeMany(3)
+    account.fault('list', effect, { location: 'sim-a', kind: 'machine' })
+    expect(await machines()).toMatchObject({ ids: [], state: { kind: 'partial', why: expect.stringMatching(/machine in sim-a/) } })
+  })
 
-  it('is bounded where one kind never answers, and the other kinds settle (case I10)', async () => {
+  it('times out on a kind that never responds, and the other kinds settle', async () => {
     await makeMany(1)
     account.fault('list', 'hang', { kind: 'disk' })
     const { coverage } = await machines()
@@ -128,7 +125,7 @@ describe('a listing', () => {
     late.dispose()
   })
 
-  it('lists the locations that it is asked for and those of its backend (orphans U8)', async () => {
+  it('lists the requested locations and those of its backend', async () => {
     account.cloud.launch([{ kind: 'machine', location: 'old-place', name: 'x', tags: { leasehold_ref: 'r00000000001' } }])
     expect((await account.list()).resources).toEqual([])
     const { resources, coverage } = await account.list(['old-place'])
@@ -136,7 +133,7 @@ describe('a listing', () => {
     expect(new Set(coverage.map(({ location }) => location))).toEqual(new Set(['old-place', 'sim-a', 'sim-b']))
   })
 
-  it('survives deletions while it is read: what was not deleted is listed (case J4)', async () => {
+  it('lists every surviving resource despite deletions during the listing', async () => {
     const ids = await makeMany(8)
     const seen: string[] = []
     for await (const item of account.provider.list?.(['sim-a'], account.config, context()) ?? []) {
@@ -147,7 +144,7 @@ describe('a listing', () => {
     expect(seen).toEqual(ids.slice(0, 7))
   })
 
-  it('throws where the account is another program’s file, and does not look empty (orphans R22)', async () => {
+  it('throws instead of looking empty if the account file belongs to another program', async () => {
     const { DatabaseSync } = await import('node:sqlite')
     const path = `${account.folder}/other.db`
     const other = new DatabaseSync(path)
@@ -161,7 +158,7 @@ describe('a listing', () => {
   })
 })
 
-describe('what stands on something', () => {
+describe('an attached resource', () => {
   const group = async (config: Record<string, unknown> = {}) => {
     const full = openAccount({ ...config })
     const { resource } = await full.make()
@@ -178,7 +175,7 @@ describe('what stands on something', () => {
     full.dispose()
   })
 
-  it('is report-only, with what it stands on, where a cascade would delete it (leases R66, case L5)', async () => {
+  it('is report-only, together with its target, if a cascade would delete it', async () => {
     const { full, list } = await group({ cascade: 'delete' })
     expect((await list()).map((one) => one.reportOnly)).toEqual([
       'deleting it deletes disk d-00000002 (cascade option)',
@@ -189,7 +186,7 @@ describe('what stands on something', () => {
     full.dispose()
   })
 
-  it('is report-only where it is not of the same group (leases case 16)', async () => {
+  it('is report-only if it is not in the same group', async () => {
     const { full, resource, list } = await group()
     const [data] = full.cloud.launch([{ kind: 'disk', location: 'sim-a', name: 'data', tags: {} }]).resources
     full.cloud.attach({ member: data?.id ?? '', target: resource.nativeId, onEnd: 'keep' })

@@ -15,7 +15,7 @@ export interface Clock {
   now: number
   /** What was slept, ms each. */
   slept: number[]
-  /** Does not end before its signal, where true. */
+  /** If true, a sleep ends only on its signal. */
   stuck: boolean
 }
 
@@ -25,7 +25,7 @@ export interface Account {
   clock: Clock
   provider: Provider
   config: Record<string, unknown>
-  /** By hand, past the provider. */
+  /** Direct access, bypassing the provider. */
   cloud: Cloud
   make(changes?: Partial<CreateRequest>): Promise<{ request: CreateRequest; resource: ResourceIdentity }>
   list(locations?: readonly string[]): Promise<Listing>

@@ -92,7 +92,7 @@ const triggers = [
       `'${table} ' || old.id || ' is held by ' || old.lock_owner || ', and ' || (select who from world) || ' wrote it'`,
     )}`,
   ]),
-  // A stale result is none: what the removal came to is written by who holds it, and appended to what is there.
+  // Only the lock holder may write a removal's progress, and only by appending to it.
   `create trigger world_progress after update of progress on removals ${when(
     'substr(new.progress, 1, length(old.progress) - 1) <> substr(old.progress, 1, length(old.progress) - 1)',
     'I3',
@@ -119,7 +119,7 @@ export const openWorldDatabase = async (): Promise<WorldDatabase> => {
   const chain = raw.prepare('select * from chain').all() as Record<string, string | number | null>[]
   let time = 0
   const setClock = (now: number): void => void prepared('update clock set frozen_ms = ?').run((time = now))
-  // What the row says, without reading it hundreds of times in a world.
+  // Equals the clock row, and saves hundreds of reads per world.
   store.now = async () => time
   return {
     store,
@@ -151,5 +151,5 @@ const nextDue = `select min(at) as at from (select min(due_at) as at from instan
   union all select min(due_at) from leases where due_at is not null union all select min(due_at) from removals where due_at is not null
   union all select min(due_at) from cleanups where due_at is not null)`
 
-/** When any row is due next, ms; null: never. */
+/** The next due time of any row in ms, or null if there is none. */
 export const nextDueAt = (database: WorldDatabase): number | null => database.rows<{ at: number | null }>(nextDue)[0]?.at ?? null

@@ -1,4 +1,4 @@
-/** Opens the SQLite file named by its first argument, takes the time in a transaction, beside it and a little later, prints all and goes. */
+/** Opens the SQLite file in its first argument, and prints the time inside a transaction, outside it and a little later. */
 import { openStore } from '../../../src/store/open.ts'
 
 const [target, wallOffsetMs] = process.argv.slice(2) as [string, string]
@@ -8,7 +8,7 @@ Date.now = () => right() + Number(wallOffsetMs)
 const store = await openStore(target)
 const inside = await store.write(async (tx) => tx.now)
 const outside = await store.now()
-// 30 ms of this process's own time, and what the store makes of them.
+// Measures how the store counts 30 ms of process time.
 const start = performance.now()
 while (performance.now() - start < 30);
 const later = await store.write(async (tx) => tx.now)

@@ -4,7 +4,7 @@ import { sql } from 'kysely'
 import { openStore } from '../../../src/store/open.ts'
 
 const [name] = process.argv.slice(2) as [string]
-// Loaded before the start, so that the openings fall together.
+// Loaded in advance, so the opens coincide.
 await import('../../../src/store/postgres/index.ts')
 await import('../../../src/store/sqlite/index.ts')
 process.stdout.write('ready\n')
